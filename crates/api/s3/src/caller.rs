@@ -63,7 +63,7 @@ impl Caller {
 
     /// Returns `AccessDenied` unless the caller is the operator.
     pub(crate) fn require_operator(&self) -> Result<()> {
-        let message = "Only the root user of the cluster may do this, and not in a session.";
+        let message = "This operation requires the root user of the cluster. Temporary credentials are not accepted.";
         if self.is_operator() { Ok(()) } else { Err(Error::with_message(ErrorCode::AccessDenied, message)) }
     }
 

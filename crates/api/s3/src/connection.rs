@@ -57,7 +57,7 @@ impl StallGuard {
         if let Waiting::Briefly(timer) = &mut self.waiting {
             ready!(timer.as_mut().poll(context));
             let Ok(pause) = self.pauses.clone().try_acquire_owned() else {
-                let reason = "the client takes no more bytes, and too many others pause";
+                let reason = "the client has stopped reading, and the limit of stalled connections is reached";
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, reason)));
             };
             self.waiting = Waiting::Paused { _until_it_goes_on: pause };

@@ -134,16 +134,17 @@ impl From<store::Error> for Error {
                 let message = "The bucket you tried to delete has snapshots. Delete them first.";
                 Self::with_message(ErrorCode::BucketNotEmpty, message)
             }
-            Store::IsSnapshot => Self::with_message(ErrorCode::MethodNotAllowed, "A snapshot does not change."),
+            Store::IsSnapshot => Self::with_message(ErrorCode::MethodNotAllowed, "Snapshots are read-only."),
             Store::SnapshotLocked => {
-                Self::with_message(ErrorCode::AccessDenied, "The snapshot is locked, and nobody can shorten its lock.")
+                Self::with_message(ErrorCode::AccessDenied, "The snapshot is locked. The lock cannot be shortened.")
             }
             Store::NoSuchSnapshot => {
-                Self::with_message(ErrorCode::NoSuchBucket, "The bucket has no snapshot of this name.")
+                Self::with_message(ErrorCode::NoSuchBucket, "The specified snapshot does not exist.")
             }
             Store::TooManySnapshots => {
-                let message =
-                    format!("A bucket has at most {SNAPSHOT_COUNT_MAX} snapshots, and a cluster {SNAPSHOT_TOTAL_MAX}.");
+                let message = format!(
+                    "The limit is {SNAPSHOT_COUNT_MAX} snapshots per bucket and {SNAPSHOT_TOTAL_MAX} per cluster."
+                );
                 Self::with_message(ErrorCode::TooManyBuckets, message)
             }
             Store::InvalidPart { number } => Self::new(ErrorCode::InvalidPart).detail("PartNumber", number.to_string()),
@@ -201,8 +202,11 @@ impl From<store::Error> for Error {
                 Self::with_message(ErrorCode::ServiceUnavailable, format!("Please try again later: {error}."))
             }
             Store::OldStore(reason) => {
-                tracing::warn!(reason, "the old store of a shadow fails");
-                Self::with_message(ErrorCode::ServiceUnavailable, "Please try again later: the old store fails.")
+                tracing::warn!(reason, "request to the migration source failed");
+                Self::with_message(
+                    ErrorCode::ServiceUnavailable,
+                    "Please try again later: a request to the migration source failed.",
+                )
             }
             Store::Unavailable { .. } | Store::Superseded => ErrorCode::ServiceUnavailable.into(),
         }
@@ -226,7 +230,7 @@ impl From<replication::Error> for Error {
             replication::Error::Store(error) => error.into(),
             replication::Error::Identity(error) => error.into(),
             replication::Error::Peer(error) => {
-                Self::with_message(ErrorCode::InvalidRequest, format!("at the site: {error}"))
+                Self::with_message(ErrorCode::InvalidRequest, format!("request to the remote site failed: {error}"))
             }
             error => Self::with_message(ErrorCode::InvalidRequest, error.to_string()),
         }
@@ -246,7 +250,7 @@ impl From<identity::Error> for Error {
             identity::Error::Meta(meta::Error::UpgradeUnfinished) => Self::upgrade_unfinished(),
             identity::Error::Meta(_) | identity::Error::Contended => ErrorCode::ServiceUnavailable.into(),
             error => {
-                tracing::error!(%error, "an identity cannot be read");
+                tracing::error!(%error, "cannot read an identity");
                 ErrorCode::InternalError.into()
             }
         }
@@ -261,7 +265,7 @@ impl From<encryption::Error> for Error {
                 return Self::with_message(ErrorCode::KmsNotFound, format!("Invalid keyId {name}"));
             }
             Key::KeyRefused { name } => {
-                let message = format!("The key service does not let this server use the key {name}");
+                let message = format!("The key service denies this server access to the key {name}");
                 return Self::with_message(ErrorCode::AccessDenied, message);
             }
             Key::CustomerKeyMissing => (
@@ -278,11 +282,11 @@ impl From<encryption::Error> for Error {
             }
             Key::ServiceUnavailable { reason } => {
                 tracing::error!(reason, "the key service is unavailable");
-                (ErrorCode::ServiceUnavailable, "Please try again later: the key service does not answer.")
+                (ErrorCode::ServiceUnavailable, "Please try again later: the key service is unavailable.")
             }
             error @ (Key::Damaged { .. } | Key::Setting { .. }) => {
-                tracing::error!(%error, "an encrypted object cannot be opened");
-                (ErrorCode::InternalError, "The object cannot be decrypted: its key was replaced, or it is damaged.")
+                tracing::error!(%error, "cannot decrypt an object");
+                (ErrorCode::InternalError, "The object cannot be decrypted: its key was replaced, or it is corrupt.")
             }
         };
         Self::with_message(code, message)

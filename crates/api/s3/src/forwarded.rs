@@ -77,7 +77,7 @@ fn agree<T>(
         };
         agreed = Some(joined.ok_or_else(|| {
             let message =
-                format!("{header} and Forwarded contradict each other or themselves: a proxy must replace them");
+                format!("The {header} and Forwarded headers contain conflicting values: the proxy must overwrite them");
             Error::with_message(ErrorCode::InvalidRequest, message)
         })?);
     }
@@ -124,7 +124,8 @@ fn node(text: &str) -> Client {
 fn hops(headers: &HeaderMap) -> Result<Vec<Forwarded>> {
     let lines = headers.get_all(http::header::FORWARDED).iter().map(|line| parse(line.to_str().ok()?));
     let hops: Option<Vec<Vec<Forwarded>>> = lines.collect();
-    let unreadable = || Error::with_message(ErrorCode::InvalidRequest, "Forwarded is not written as RFC 7239 has it");
+    let unreadable =
+        || Error::with_message(ErrorCode::InvalidRequest, "The Forwarded header does not conform to RFC 7239");
     Ok(hops.ok_or_else(unreadable)?.concat())
 }
 

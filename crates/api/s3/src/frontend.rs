@@ -386,7 +386,7 @@ impl Frontend {
         let checksum_trailer = checksum::announced_trailer(headers)?;
         let trailers_allowed = matches!(payload, Payload::Chunked { trailers: true, .. });
         if checksum_trailer.is_some() && !trailers_allowed {
-            let message = "x-amz-trailer needs an x-amz-content-sha256 that ends in -TRAILER";
+            let message = "x-amz-trailer requires an x-amz-content-sha256 that ends in -TRAILER";
             return Err(Error::with_message(ErrorCode::InvalidRequest, message));
         }
         let framing =

@@ -125,7 +125,7 @@ impl fmt::Display for Remote {
 fn restore_host(head: &mut Parts, host: String) -> Result<()> {
     let sent = head.headers.get(HOST).and_then(|sent| sent.to_str().ok()).unwrap_or_default().to_owned();
     let host = same_host(sent, host.clone()).unwrap_or(host);
-    let invalid = || Error::with_message(ErrorCode::InvalidRequest, "the host that a proxy names is none");
+    let invalid = || Error::with_message(ErrorCode::InvalidRequest, "The host forwarded by the proxy is not valid");
     head.headers.insert(HOST, HeaderValue::try_from(host).map_err(|_| invalid())?);
     // The host of an absolute request target would take precedence over the header.
     let path = head.uri.path_and_query().cloned();

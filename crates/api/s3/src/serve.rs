@@ -120,7 +120,7 @@ async fn accept(
     tokio::select! {
         _ = drained => {}
         () = env.clock.sleep(server.limits.shutdown_patience) => {
-            tracing::warn!("requests were still in progress when the time for shutting down was over");
+            tracing::warn!("shutdown timeout expired with requests still in progress");
         }
     }
     Ok(())
@@ -167,11 +167,11 @@ impl Server {
     async fn run(&self, stream: TcpStream, remote: SocketAddr) {
         // `TCP_NODELAY` sends small responses immediately. Keepalive frees the connections of vanished clients.
         if let Err(error) = stream.set_nodelay(true).and_then(|()| env::keep_alive(&stream)) {
-            tracing::debug!(%error, %remote, "cannot set the options of a connection");
+            tracing::debug!(%error, %remote, "cannot set socket options");
         }
         let io = match self.greet(stream).await {
             Ok(io) => io,
-            Err(error) => return tracing::debug!(%error, %remote, "no TLS connection came about"),
+            Err(error) => return tracing::debug!(%error, %remote, "TLS connection not established"),
         };
         let tls = match &io {
             Either::Left(_) => None,

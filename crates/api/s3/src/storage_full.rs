@@ -50,7 +50,7 @@ impl Insight {
             return plain;
         }
         let message = format!(
-            "{} Snapshots hold deleted and overwritten data: {}. `stonecrop admin held` lists all.",
+            "{} Snapshots retain deleted and overwritten data: {}. Run `stonecrop admin held` for the full list.",
             plain.message(),
             named.join(", ")
         );

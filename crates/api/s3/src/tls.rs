@@ -21,7 +21,7 @@ const HANDSHAKE: u8 = 22;
 
 /// The response body for a client that uses plain HTTP. SDKs display the message.
 const HTTPS_ONLY: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>InvalidRequest</Code>\
-    <Message>This server speaks HTTPS only: begin its address with https://</Message></Error>";
+    <Message>This server accepts only HTTPS: use an endpoint URL that starts with https://</Message></Error>";
 
 /// Returns the client's TLS certificate, if it presented one.
 pub(crate) fn client_certificate(wire: &Wire) -> Option<ClientCertificate> {
@@ -51,7 +51,7 @@ pub(crate) async fn greet(
             if stream.get_ref().1.alpn_protocol() == Some(b"acme-tls/1") {
                 // An ACME validator only inspects the certificate and sends no request (RFC 8737 §3).
                 stream.shutdown().await?;
-                return Err(io::Error::other("an ACME server has looked at the certificate"));
+                return Err(io::Error::other("the connection was an ACME validation"));
             }
             Ok(stream)
         }
@@ -61,7 +61,7 @@ pub(crate) async fn greet(
             let answer = format!("{head}\r\nContent-Length: {}\r\n\r\n{HTTPS_ONLY}", HTTPS_ONLY.len());
             stream.write_all(answer.as_bytes()).await?;
             linger(stream, clock, shutdown).await;
-            Err(io::Error::new(io::ErrorKind::InvalidData, "the client speaks plain HTTP"))
+            Err(io::Error::new(io::ErrorKind::InvalidData, "the client sent plain HTTP"))
         }
     }
 }

@@ -124,7 +124,7 @@ impl Remembered {
         let from = page.next.clamp(self.first, self.end());
         page.missed += self.first.saturating_sub(page.next);
         page.next = from;
-        let skipped = usize::try_from(from - self.first).expect("at most as many as are remembered");
+        let skipped = usize::try_from(from - self.first).expect("the offset is at most the number of buffered entries");
         for request in self.requests.iter().skip(skipped) {
             if page.requests.len() == PAGE_SIZE {
                 return;

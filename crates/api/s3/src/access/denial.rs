@@ -58,7 +58,7 @@ pub(super) fn decide_listing(
     };
     let context = ConditionContext { prefix: prefix.or(Some("")), ..bucket_context(frontend, request, access) };
     let check = |action: Action, key| {
-        denial(request, access, action, key, &context).map_or(Ok(()), |why| Err(format!("{why} of {}", action.name())))
+        denial(request, access, action, key, &context).map_or(Ok(()), |why| Err(format!("{why} for {}", action.name())))
     };
     check(Action::ListBucket, None)?;
     check(Action::ListBucketVersions, None)?;
@@ -137,7 +137,8 @@ pub(crate) fn check_removal(frontend: &Frontend, request: &Request) -> Result<()
     refuse_denied(request, Action::DeleteBucket, None, &bucket_context(frontend, request, request.access()))?;
     let of_versions = request.found().versioning.map(|_| Action::DeleteObjectVersion);
     if [Action::DeleteObject].into_iter().chain(of_versions).any(|action| may_exclude(frontend, request, action)) {
-        let message = "This deletes all objects of the bucket, and a policy may keep you from deleting some.";
+        let message =
+            "This request deletes all objects in the bucket, but a policy may deny you the deletion of some of them.";
         return Err(Error::with_message(ErrorCode::AccessDenied, message));
     }
     Ok(())
@@ -192,7 +193,7 @@ fn denial(
 fn refuse_denied(request: &Request, action: Action, key: Option<&str>, context: &dyn Context) -> Result<()> {
     let Some(reason) = denial(request, request.access(), action, key, context) else { return Ok(()) };
     let resource = Resource::S3(&resource_name(request.bucket(), key)).arn();
-    let message = format!("This needs {} on \"{resource}\", which is refused {reason}", action.name());
+    let message = format!("This request requires {} on \"{resource}\", which is denied {reason}", action.name());
     Err(Error::with_message(ErrorCode::AccessDenied, message))
 }
 

@@ -66,7 +66,8 @@ impl Frontend {
             may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
         });
         if is_partial {
-            let message = format!("This takes all objects of {name}, and a policy may keep you from reading some.");
+            let message =
+                format!("This request reads all objects in {name}, but a policy may deny you access to some of them.");
             return Err(Error::with_message(ErrorCode::AccessDenied, message));
         }
         Ok(())

@@ -16,6 +16,7 @@ pub(super) fn refuse_loop(request: &Request) -> Result<()> {
     if bucket.shadow.is_none() && *asking != bucket.fingerprint() {
         return Ok(());
     }
-    let message = "A loop of shadows: this bucket has a shadow itself, or is the one that asks";
+    let message =
+        "Migration loop: this bucket has a migration source of its own, or is the shadow bucket that sent the request";
     Err(Error::with_message(ErrorCode::InvalidBucketState, message))
 }

@@ -89,7 +89,7 @@ impl Frontend {
             }
             (Some(Today::Gone), Some((bucket, key))) => {
                 let reason = "because a policy depends on tags and the bucket no longer has this version, so reading \
-                              it needs stonecrop:RestoreBucket";
+                              it requires stonecrop:RestoreBucket";
                 let decided =
                     self.decide(request, ResourceContext::for_key(access, key), Action::RestoreBucket, bucket);
                 decided.map(drop).map_err(|_| reason.to_owned())
@@ -115,7 +115,7 @@ pub(super) fn check_unchanged(action: Action) -> Result<()> {
     let reads = verb.starts_with("Get")
         || verb.starts_with("List")
         || matches!(action, Action::DeleteBucket | Action::ForkBucket);
-    let message = "A snapshot does not change. Copy what you need into a bucket.";
+    let message = "Snapshots are read-only. Copy the objects that you need into a bucket.";
     if reads { Ok(()) } else { Err(Error::with_message(ErrorCode::MethodNotAllowed, message)) }
 }
 

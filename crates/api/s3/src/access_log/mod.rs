@@ -367,7 +367,7 @@ impl http_body::Body for LoggedBody {
             Poll::Ready(Some(Ok(frame))) => this.log.sent += frame.data_ref().map_or(0, Bytes::len) as u64,
             Poll::Ready(Some(Err(error))) => {
                 // The headers are already sent, so the client sees the error only as a closed connection.
-                tracing::warn!(request_id = this.log.head.id, %error, "an answer broke off");
+                tracing::warn!(request_id = this.log.head.id, %error, "response aborted after the headers were sent");
                 this.log.error_code = Some(ErrorCode::InternalError.as_str());
             }
             Poll::Ready(None) | Poll::Pending => {}

@@ -21,7 +21,7 @@ pub(super) fn header(head: &Parts) -> Result<Option<&str>> {
     if values.next().is_some() {
         return Err(Error::invalid_argument("Only one Authorization header is allowed", "Authorization", ""));
     }
-    let value = first.to_str().map_err(|_| scope::refuse(Location::Header, "it holds characters beyond ASCII."))?;
+    let value = first.to_str().map_err(|_| scope::refuse(Location::Header, "it contains non-ASCII characters."))?;
     Ok(Some(value.trim()).filter(|value| !value.is_empty()))
 }
 

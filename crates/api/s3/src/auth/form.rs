@@ -84,7 +84,7 @@ impl Authenticator {
         scope.check_names(self.region.as_deref(), &[Service::S3], Location::Header)?;
         if !date.starts_with(&scope.date) {
             return Err(Error::invalid_argument(
-                "X-Amz-Date is of another day than X-Amz-Credential",
+                "The date in X-Amz-Date does not match the date in X-Amz-Credential",
                 "X-Amz-Date",
                 date,
             ));

@@ -32,8 +32,8 @@ pub(crate) const SECRET_KEY: &str = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
 /// Returns a credential of the root account.
 pub(crate) fn credential(access_key: &str, secret_key: &str) -> Credential {
     Credential {
-        access_key: AccessKey::parse(access_key).expect("keys of tests are well-formed"),
-        secret_key: SecretKey::parse(secret_key).expect("secrets of tests are well-formed"),
+        access_key: AccessKey::parse(access_key).expect("test access keys are well-formed"),
+        secret_key: SecretKey::parse(secret_key).expect("test secret keys are well-formed"),
         account: Account::root(),
     }
 }
@@ -131,7 +131,7 @@ fn parse_head(input: &[u8]) -> Option<Parts> {
 }
 
 fn is_permitted(head: &Parts, authenticator: &Authenticator) -> bool {
-    let query = Query::parse(head.uri.query().unwrap_or_default()).expect("it was read before");
+    let query = Query::parse(head.uri.query().unwrap_or_default()).expect("the query was already parsed once");
     let Ok(Some(claim)) = authenticator.claim(head, &query, &[Service::S3], None) else { return false };
     let known = Known::root(credential(ACCESS_KEY, SECRET_KEY));
     authenticator.verify(claim, head, &query, Arc::new(known)).is_ok()
@@ -149,9 +149,9 @@ fn check_canonical(head: &Parts, query: &Query) {
     let expected = reference(head, &names, "UNSIGNED-PAYLOAD");
     assert_eq!(String::from_utf8_lossy(canonical.as_bytes()), String::from_utf8_lossy(&expected));
     if let Some(respelled) = respelled(head, query) {
-        let query = Query::parse(respelled.uri.query().unwrap_or_default()).expect("it was encoded");
+        let query = Query::parse(respelled.uri.query().unwrap_or_default()).expect("the query was just encoded");
         let again = CanonicalRequest::new(&respelled, &query, &names, "UNSIGNED-PAYLOAD");
-        assert_eq!(String::from_utf8_lossy(again.as_bytes()), String::from_utf8_lossy(&expected), "spelled otherwise");
+        assert_eq!(String::from_utf8_lossy(again.as_bytes()), String::from_utf8_lossy(&expected), "after re-encoding");
     }
 }
 
@@ -182,7 +182,7 @@ fn reference(head: &Parts, names: &[String], payload_hash: &str) -> Vec<u8> {
     let mut pairs: Vec<_> = segments
         .map(|segment| {
             let (name, value) = segment.split_once('=').unwrap_or((segment, ""));
-            let decode = |text: &str| decode(&text.replace('+', " ")).expect("the query was read");
+            let decode = |text: &str| decode(&text.replace('+', " ")).expect("the query was already parsed once");
             (encode(&decode(name), ""), encode(&decode(value), ""))
         })
         .filter(|(name, _)| name != "X-Amz-Signature")
@@ -263,7 +263,7 @@ impl Signer {
         let (signature, names) = (self.signature(&head, &names), names.join(";"));
         let value =
             format!("{algorithm} Credential={ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={signature}");
-        head.headers.insert(AUTHORIZATION, value.try_into().expect("names of headers are ASCII"));
+        head.headers.insert(AUTHORIZATION, value.try_into().expect("header names are ASCII"));
         head
     }
 

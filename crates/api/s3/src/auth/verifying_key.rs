@@ -12,7 +12,7 @@ impl VerifyingKey {
     /// Derives the public key from `secret` and its access key.
     pub(super) fn derive(access_key: &str, secret: &SecretKey) -> Self {
         let private = generate_signing_key(access_key, secret.expose());
-        let private = p256::SecretKey::from_slice(private.as_ref()).expect("the number is below the order");
+        let private = p256::SecretKey::from_slice(private.as_ref()).expect("the scalar is less than the curve order");
         let point = private.public_key().to_sec1_point(false);
         Self(point.as_bytes().try_into().expect("an uncompressed point has 65 bytes"))
     }

@@ -160,7 +160,7 @@ impl Claim<'_> {
         }
         let streams = |value: &http::HeaderValue| value.as_bytes().starts_with(b"STREAMING-");
         if head.headers.get(payload::CONTENT_SHA256).is_some_and(streams) {
-            let message = "Bodies in chunks need AWS4-HMAC-SHA256.";
+            let message = "Chunked uploads require AWS4-HMAC-SHA256.";
             return Err(Error::with_message(ErrorCode::AccessDenied, message));
         }
         match self.expires {

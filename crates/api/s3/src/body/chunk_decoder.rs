@@ -102,7 +102,7 @@ impl ChunkDecoder {
                         continue;
                     };
                     if !line.is_empty() {
-                        return Err(BodyError::Malformed("a chunk is longer than its header says"));
+                        return Err(BodyError::Malformed("a chunk is longer than its declared size"));
                     }
                     self.check_chunk(signed)?;
                     self.state = State::Header;
@@ -117,7 +117,7 @@ impl ChunkDecoder {
                     self.spare_size -= 1;
                     input.advance(1);
                 }
-                State::Complete => return Err(BodyError::Malformed("bytes follow the last chunk")),
+                State::Complete => return Err(BodyError::Malformed("unexpected data follows the last chunk")),
             }
         }
         Ok(None)
@@ -159,7 +159,7 @@ impl ChunkDecoder {
         self.remaining_size = self
             .remaining_size
             .checked_sub(size)
-            .ok_or(BodyError::Malformed("the chunks hold more bytes than x-amz-decoded-content-length says"))?;
+            .ok_or(BodyError::Malformed("the total size of the chunks exceeds x-amz-decoded-content-length"))?;
         let signed = if self.signer.is_some() {
             let signature = extension.strip_prefix("chunk-signature=").ok_or(BodyError::ChunkSignature)?;
             Some(SignedChunk { hasher: Box::new(Context::new(&SHA256)), signature: signature.to_owned() })
@@ -194,7 +194,7 @@ impl ChunkDecoder {
             return Ok(());
         }
         if !self.trailers_allowed {
-            return Err(BodyError::Malformed("trailers follow the last chunk but none were announced"));
+            return Err(BodyError::Malformed("trailers follow the last chunk but none were declared"));
         }
         let (name, value) = line.split_once(':').ok_or(BodyError::Malformed("a trailer has no colon"))?;
         if TRAILERS_MAX <= self.trailers.len() {

@@ -61,7 +61,7 @@ fn decode(mode: Mode, size: u64, wire: &[u8], piece: usize) -> Result<(Vec<u8>, 
         let mut input = Bytes::copy_from_slice(piece);
         while let Some(data) = decoder.decode(&mut input)? {
             decoded.extend_from_slice(&data);
-            assert!(decoded.len() as u64 <= size, "more than was declared");
+            assert!(decoded.len() as u64 <= size, "decoded more bytes than declared");
         }
     }
     let trailers = decoder.finish()?;

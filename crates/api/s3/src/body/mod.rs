@@ -183,7 +183,7 @@ impl RequestBody {
         // An unannounced trailer would never be verified.
         let announced = self.checksum_trailer.map(checksum::header_name);
         if self.trailers.iter().any(|(name, _)| Some(name.as_str()) != announced) {
-            return Err(BodyError::Malformed("a trailer is not the one that x-amz-trailer announces"));
+            return Err(BodyError::Malformed("a trailer does not match the x-amz-trailer header"));
         }
         Ok(())
     }

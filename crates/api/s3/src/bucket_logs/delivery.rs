@@ -49,7 +49,7 @@ impl Frontend {
     pub async fn flush_logs(&self) {
         tokio::select! {
             () = self.deliver_due(Due::Now) => {}
-            () = self.env.clock.sleep(LAST_PATIENCE) => tracing::warn!("the last logs of buckets were not delivered in time"),
+            () = self.env.clock.sleep(LAST_PATIENCE) => tracing::warn!("final access log delivery timed out"),
         }
     }
 
@@ -71,7 +71,7 @@ impl Frontend {
         let outcome = self.deliver(bucket, lines).await;
         if let Err(error) = &outcome {
             let (name, target) = (bucket.name.as_str(), bucket.logging.target.as_str());
-            tracing::warn!(bucket = name, target, lines = lines.len(), %error, "the log of a bucket cannot be delivered");
+            tracing::warn!(bucket = name, target, lines = lines.len(), %error, "cannot deliver a bucket access log");
             metrics::counter!("stonecrop_bucket_log_failures_total").increment(1);
         }
         match outcome.map_err(|error| error.code()) {

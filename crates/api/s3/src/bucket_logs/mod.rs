@@ -123,7 +123,7 @@ impl BucketLogs {
     /// Releases `size` bytes of taken lines from the memory limit.
     fn settle(&self, size: usize) {
         let mut waiting = self.waiting.lock();
-        waiting.size = waiting.size.checked_sub(size).expect("what is settled was taken");
+        waiting.size = waiting.size.checked_sub(size).expect("the released size was reserved earlier");
     }
 
     /// Requeues lines whose delivery has failed.

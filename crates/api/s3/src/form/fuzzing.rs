@@ -54,7 +54,10 @@ fn read(content_type: &str, body: &[u8], piece: usize) -> Result<Read, ErrorCode
     run(async {
         let form = fields::form(content_type, body).map_err(|error| error.code())?;
         let found = Fields::read(form, "photos").await.map_err(|error| error.code());
-        assert!(taken.load(Ordering::Relaxed) < HEAD_SIZE_MAX + piece.max(64 * 1024), "taken in before the file");
+        assert!(
+            taken.load(Ordering::Relaxed) < HEAD_SIZE_MAX + piece.max(64 * 1024),
+            "too many bytes read before the file"
+        );
         let (fields, file) = found?;
         let headers = fields.to_headers().map_err(|error| error.code());
         Ok((fields.into_pairs(), headers, read_file(File::new(file, 0..=u64::MAX).0).await))
@@ -90,7 +93,7 @@ fn run<T>(work: impl Future<Output = T>) -> T {
             return found;
         }
     }
-    panic!("the form hangs");
+    panic!("parsing the form did not finish");
 }
 
 /// Fuzzes POST policies. `input` is a line of fields in query syntax, followed by a policy.
@@ -117,7 +120,7 @@ pub fn form_policy(input: &[u8]) {
         return;
     }
     let forged = "a name that no policy has by chance, \u{1f332}";
-    assert!(!accepts(&[&pairs[..], &[(forged, "")]].concat()), "another field");
+    assert!(!accepts(&[&pairs[..], &[(forged, "")]].concat()), "an extra field was accepted");
     for (name, value) in fixed(json) {
         let changed = format!("{value}!");
         assert!(!accepts(&[&pairs[..], &[(&name, &changed)]].concat()) || name == "bucket", "{name} was changed");
@@ -165,8 +168,8 @@ fn reference(json: &[u8], fields: &BTreeMap<String, String>) -> Option<()> {
 
 /// Returns the fields that have an exact-match condition, with their values.
 fn fixed(json: &[u8]) -> Vec<(String, String)> {
-    let policy: Value = serde_json::from_slice(json).expect("it was read before");
-    let conditions = policy["conditions"].as_array().expect("it was read before");
+    let policy: Value = serde_json::from_slice(json).expect("the policy was already parsed once");
+    let conditions = policy["conditions"].as_array().expect("the policy was already parsed once");
     let fixed = conditions.iter().filter_map(Value::as_object).flatten();
     fixed.map(|(name, value)| (name.to_lowercase(), value.as_str().unwrap_or_default().to_owned())).collect()
 }

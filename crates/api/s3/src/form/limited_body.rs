@@ -16,7 +16,7 @@ const PIECE_SIZE_MAX: usize = 64 * 1024;
 pub(super) const HEAD_SIZE_MAX: usize = 2 * PIECE_SIZE_MAX;
 
 /// The error for a body that exceeds this limit.
-pub(super) const TOO_MUCH: BodyError = BodyError::Malformed("too much comes before the file of a form");
+pub(super) const TOO_MUCH: BodyError = BodyError::Malformed("the form data before the file is too large");
 
 /// A flag by which the form reader signals to its [`LimitedBody`] that the file has started, which lifts the size
 /// limit.

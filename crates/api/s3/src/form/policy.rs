@@ -50,7 +50,7 @@ impl Policy {
             Some(Value::String(text)) => {
                 timestamp::parse_any(&text).ok_or_else(|| invalid(format!("Invalid 'expiration' value: '{text}'")))?
             }
-            Some(_) => return Err(invalid("'expiration' must be a text.")),
+            Some(_) => return Err(invalid("'expiration' must be a string.")),
             None => return Err(invalid("Policy missing expiration.")),
         };
         let listed = match document.remove("conditions") {
@@ -70,14 +70,14 @@ impl Policy {
         match condition {
             Value::Object(fields) if !fields.is_empty() => self.add_equalities(fields),
             Value::Array(words) => self.add_comparison(&words),
-            _ => Err(invalid("Invalid Condition: it is neither an object with a field nor a list.")),
+            _ => Err(invalid("Invalid Condition: a condition must be a non-empty object or a list.")),
         }
     }
 
     fn add_equalities(&mut self, fields: Map<String, Value>) -> Result<()> {
         for (field, value) in fields {
             let Value::String(value) = value else {
-                return Err(invalid(format!("Invalid Simple-Condition: the value of '{field}' must be a text.")));
+                return Err(invalid(format!("Invalid Simple-Condition: the value of '{field}' must be a string.")));
             };
             self.conditions.push(Condition::Equals { field: field.to_lowercase(), value });
         }
@@ -86,18 +86,20 @@ impl Policy {
 
     fn add_comparison(&mut self, words: &[Value]) -> Result<()> {
         let [Value::String(operator), left, right] = words else {
-            return Err(invalid("Invalid Condition: a list holds an operator and two more values."));
+            return Err(invalid("Invalid Condition: a list must contain an operator and two operands."));
         };
         let operator = operator.to_lowercase();
         if operator == "content-length-range" {
             let (Some(min), Some(max)) = (whole_number(left), whole_number(right)) else {
-                return Err(invalid("Invalid content-length-range: both limits must be whole numbers."));
+                return Err(invalid("Invalid content-length-range: both limits must be non-negative integers."));
             };
             self.sizes = Some(min..=max);
             return Ok(());
         }
         let (Some(field), Some(value)) = (left.as_str().and_then(|left| left.strip_prefix('$')), right.as_str()) else {
-            return Err(invalid("Invalid Condition: a field is written '$name', and its value as a text."));
+            return Err(invalid(
+                "Invalid Condition: the field must have the form '$name', and its value must be a string.",
+            ));
         };
         let (field, value) = (field.to_lowercase(), value.to_owned());
         self.conditions.push(match operator.as_str() {

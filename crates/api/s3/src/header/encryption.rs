@@ -172,14 +172,14 @@ fn context(text: &str) -> Result<String> {
     let map =
         STANDARD.decode(text).ok().and_then(|json| serde_json::from_slice::<BTreeMap<String, String>>(&json).ok());
     let map = map.ok_or_else(|| Error::invalid_argument(message, CONTEXT, text))?;
-    Ok(serde_json::to_string(&map).expect("a map of strings is JSON"))
+    Ok(serde_json::to_string(&map).expect("a map of strings serializes to JSON"))
 }
 
 fn flag(text: &str) -> Result<bool> {
     match text {
         _ if text.eq_ignore_ascii_case("true") => Ok(true),
         _ if text.eq_ignore_ascii_case("false") => Ok(false),
-        _ => Err(Error::invalid_argument("The value is neither true nor false", BUCKET_KEY, text)),
+        _ => Err(Error::invalid_argument("The value must be true or false", BUCKET_KEY, text)),
     }
 }
 

@@ -116,7 +116,7 @@ pub(crate) fn write_hold(object: &Object, headers: &mut HeaderMap) {
 
 /// Returns the error for an event hold. Ignoring the hold would make an unprotected object appear protected.
 pub(crate) fn event_hold_missing() -> Error {
-    let message = "Event holds are not implemented: use a retention, or a legal hold until the event";
+    let message = "Event holds are not implemented: use a retention period, or set a legal hold until the event occurs";
     Error::with_message(ErrorCode::NotImplemented, message)
 }
 

@@ -144,7 +144,14 @@ pub(crate) fn check_received(content: &replication_wire::Content) -> Result<()> 
     let is_valid = size <= 16 * USER_SIZE_MAX
         && content.headers.keys().all(|name| STANDARD.contains(&name.as_str()))
         && content.storage_class.as_deref().is_none_or(|class| STORAGE_CLASSES.contains(&class));
-    if is_valid { Ok(()) } else { Err(Error::with_message(ErrorCode::InvalidArgument, "No object has such headers")) }
+    if is_valid {
+        Ok(())
+    } else {
+        Err(Error::with_message(
+            ErrorCode::InvalidArgument,
+            "The object has an unsupported header or storage class, or its metadata is too large",
+        ))
+    }
 }
 
 /// Writes the stored metadata of `object` into the headers of a response.

@@ -20,7 +20,7 @@ use crate::error::{Error, Result};
 ///
 /// `InvalidArgument` if it is repeated or contains non-ASCII characters.
 pub(crate) fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>> {
-    let refused = |_| Error::invalid_argument("A header is not visible ASCII", name, "");
+    let refused = |_| Error::invalid_argument("The header must contain only visible ASCII characters", name, "");
     only(headers, name)?.map(|value| value.to_str().map(str::trim).map_err(refused)).transpose()
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn single<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<O
 ///
 /// `InvalidArgument` if it is repeated or not UTF-8.
 pub(crate) fn single_utf8<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a str>> {
-    let refused = |_| Error::invalid_argument("A header is not UTF-8", name, "");
+    let refused = |_| Error::invalid_argument("The header must be valid UTF-8", name, "");
     only(headers, name)?.map(|value| str::from_utf8(value.as_bytes().trim_ascii()).map_err(refused)).transpose()
 }
 
@@ -38,7 +38,7 @@ fn only<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a Hea
     let mut values = headers.get_all(name).iter();
     let Some(value) = values.next() else { return Ok(None) };
     if values.next().is_some() {
-        return Err(Error::invalid_argument("A header that may occur once is repeated", name, ""));
+        return Err(Error::invalid_argument("The header must not be repeated", name, ""));
     }
     Ok(Some(value))
 }

@@ -31,7 +31,7 @@ pub(crate) fn check_second_factor(headers: &HeaderMap) -> Result<()> {
     if !headers.contains_key("x-amz-mfa") {
         return Ok(());
     }
-    let message = "The code in x-amz-mfa proves nothing: there are no second factors here";
+    let message = "The code in x-amz-mfa cannot be verified: this server does not support multi-factor authentication";
     Err(Error::with_message(ErrorCode::AccessDenied, message))
 }
 

@@ -19,6 +19,6 @@ pub(crate) fn requested(headers: &HeaderMap) -> Result<BTreeMap<String, String>>
 
 /// Writes `tags` into the request headers, so that policy conditions see them as they would in a PutObject.
 pub(crate) fn show(headers: &mut HeaderMap, tags: &BTreeMap<String, String>) {
-    let tags = HeaderValue::try_from(to_header(tags)).expect("what is percent-encoded is visible ASCII");
+    let tags = HeaderValue::try_from(to_header(tags)).expect("percent-encoded text is visible ASCII");
     headers.insert(TAGGING, tags);
 }

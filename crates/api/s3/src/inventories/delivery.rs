@@ -52,7 +52,7 @@ pub(super) async fn deliver(
     if source.bucket.shadow.is_some() {
         return Err(Error::with_message(
             ErrorCode::InvalidBucketState,
-            "The bucket has a shadow, and may lack objects",
+            "The bucket has a migration source, so the report could be incomplete",
         ));
     }
     let layout = Layout {
@@ -72,7 +72,7 @@ pub(super) async fn deliver(
     let snapshot = past.find(bucket, &name).await?.bucket;
     let outcome = delivery.write(&snapshot, report).await;
     if let Err(error) = frontend.store.buckets().delete(&snapshot).await {
-        tracing::debug!(snapshot = snapshot.name, %error, "the snapshot of a report is left to expire");
+        tracing::debug!(snapshot = snapshot.name, %error, "cannot delete an inventory snapshot; it will expire");
     }
     outcome
 }
@@ -119,11 +119,12 @@ impl Delivery<'_> {
         let target = self.frontend.bucket_access(&wanted.bucket).await?;
         let denied = |message| Error::with_message(ErrorCode::AccessDenied, message);
         if wanted.account.is_some() && wanted.account != Account::account_id_of(&target.bucket.owner) {
-            return Err(denied("The destination does not belong to AccountId"));
+            return Err(denied("The destination bucket is not owned by the account in AccountId"));
         }
         let deliverer = Deliverer { service: SERVICE, headers: &self.headers };
-        check_delivery(deliverer, (name, owner), &target, key, self.frontend.env.clock.now())
-            .map_err(|_| denied("The policy of the destination does not let s3.amazonaws.com write for this source"))?;
+        check_delivery(deliverer, (name, owner), &target, key, self.frontend.env.clock.now()).map_err(|_| {
+            denied("The destination bucket policy does not allow s3.amazonaws.com to write for this source bucket")
+        })?;
         Ok(target)
     }
 }

@@ -31,7 +31,7 @@ impl Frontend {
         loop {
             self.env.clock.sleep((self.config.lifecycle_day / 10).min(PAUSE_MAX)).await;
             if let Err(error) = visit_buckets(self).await {
-                tracing::debug!(%error, "buckets cannot be listed for their inventories");
+                tracing::debug!(%error, "cannot list buckets for inventory reports");
             }
         }
     }
@@ -72,7 +72,7 @@ async fn visit_buckets(frontend: &Frontend) -> Result<()> {
         let mut page = frontend.store.buckets().list("", Some(&after), PAGE_SIZE).await?;
         for bucket in page.iter().filter(|bucket| bucket.configured != Hlc::ZERO) {
             if let Err(error) = visit_bucket(frontend, bucket).await {
-                tracing::warn!(bucket = bucket.name, %error, "the inventories of a bucket cannot be scheduled");
+                tracing::warn!(bucket = bucket.name, %error, "cannot schedule the inventory reports of a bucket");
             }
         }
         let Some(last) = page.pop() else { break };
@@ -104,7 +104,7 @@ async fn report(frontend: &Frontend, bucket: &Bucket, due: &Scheduled) -> Result
         }
         Err(error) => {
             let destination = &due.inventory.destination.bucket;
-            tracing::warn!(bucket = bucket.name, id, destination, %error, "an inventory report cannot be delivered");
+            tracing::warn!(bucket = bucket.name, id, destination, %error, "cannot deliver an inventory report");
             next.note_failure(frontend.env.clock.now(), day);
             "failed"
         }

@@ -116,7 +116,7 @@ impl Wanted {
             None => false,
             Some(value) if value.eq_ignore_ascii_case("false") => false,
             Some(value) if value.eq_ignore_ascii_case("true") => true,
-            Some(other) => return Err(Error::invalid_argument("Must be true or false", LOCK, other)),
+            Some(other) => return Err(Error::invalid_argument("The value must be true or false", LOCK, other)),
         };
         let parse = |name| {
             let refused = || Error::invalid_argument("Invalid x-amz-object-ownership header", OWNERSHIP, name);

@@ -202,7 +202,7 @@ pub(super) async fn get_bucket_website(_: &Frontend, request: Request) -> Result
 /// PutBucketWebsite. Fails if the server has no website domain.
 pub(super) async fn put_bucket_website(frontend: &Frontend, mut request: Request) -> Result<Response> {
     if frontend.config.website_domains.is_empty() {
-        let message = "This server serves no websites: it was started without --website-domain.";
+        let message = "Website hosting is disabled: the server was started without --website-domain.";
         return Err(Error::with_message(ErrorCode::NotImplemented, message));
     }
     put::<Website>(frontend, &mut request, |_, _| Ok(())).await?;

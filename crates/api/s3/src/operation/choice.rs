@@ -206,10 +206,10 @@ fn choose_for_object(call: &Call<'_>) -> Result<Operation> {
         _ if has("select") => Err(method_not_allowed(method, "OBJECT")),
         "POST" if has("restore") => Ok(Operation::RestoreObject),
         _ if has("restore") => Err(method_not_allowed(method, "OBJECT")),
-        "GET" if has("torrent") => Err(Error::with_message(ErrorCode::NoSuchKey, "There is no torrent of any object")),
+        "GET" if has("torrent") => Err(Error::with_message(ErrorCode::NoSuchKey, "Torrents are not supported")),
         "GET" if has("part") && part => Ok(Operation::GetPart),
         "GET" if has("part") => {
-            let message = "This operation needs both partNumber and uploadId.";
+            let message = "This operation requires both partNumber and uploadId.";
             Err(Error::with_message(ErrorCode::InvalidArgument, message))
         }
         "GET" if has("uploadId") => Ok(Operation::ListParts),
@@ -223,7 +223,7 @@ fn choose_for_object(call: &Call<'_>) -> Result<Operation> {
         "PUT" if part && *copies => Ok(Operation::UploadPartCopy),
         "PUT" if part => Ok(Operation::UploadPart),
         "PUT" if has("uploadId") || has("partNumber") => {
-            let message = "This operation does not accept a query-string with one of partNumber and uploadId alone.";
+            let message = "This operation requires both partNumber and uploadId.";
             Err(Error::with_message(ErrorCode::InvalidArgument, message))
         }
         "PUT" if has("encryption") => Ok(Operation::UpdateObjectEncryption),

@@ -124,7 +124,7 @@ fn encode(entries: Vec<Entry>, outcomes: Vec<store::Result<Deleted>>, quiet: boo
     let mut document = Writer::new("DeleteResult");
     for Entry { key, version, deletion } in entries {
         let outcome = deletion.and_then(|_| {
-            let outcome = outcomes.next().expect("the store answers for every key it was given");
+            let outcome = outcomes.next().expect("the store returns an outcome for every key");
             ignore_missing(outcome)
         });
         context.deletion(&key, version.as_deref(), outcome.as_ref().err());

@@ -34,7 +34,7 @@ pub(super) async fn put_notifications(frontend: &Frontend, mut request: Request)
 /// `GET ?stonecrop-changes`.
 pub(super) async fn read_changes(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&["after", "max-keys"])?;
-    let invalid = |text| Error::invalid_argument("Must be the cursor of a change, or now", "after", text);
+    let invalid = |text| Error::invalid_argument("The value must be a change feed cursor or 'now'", "after", text);
     let start = match request.query.get("after") {
         None => Start::Oldest,
         Some("now") => Start::Now,

@@ -176,7 +176,7 @@ fn encode(frontend: &Frontend, request: &Request, wanted: &GetRequest, selection
             return Err(Error::with_message(ErrorCode::InvalidRequest, message));
         }
         let value = HeaderValue::try_from(value)
-            .map_err(|_| Error::invalid_argument("The value cannot be a header", parameter, value))?;
+            .map_err(|_| Error::invalid_argument("The value is not a valid header value", parameter, value))?;
         headers.insert(name, value);
     }
     Ok(found)

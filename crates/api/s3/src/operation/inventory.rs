@@ -34,7 +34,7 @@ async fn decode(frontend: &Frontend, request: &mut Request) -> Result<Inventory>
     digest::check_declared(&request.headers, &mut request.body, &body)?;
     let inventory = Inventory::parse(&body)?;
     if inventory.id != request.required("id")? {
-        return Err(Error::invalid_argument("The Id of the document is not that of the request", "Id", inventory.id));
+        return Err(Error::invalid_argument("The Id in the body does not match the id parameter", "Id", inventory.id));
     }
     Ok(inventory)
 }

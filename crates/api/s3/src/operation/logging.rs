@@ -44,7 +44,7 @@ async fn checked(frontend: &Frontend, source: &Bucket, logging: &Logging) -> Res
     let now = frontend.env.clock.now();
     bucket_logs::check_target((&source.name, &source.owner), &target, &logging.prefix, now)?;
     if target.settings.payer == Some(Payer::Requester) {
-        return Err(refused("The target bucket for logging must not have requesters pay"));
+        return Err(refused("The target bucket for logging must not have Requester Pays enabled"));
     }
     if target.bucket.lock.is_some_and(|lock| lock.default.is_some()) {
         return Err(refused("The target bucket for logging must not have a default retention"));

@@ -63,16 +63,16 @@ fn source(request: &Request) -> Result<String> {
         Some((bucket, key)) if bucket == request.bucket() => key,
         None => path,
         Some(_) => {
-            let message = "The source of a rename must be in the bucket of its destination: bucket/key";
+            let message = "The rename source must be in the same bucket as the destination: bucket/key";
             return Err(Error::invalid_argument(message, NAME, text));
         }
     };
     if key.is_empty() {
-        return Err(Error::invalid_argument("The source of a rename must name a key: bucket/key", NAME, text));
+        return Err(Error::invalid_argument("The rename source must include a key: bucket/key", NAME, text));
     }
     check_key(key)?;
     if key == request.key() {
-        let message = "An object cannot be renamed to the name that it has";
+        let message = "An object cannot be renamed to its current key";
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
     Ok(key.to_owned())
@@ -83,6 +83,6 @@ fn token(headers: &HeaderMap) -> Result<Option<String>> {
     const NAME: &str = "x-amz-client-token";
     let Some(text) = single(headers, NAME)? else { return Ok(None) };
     let valid = (1..=TOKEN_SIZE_MAX).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
-    let message = "A client token has 1 to 64 visible ASCII characters";
+    let message = "The client token must have 1 to 64 visible ASCII characters";
     if valid { Ok(Some(text.to_owned())) } else { Err(Error::invalid_argument(message, NAME, text)) }
 }

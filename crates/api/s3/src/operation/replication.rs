@@ -48,7 +48,7 @@ pub(super) async fn get_replication_status(frontend: &Frontend, request: Request
         let mut warnings = frontend.sites.kept_settings(request.found(), target).await?;
         if !request.flag("keep-deleted")? {
             let counted = frontend.sites.removal_warning(request.found(), target).await;
-            let failed = |error| Some(format!("the versions that only the target has could not be counted: {error}"));
+            let failed = |error| Some(format!("cannot count the versions that exist only on the target: {error}"));
             warnings.extend(counted.unwrap_or_else(failed));
         }
         return Ok(response::json(&warnings));
@@ -95,7 +95,8 @@ pub(super) async fn change_replication(frontend: &Frontend, request: Request) ->
 async fn pair(frontend: &Frontend, request: Request, site: &str) -> Result<Response> {
     request.caller.require_operator()?;
     if !request.flag("two-way")? || request.flag("keep-deleted")? || request.flag("overwrite")? {
-        let message = "last-writer-wins needs two-way, which goes with neither keep-deleted nor overwrite";
+        let message =
+            "last-writer-wins requires two-way, and two-way cannot be combined with keep-deleted or overwrite";
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
     let overwrites =
@@ -120,7 +121,7 @@ pub(super) async fn change_site(frontend: &Frontend, mut request: Request) -> Re
     }
     let body = request.body.read_whole(&frontend.buffered_bodies, SITE_SIZE_MAX).await?;
     // The parser's error message might quote the secret key.
-    let malformed = |_| Error::with_message(ErrorCode::InvalidRequest, "The body is not the JSON of a site");
+    let malformed = |_| Error::with_message(ErrorCode::InvalidRequest, "The body is not a valid JSON site definition");
     Ok(response::json(&frontend.sites.add(serde_json::from_slice(&body).map_err(malformed)?).await?))
 }
 
@@ -131,7 +132,7 @@ fn check_uses_sites(frontend: &Frontend, request: &Request) -> Result<()> {
         return Ok(());
     }
     if request.caller.account != Account::root() {
-        return Err(Error::with_message(ErrorCode::AccessDenied, "Only the account of the cluster may use its sites."));
+        return Err(Error::with_message(ErrorCode::AccessDenied, "Only the root account may use replication sites."));
     }
     frontend.check_bucket(request, request.access(), Action::ExportBucket)?;
     frontend.check_reads_all(request, request.access())
@@ -142,5 +143,8 @@ fn check_target(request: &Request, rule: &ReplicationRule) -> Result<()> {
     if rule.bucket == request.bucket() || request.caller.is_operator() {
         return Ok(());
     }
-    Err(Error::with_message(ErrorCode::AccessDenied, "Only the root user may replicate to a bucket of another name."))
+    Err(Error::with_message(
+        ErrorCode::AccessDenied,
+        "Only the root user may replicate to a bucket with a different name.",
+    ))
 }

@@ -40,7 +40,10 @@ pub(super) async fn select_object_content(frontend: &Frontend, mut request: Requ
     let rest = stream::unfold(Some((messages, clock)), move |running| async move {
         let (mut messages, clock) = running?;
         if end < clock.monotonic() {
-            return Some((Err(Error::with_message(ErrorCode::RequestTimeout, "A query may take an hour")), None));
+            return Some((
+                Err(Error::with_message(ErrorCode::RequestTimeout, "The query exceeded the time limit of one hour")),
+                None,
+            ));
         }
         Some((next(&mut messages, &*clock).await?, Some((messages, clock))))
     });

@@ -96,7 +96,7 @@ pub(super) async fn list_multipart_uploads(frontend: &Frontend, request: Request
         if account.as_ref().is_none_or(|account: &Account| account.canonical_id() != owner) {
             account = Some(frontend.account(&owner).await?);
         }
-        let account = account.as_ref().expect("found above");
+        let account = account.as_ref().expect("the account was loaded above");
         write_owner(&mut document, "Initiator", account);
         write_owner(&mut document, "Owner", account);
         document.text("StorageClass", metadata::storage_class_name(upload.storage_class.as_deref()));

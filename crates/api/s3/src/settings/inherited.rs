@@ -24,7 +24,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 
 /// The configuration that holds the [`Inheritance`].
-const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("not zero");
+const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("the kind is not zero");
 
 /// Whether a request may apply offered values.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -188,7 +188,7 @@ impl<'a> Heir<'a> {
             self.state.adopted.retain(|adopted| Some(*adopted) != stamp);
         }
         for difference in comparison.differences.iter_mut().filter(|difference| difference.is_pending) {
-            let note = "the root user applies it by repeating the promotion".to_owned();
+            let note = "to apply it, repeat the promotion as the root user".to_owned();
             (difference.is_pending, difference.note) = (false, note);
         }
         self.save().await?;
@@ -203,9 +203,10 @@ impl<'a> Heir<'a> {
             note: note.to_owned(),
         };
         let Some(offer) = &self.state.offer else {
-            let unknown = differing("all settings", "the source has sent none, so this bucket has only its own");
+            let unknown = differing("all settings", "the source has sent no settings, so this bucket has only its own");
             let aside = KINDS.into_iter().filter(|(kind, _)| self.state.set_aside.contains_key(kind));
-            let pending = aside.map(|(_, name)| Difference { is_pending: true, ..differing(name, "the bucket's own") });
+            let pending =
+                aside.map(|(_, name)| Difference { is_pending: true, ..differing(name, "the bucket's own value") });
             return Comparison { stamp: None, differences: pending.chain(self.binding.map(|_| unknown)).collect() };
         };
         let mut differences = Vec::new();
@@ -224,7 +225,7 @@ impl<'a> Heir<'a> {
                 differences.push(Difference { is_pending: true, ..differing(name, note.as_deref().unwrap_or("none")) });
             }
         }
-        differences.extend(offer.omitted.iter().map(|name| differing(name, "they are not replicated")));
+        differences.extend(offer.omitted.iter().map(|name| differing(name, "not replicated")));
         Comparison { stamp: Some(offer.stamp()), differences }
     }
 
@@ -345,21 +346,21 @@ impl<'a> Heir<'a> {
         let kept = |value: Option<Value>, reason: &str| {
             let is_public = value.as_ref().is_some_and(|value| translation::is_public(kind, value, &self.bucket.name));
             let public = if is_public { ", which allows public access" } else { "" };
-            let note = value.as_ref().map(|_| format!("this bucket keeps its own{public}; {reason}"));
+            let note = value.as_ref().map(|_| format!("this bucket keeps its own value{public}; {reason}"));
             Outcome { value, note }
         };
         match (self.offered(kind).await, self.is_own(kind)) {
             (Some(Ok(value)), is_own) if !is_own || current.as_ref() == Some(&value) => {
                 Outcome { value: Some(value), note: None }
             }
-            (Some(_), true) => kept(current, "the source has another value"),
-            (None, true) => kept(current, "the source has none"),
-            (None | Some(Ok(_)), false) => kept(aside, "the source has none"),
+            (Some(_), true) => kept(current, "the source has a different value"),
+            (None, true) => kept(current, "the source has no value"),
+            (None | Some(Ok(_)), false) => kept(aside, "the source has no value"),
             (Some(Err(error)), false) => {
                 // Without the key of the source, new objects must still not be stored as plain text.
                 let is_encryption = kind == BucketEncryption::KIND;
                 let fallback = is_encryption.then(|| Value::Document(translation::SSE_S3.to_owned()));
-                let note = format!("the value of the source cannot be used here: {}", error.message());
+                let note = format!("the source's value cannot be used on this site: {}", error.message());
                 // If a policy is rejected because of its Allow statements, its Deny statements must still apply.
                 let policy = self.renamed(kind).filter(|_| kind == BucketPolicy::KIND);
                 let denials = policy.and_then(|policy| translation::valid_denials(&policy, &self.bucket.name));
@@ -420,7 +421,7 @@ impl<'a> Heir<'a> {
         if self.binding == Some(binding) && now.is_some_and(|now| now.source == binding.source) {
             return Ok(());
         }
-        Err(Error::with_message(ErrorCode::InvalidBucketState, "The bucket was promoted, or has another source now"))
+        Err(Error::with_message(ErrorCode::InvalidBucketState, "The bucket was promoted, or its source has changed"))
     }
 
     async fn save(&mut self) -> Result<()> {

@@ -124,7 +124,7 @@ pub(crate) async fn read<D: Document>(store: &Store, bucket: &Bucket) -> Result<
     match D::parse(&stored, &bucket.name) {
         Ok(document) => Ok(Some(document)),
         Err(error) => {
-            tracing::error!(bucket = bucket.name, kind = D::KIND, %error, "a configuration of a bucket cannot be read");
+            tracing::error!(bucket = bucket.name, kind = D::KIND, %error, "cannot read a bucket configuration");
             Err(ErrorCode::InternalError.into())
         }
     }

@@ -38,8 +38,8 @@ pub(super) async fn check(
     let text = match (kind, value) {
         (RETENTION, Value::Retention((_, counts_years, count))) => {
             let count_max = if *counts_years { RETENTION_YEARS_MAX } else { 365 * RETENTION_YEARS_MAX };
-            require((1..=count_max).contains(count), "its period is out of range")?;
-            return require(bucket.lock.is_some(), "this bucket has no object lock");
+            require((1..=count_max).contains(count), "the retention period is out of range")?;
+            return require(bucket.lock.is_some(), "Object Lock is not enabled on this bucket");
         }
         (QUOTA, Value::Quota(_)) => return Ok(()),
         (_, Value::Document(text)) => text,
@@ -54,7 +54,10 @@ pub(super) async fn check(
                 return Ok(());
             };
             let target = frontend.store.buckets().find(&logging.target).await;
-            require(target.is_ok_and(|it| it.owner == bucket.owner), "the owner has no bucket for the logs here")
+            require(
+                target.is_ok_and(|it| it.owner == bucket.owner),
+                "the log target bucket is missing or has a different owner",
+            )
         }
         _ => Ok(()),
     }
@@ -107,8 +110,8 @@ pub(super) fn is_public(kind: u8, value: &Value, bucket: &str) -> bool {
 pub(super) fn consequence(kind: u8, value: &Value, bucket: &str) -> String {
     match (kind, value) {
         _ if is_public(kind, value, bucket) => "it allows public access".to_owned(),
-        (BucketPolicy::KIND, _) => "its principals now mean the users of this site".to_owned(),
-        (Lifecycle::KIND, _) => "enabled rules delete what is due".to_owned(),
+        (BucketPolicy::KIND, _) => "its principals now refer to the users of this site".to_owned(),
+        (Lifecycle::KIND, _) => "enabled rules delete expired objects".to_owned(),
         (_, Value::Retention((is_compliance, counts_years, count))) => {
             let mode = if *is_compliance { "COMPLIANCE" } else { "GOVERNANCE" };
             format!("{mode}, {count} {}", if *counts_years { "years" } else { "days" })

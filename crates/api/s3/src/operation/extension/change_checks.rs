@@ -42,7 +42,7 @@ pub(crate) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
     if excess.is_positive() {
         let amounts = [(excess.bytes, "bytes"), (excess.objects, "objects")].into_iter();
         let amounts: Vec<_> = amounts.filter(|it| 0 < it.0).map(|(amount, unit)| format!("{amount} {unit}")).collect();
-        let message = format!("This would exceed the quota of the bucket by at least {}", amounts.join(" and "));
+        let message = format!("This operation would exceed the bucket quota by at least {}", amounts.join(" and "));
         return Err(Error::with_message(ErrorCode::BucketQuotaExceeded, message));
     }
     if !request.flag("allow-unreadable")? {
@@ -105,7 +105,8 @@ pub(crate) fn encryption_warning(request: &Request, effects: &[Effect]) -> Optio
 
 fn refuse_blocked_encryption(request: &Request, effects: &[Effect]) -> Result<()> {
     let Some(key) = blocked_key(request, effects) else { return Ok(()) };
-    let message = format!("This would put {key} into the bucket, which blocks encryption with customers' keys (SSE-C)");
+    let message =
+        format!("This operation would add {key}, but the bucket blocks encryption with customer-provided keys (SSE-C)");
     Err(Error::with_message(ErrorCode::AccessDenied, message))
 }
 
@@ -130,7 +131,7 @@ async fn check_readable(
     let past = frontend.store.past();
     if let Some((object, cause)) = past.find_missing_shards(effects).await? {
         let message = format!(
-            "This would put unreadable objects into the bucket, such as {object}: {cause}. Bring the disks back, \
+            "This operation would add unreadable objects, such as {object}: {cause}. Bring the disks back online, \
              repair the objects from a backup or a replica, or pass --allow-unreadable"
         );
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
@@ -142,8 +143,8 @@ fn refuse_missing(MissingKeys { names, first_object }: MissingKeys) -> Result<()
     let Some(object) = first_object else { return Ok(()) };
     let names = Vec::from_iter(names).join(", ");
     let message = format!(
-        "This would put unreadable objects into the bucket, such as {object}. The server is missing these encryption \
-         keys: {names}. Give it the keys, or pass --allow-unreadable"
+        "This operation would add unreadable objects, such as {object}. The server is missing these encryption \
+         keys: {names}. Configure the keys, or pass --allow-unreadable"
     );
     Err(Error::with_message(ErrorCode::KmsNotFound, message))
 }
@@ -152,5 +153,5 @@ fn parse_growth(text: &str) -> Result<Growth> {
     let parse =
         |(bytes, objects): (&str, &str)| Some(Growth { bytes: bytes.parse().ok()?, objects: objects.parse().ok()? });
     let growth = text.split_once(',').and_then(parse);
-    growth.ok_or_else(|| Error::invalid_argument("Must be the value of the previous response", "checked", text))
+    growth.ok_or_else(|| Error::invalid_argument("The value must come from the previous response", "checked", text))
 }

@@ -21,8 +21,8 @@ const PAGE_SIZE: u16 = 1000;
 const SELECTING: [&str; 4] = ["key", "prefix", "after", "max-keys"];
 /// The parameters that restores and merges have in common.
 const CHANGING: [&str; 4] = ["undo", "dry-run", "checked", "allow-unreadable"];
-const LOST_BASE: &str = "a merge base is deleted. Each key that differs from the snapshot 'forked' and from the target \
-                         is a conflict. A key that the fork has changed back to that snapshot, or has added and \
+const LOST_BASE: &str = "a merge base was deleted. Each key that differs from the snapshot 'forked' and from the \
+                         target is a conflict. A key that the fork has changed back to that snapshot, or has added and \
                          deleted, is not merged";
 
 /// `GET ?stonecrop-diff`.
@@ -89,7 +89,9 @@ pub(crate) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
         Some("source") => Conflicts::Source,
         Some("target") => Conflicts::Target,
         Some("newest") => Conflicts::Newest,
-        Some(other) => return Err(Error::invalid_argument("Must be source, target or newest", "conflicts", other)),
+        Some(other) => {
+            return Err(Error::invalid_argument("The value must be source, target or newest", "conflicts", other));
+        }
     };
     let undo = undo_name(&request)?;
     let from = request.required("from")?.to_owned();
@@ -138,7 +140,7 @@ fn undo_name(request: &Request) -> Result<Option<String>> {
         return Ok(None);
     }
     if let Some(checked) = request.query.get("checked") {
-        return Err(Error::invalid_argument("Only a dry run takes this parameter", "checked", checked));
+        return Err(Error::invalid_argument("This parameter is valid only in a dry run", "checked", checked));
     }
     chosen_name(request.bucket(), request.required("undo")?).map(Some)
 }

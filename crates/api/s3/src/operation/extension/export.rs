@@ -135,5 +135,9 @@ async fn read(store: &Store, snapshot: &Bucket, excerpt: Excerpt) -> store::Resu
     while let Some(chunk) = body.try_next().await? {
         bytes.extend_from_slice(&chunk);
     }
-    if bytes.len() as u64 == size { Ok(bytes.into()) } else { Err(store::Error::InvalidRequest("it has another size")) }
+    if bytes.len() as u64 == size {
+        Ok(bytes.into())
+    } else {
+        Err(store::Error::InvalidRequest("the size of the data read does not match the requested size"))
+    }
 }

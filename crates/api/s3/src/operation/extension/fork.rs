@@ -48,9 +48,10 @@ pub(crate) async fn create(
     fork.configurations.extend(source.settings.encryption.as_ref().map(stored));
     let name = fork.name.clone();
     match frontend.store.past().fork(&source.bucket, fork).await {
-        Err(store::Error::BucketExists) => {
-            Err(Error::with_message(ErrorCode::BucketAlreadyExists, "There is a bucket with the name of the fork."))
-        }
+        Err(store::Error::BucketExists) => Err(Error::with_message(
+            ErrorCode::BucketAlreadyExists,
+            "A bucket with the name of the fork already exists.",
+        )),
         Err(error) => Err(error.into()),
         Ok(()) => Ok(frontend.store.past().inherit_bases(&source.bucket, &name).await?),
     }

@@ -25,7 +25,7 @@ pub(crate) async fn get_part(frontend: &Frontend, mut request: Request) -> Resul
     let tells_checksum = checksum_mode.is_some_and(|mode| mode.eq_ignore_ascii_case("enabled"));
     let range = range::requested(&request.headers)?;
     let number = part_number(&request)?.ok_or_else(|| {
-        Error::invalid_argument("This operation needs both partNumber and uploadId.", "partNumber", "")
+        Error::invalid_argument("This operation requires both partNumber and uploadId.", "partNumber", "")
     })?;
 
     let part = frontend.store.uploads().get_part(request.found(), &upload_id(&request), number, range).await?;

@@ -100,7 +100,8 @@ pub(crate) async fn receive_version(frontend: &Frontend, request: Request) -> Re
 fn check_claim(frontend: &Frontend, request: &Request, claim: &Claim) -> Result<()> {
     let has_default = request.found().lock.is_some_and(|lock| lock.default.is_some());
     if has_default && claim.expected.is_none() && !claim.overwrites {
-        let message = "The target has a default retention, but a replica has only the retentions of its source.";
+        let message =
+            "The target bucket has a default retention, but a replica uses only the retention settings of its source.";
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
     }
     if claim.overwrites { check_replaces_all(frontend, request) } else { Ok(()) }
@@ -145,7 +146,7 @@ impl<'a> Receiver<'a> {
         let place = Hlc::from_bits(record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default());
         let is_ahead = self.frontend.env.clock.now().0 + AHEAD_MILLIS_MAX < place.millis().0;
         if (is_ahead || record.local.acl.is_some()) && !self.is_operator {
-            let message = "Only the root user may send an ACL, or a version id that is more than an hour ahead.";
+            let message = "Only the root user may send an ACL, or a version ID more than an hour in the future.";
             return Err(Error::with_message(ErrorCode::AccessDenied, message));
         }
         check_record(record)

@@ -29,7 +29,7 @@ pub(crate) fn requested(frontend: &Frontend, request: &Request, action: Action) 
     }
     let latest = frontend.env.clock.now().0 + AHEAD_MILLIS_MAX;
     let modified = timestamp::parse_rfc_3339(date).filter(|modified| modified.0 <= latest);
-    let message = "The date of a replica must be in RFC 3339 format, and not in the future";
+    let message = "The modification time of a replica must be in RFC 3339 format and not in the future";
     let modified = modified.ok_or_else(|| Error::invalid_argument(message, SOURCE_MTIME, date))?;
     let etag = single(headers, SOURCE_ETAG)?.map(parse_etag).transpose()?;
     Ok(Some(Replica { modified_millis: modified.0, etag, fill: None }))
@@ -48,5 +48,5 @@ fn parse_etag(text: &str) -> Result<Etag> {
     let bare = condition::unquote_etag(text);
     let is_plain = bare.bytes().all(|byte| byte.is_ascii_graphic() && !b"\",".contains(&byte));
     let etag = Etag::parse(bare).filter(|_| is_plain);
-    etag.ok_or_else(|| Error::invalid_argument("This is no entity tag", SOURCE_ETAG, text))
+    etag.ok_or_else(|| Error::invalid_argument("The value is not a valid ETag", SOURCE_ETAG, text))
 }

@@ -53,7 +53,7 @@ pub(crate) async fn read(
         (None, None | Some(1)) => 0..object.size,
         (None, Some(_)) => return Err(Error::NoSuchPart { count: 1 }),
     };
-    let position = |byte| usize::try_from(byte).expect("a short text");
+    let position = |byte| usize::try_from(byte).expect("the document is short");
     let bytes = Bytes::from(text).slice(position(range.start)..position(range.end));
     let body = Box::pin(stream::iter([Ok(bytes)]));
     Ok(ObjectReader { object, range, part: None, body })

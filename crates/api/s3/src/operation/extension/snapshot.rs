@@ -98,7 +98,7 @@ async fn set_term(frontend: &Frontend, request: Request, term: SnapshotTerm) -> 
     let (snapshot, expires) = (past.find(bucket, name).await?.bucket, matches!(term, SnapshotTerm::Expiry(Some(_))));
     past.set_term(&snapshot, term).await?;
     if expires {
-        log_if_pinned(&request, &snapshot, "given an expiry");
+        log_if_pinned(&request, &snapshot, "set to expire");
     }
     Ok(response::json(&encode(frontend, &past.find(bucket, name).await?, None)))
 }
@@ -111,8 +111,8 @@ pub(crate) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
         tracing::warn!(
             snapshot = changed.name,
             caller = request.caller.principal.caller_arn(),
-            "a snapshot that a replication or a backup has pinned was {change}: without it, the next run compares all \
-             objects, and a two-way replication brings back those that only one site has deleted"
+            "a snapshot pinned by replication or backup was {change}: without it, the next run compares all \
+             objects, and two-way replication restores objects that were deleted at only one site"
         );
     }
 }
@@ -134,11 +134,12 @@ pub(crate) async fn put_snapshot_schedule(frontend: &Frontend, request: Request)
 /// Validates a client-chosen name for a snapshot of `bucket`.
 pub(crate) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
     let message = if snapshot_name(&format!("{bucket}{SNAPSHOT_SEPARATOR}{name}")) != Some((bucket, name)) {
-        "The name of a snapshot has 1 to 40 of a-z, 0-9 and '-', with no '-' at an end and no two in a row."
+        "A snapshot name must have 1 to 40 characters from a-z, 0-9 and '-'. It must not start or end with '-', or \
+         contain '--'."
     } else if is_time_name(name) {
-        "Only the server calls a snapshot after a time. Choose another name."
+        "Snapshot names in timestamp format are reserved for the server. Choose another name."
     } else if Hold::is_name(name) {
-        "Only replication and backup call a snapshot so. Choose another name."
+        "This snapshot name is reserved for replication and backup. Choose another name."
     } else {
         return Ok(name.to_owned());
     };
@@ -150,7 +151,7 @@ pub(crate) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
 pub(crate) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
     move |error| match error {
         store::Error::BucketExists => {
-            let message = format!("The bucket has a snapshot {name}. Take one with another name.");
+            let message = format!("The bucket already has a snapshot named {name}. Choose another name.");
             Error::with_message(ErrorCode::BucketAlreadyOwnedByYou, message)
         }
         error => error.into(),
@@ -160,7 +161,8 @@ pub(crate) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
 /// Parses a number of seconds and returns it in milliseconds.
 fn millis(name: &'static str, text: &str) -> Result<u64> {
     let seconds = text.parse::<u64>().ok().filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
-    let refused = || Error::invalid_argument("A time is from one second to a hundred years, in seconds", name, text);
+    let refused =
+        || Error::invalid_argument("The duration must be given in seconds, from 1 second to 100 years", name, text);
     Ok(seconds.ok_or_else(refused)? * 1000)
 }
 
