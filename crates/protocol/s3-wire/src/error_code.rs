@@ -46,7 +46,8 @@ error_codes! {
     EncryptionTypeMismatch, "EncryptionTypeMismatch", BAD_REQUEST, "The existing object was created with a different encryption type. Subsequent write requests must include the appropriate encryption parameters in the request or while creating the session.";
     EntityTooLarge, "EntityTooLarge", BAD_REQUEST, "Your proposed upload exceeds the maximum allowed size";
     EntityTooSmall, "EntityTooSmall", BAD_REQUEST, "Your proposed upload is smaller than the minimum allowed size";
-    ExpiredCursor, "ExpiredCursor", GONE, "The feed does not have all changes since this cursor. Take a new cursor, then list the bucket.";
+    ExpiredCursor, "ExpiredCursor", GONE,
+        "The change feed does not have all changes since this cursor. Get a new cursor, then list the bucket.";
     ExpiredToken, "ExpiredToken", BAD_REQUEST, "The provided token has expired.";
     IdempotencyParameterMismatch, "IdempotencyParameterMismatch", BAD_REQUEST, "Parameters on this idempotent request are inconsistent with parameters used in previous request(s).";
     IllegalLocationConstraint, "IllegalLocationConstraintException", BAD_REQUEST, "The specified location constraint is incompatible for the region specific endpoint this request was sent to.";
@@ -114,7 +115,8 @@ error_codes! {
     RequestTimeTooSkewed, "RequestTimeTooSkewed", FORBIDDEN, "The difference between the request time and the current time is too large.";
     RequestTimeout, "RequestTimeout", BAD_REQUEST, "Your socket connection to the server was not read from or written to within the timeout period. Idle connections will be closed.";
     ServerSideEncryptionConfigurationNotFound, "ServerSideEncryptionConfigurationNotFoundError", NOT_FOUND, "The server side encryption configuration was not found";
-    ServiceUnavailable, "ServiceUnavailable", SERVICE_UNAVAILABLE, "Please try again later: too few disks or nodes answer.";
+    ServiceUnavailable, "ServiceUnavailable", SERVICE_UNAVAILABLE,
+        "Please try again later: too few disks or nodes are available.";
     SignatureDoesNotMatch, "SignatureDoesNotMatch", FORBIDDEN, "The request signature we calculated does not match the signature you provided. Check your key and signing method.";
     SlowDown, "SlowDown", SERVICE_UNAVAILABLE, "Please reduce your request rate.";
     StorageFull, "XMinioStorageFull", INSUFFICIENT_STORAGE, "The storage has reached its capacity: delete objects or add disks.";
@@ -128,32 +130,37 @@ error_codes! {
 
     // The same page, "List of SELECT Object Content Error Codes".
     AmbiguousFieldName, "AmbiguousFieldName", BAD_REQUEST, "A name matches several fields.";
-    CastFailed, "CastFailed", BAD_REQUEST, "A value cannot be converted to that type.";
+    CastFailed, "CastFailed", BAD_REQUEST, "A value cannot be converted to the requested type.";
     CsvParsingError, "CSVParsingError", BAD_REQUEST, "The object is not valid CSV.";
-    EvaluatorInvalidArguments, "EvaluatorInvalidArguments", BAD_REQUEST, "An argument of a function is not valid.";
-    EvaluatorInvalidTimestampFormatPattern, "EvaluatorInvalidTimestampFormatPattern", BAD_REQUEST, "The pattern of TO_STRING has an unknown letter or an open quote.";
+    EvaluatorInvalidArguments, "EvaluatorInvalidArguments", BAD_REQUEST, "A function argument is not valid.";
+    EvaluatorInvalidTimestampFormatPattern, "EvaluatorInvalidTimestampFormatPattern", BAD_REQUEST,
+        "The TO_STRING pattern has an unknown letter or an unclosed quote.";
     ExpressionTooLong, "ExpressionTooLong", BAD_REQUEST, "The SQL expression is longer than 256 KB.";
     IncorrectSqlFunctionArgumentType, "IncorrectSqlFunctionArgumentType", BAD_REQUEST, "A function that takes a string was given another type. Use CAST.";
     IntegerOverflow, "IntegerOverflow", BAD_REQUEST, "A number does not fit its type.";
-    InvalidColumnIndex, "InvalidColumnIndex", BAD_REQUEST, "Columns are counted from _1.";
+    InvalidColumnIndex, "InvalidColumnIndex", BAD_REQUEST, "Column positions start at _1.";
     InvalidCompressionFormat, "InvalidCompressionFormat", BAD_REQUEST, "CompressionType must be NONE, GZIP or BZIP2.";
     InvalidExpressionType, "InvalidExpressionType", BAD_REQUEST, "ExpressionType must be SQL.";
     InvalidFileHeaderInfo, "InvalidFileHeaderInfo", BAD_REQUEST, "FileHeaderInfo must be NONE, USE or IGNORE.";
-    InvalidJsonType, "InvalidJsonType", BAD_REQUEST, "The Type of JSON must be DOCUMENT or LINES.";
+    InvalidJsonType, "InvalidJsonType", BAD_REQUEST, "The JSON Type must be DOCUMENT or LINES.";
     InvalidQuoteFields, "InvalidQuoteFields", BAD_REQUEST, "QuoteFields must be ALWAYS or ASNEEDED.";
     InvalidRequestParameter, "InvalidRequestParameter", BAD_REQUEST, "A parameter of the request is not valid.";
-    InvalidTableAlias, "InvalidTableAlias", BAD_REQUEST, "A column of CSV is named alone, or behind the alias that FROM gives.";
+    InvalidTableAlias, "InvalidTableAlias", BAD_REQUEST,
+        "A CSV column reference must be NAME or ALIAS.NAME, with the alias from the FROM clause.";
     InvalidTextEncoding, "InvalidTextEncoding", BAD_REQUEST, "Only UTF-8 is supported.";
     JsonParsingError, "JSONParsingError", BAD_REQUEST, "The object is not valid JSON.";
     LexerInvalidLiteral, "LexerInvalidLiteral", BAD_REQUEST, "A literal is not valid.";
-    LikeInvalidInputs, "LikeInvalidInputs", BAD_REQUEST, "The escape of LIKE must be one character, and stand before %, _ or itself.";
-    MissingHeaders, "MissingHeaders", BAD_REQUEST, "The query names a column that the object lacks.";
-    MissingRequiredParameter, "MissingRequiredParameter", BAD_REQUEST, "The request lacks a required parameter.";
+    LikeInvalidInputs, "LikeInvalidInputs", BAD_REQUEST,
+        "The LIKE escape must be one character, and must precede %, _ or itself.";
+    MissingHeaders, "MissingHeaders", BAD_REQUEST, "The query references a column that does not exist.";
+    MissingRequiredParameter, "MissingRequiredParameter", BAD_REQUEST, "A required parameter is missing.";
     ObjectSerializationConflict, "ObjectSerializationConflict", BAD_REQUEST, "InputSerialization and OutputSerialization each take one format.";
     OverMaxRecordSize, "OverMaxRecordSize", BAD_REQUEST, "A record of the input or the result is longer than 1 MB.";
     ParquetParsingError, "ParquetParsingError", BAD_REQUEST, "The object is not valid Parquet.";
-    ParquetUnsupportedCompressionCodec, "ParquetUnsupportedCompressionCodec", BAD_REQUEST, "Columns of Parquet can be compressed with SNAPPY, GZIP, ZSTD or LZ4_RAW.";
-    ParseAsteriskIsNotAloneInSelectList, "ParseAsteriskIsNotAloneInSelectList", BAD_REQUEST, "Nothing can be selected beside *.";
+    ParquetUnsupportedCompressionCodec, "ParquetUnsupportedCompressionCodec", BAD_REQUEST,
+        "Parquet columns must be uncompressed or use SNAPPY, GZIP, ZSTD or LZ4_RAW.";
+    ParseAsteriskIsNotAloneInSelectList, "ParseAsteriskIsNotAloneInSelectList", BAD_REQUEST,
+        "* must be the only item in the SELECT list.";
     ParseExpectedDatePart, "ParseExpectedDatePart", BAD_REQUEST, "A date part is expected.";
     ParseExpectedExpression, "ParseExpectedExpression", BAD_REQUEST, "An expression is expected.";
     ParseExpectedNumber, "ParseExpectedNumber", BAD_REQUEST, "A number is expected.";
@@ -161,10 +168,12 @@ error_codes! {
     ParseInvalidPathComponent, "ParseInvalidPathComponent", BAD_REQUEST, "A path is not valid.";
     ParseSelectMissingFrom, "ParseSelectMissingFrom", BAD_REQUEST, "FROM is missing.";
     ParseUnexpectedToken, "ParseUnexpectedToken", BAD_REQUEST, "The SQL expression has an unexpected token.";
-    TruncatedInput, "TruncatedInput", BAD_REQUEST, "The object cannot be decompressed. Check that it is complete, and its CompressionType.";
-    UnsupportedFunction, "UnsupportedFunction", BAD_REQUEST, "There is no such function.";
-    UnsupportedRangeHeader, "UnsupportedRangeHeader", BAD_REQUEST, "A query takes ScanRange, not a Range header.";
-    UnsupportedScanRangeInput, "UnsupportedScanRangeInput", BAD_REQUEST, "ScanRange needs Parquet, uncompressed JSON LINES, or uncompressed CSV without quoted record delimiters.";
+    TruncatedInput, "TruncatedInput", BAD_REQUEST,
+        "The object cannot be decompressed. Check that it is complete and that CompressionType is correct.";
+    UnsupportedFunction, "UnsupportedFunction", BAD_REQUEST, "The function is not supported.";
+    UnsupportedRangeHeader, "UnsupportedRangeHeader", BAD_REQUEST, "The Range header is not supported. Use ScanRange.";
+    UnsupportedScanRangeInput, "UnsupportedScanRangeInput", BAD_REQUEST,
+        "ScanRange requires Parquet, uncompressed JSON LINES, or uncompressed CSV without quoted record delimiters.";
     UnsupportedSqlStructure, "UnsupportedSqlStructure", BAD_REQUEST, "The SQL expression is nested too deeply.";
     UnsupportedSyntax, "UnsupportedSyntax", BAD_REQUEST, "The SQL expression has syntax that is not supported.";
 }

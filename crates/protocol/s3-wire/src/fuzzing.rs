@@ -27,7 +27,7 @@ fn check(element: &Element, size: usize) {
         text_size += element.text().len();
         assert!(depth <= DEPTH_MAX);
         let written = Writer::leaf("Text", element.text()).finish();
-        let read = Element::parse(written.as_bytes(), "Text").expect("what was written can be read");
+        let read = Element::parse(written.as_bytes(), "Text").expect("the writer's output parses");
         assert_eq!(read.text(), element.text());
     });
     assert!(count <= ELEMENTS_MAX && text_size <= size);

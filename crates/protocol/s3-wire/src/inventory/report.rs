@@ -77,7 +77,7 @@ impl Report {
         line.extend(values.iter().map(|value| format!(",\"{}\"", value.replace('"', "\"\""))));
         line.push('\n');
         let list = self.open.get_or_insert_with(|| GzEncoder::new(Vec::new(), Compression::fast()));
-        list.write_all(line.as_bytes()).expect("a vector takes all bytes");
+        list.write_all(line.as_bytes()).expect("writing to a vector cannot fail");
         if list.get_ref().len() < self.list_size { None } else { self.close_list() }
     }
 
@@ -103,7 +103,7 @@ impl Report {
     }
 
     fn close_list(&mut self) -> Option<File> {
-        let body = self.open.take()?.finish().expect("a vector takes all bytes");
+        let body = self.open.take()?.finish().expect("writing to a vector cannot fail");
         let key = format!("{}data/{:032x}-{}.csv.gz", self.layout.folder(), self.unique, self.closed.len());
         self.closed.push(ClosedList { key: key.clone(), size: body.len(), md5: hex::encode(Md5::digest(&body)) });
         Some(File { key, content_type: "application/gzip", body })

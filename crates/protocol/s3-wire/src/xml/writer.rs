@@ -59,7 +59,7 @@ impl Writer {
     ///
     /// Panics when none is open.
     pub fn close(&mut self) {
-        let name = self.open.pop().expect("every close belongs to an open");
+        let name = self.open.pop().expect("an element is open");
         self.tag("</", name);
     }
 
