@@ -84,7 +84,7 @@ impl Checksum {
     /// as much as checksumming many kilobytes, so use a [`Summing`] for small pieces.
     #[must_use]
     pub fn then(self, next: Self) -> Self {
-        assert_eq!(self.kind, next.kind, "only checksums of one kind go together");
+        assert_eq!(self.kind, next.kind, "only checksums of the same kind can be combined");
         let value = checksum_combine(self.kind.algorithm(), self.value, next.value, next.size);
         Self { value, size: self.size + next.size, ..self }
     }

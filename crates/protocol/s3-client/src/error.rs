@@ -3,19 +3,19 @@
 use s3_wire::xml::Element;
 
 const UNTRUSTED: &str =
-    ", whose certificate is not accepted (a command trusts those in --ca-bundle, a server those in SSL_CERT_FILE)";
+    ", whose certificate is not trusted (set the CA with --ca-bundle for a command, or SSL_CERT_FILE for a server)";
 
 /// The reason why a request could not be sent or was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The endpoint URL is invalid.
-    #[error("the endpoint takes http://HOST:PORT or https://HOST:PORT; got {endpoint:?}")]
+    #[error("the endpoint must be http://HOST:PORT or https://HOST:PORT; got {endpoint:?}")]
     Endpoint {
         /// The invalid URL.
         endpoint: String,
     },
     /// The CA certificates cannot be parsed.
-    #[error("the certificates of the authorities to trust cannot be read")]
+    #[error("cannot read the trusted CA certificates")]
     Certificates {
         /// The parse error.
         source: std::io::Error,
@@ -29,7 +29,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// The connection broke and cannot be reused.
-    #[error("the connection broke")]
+    #[error("the connection was interrupted")]
     Http(#[from] hyper::Error),
     /// The request itself is wrong (a header or a key that HTTP cannot carry).
     #[error("the request is not valid HTTP")]
@@ -41,10 +41,10 @@ pub enum Error {
         reason: String,
     },
     /// The request timed out because the server made no progress. It may be retried.
-    #[error("the server has gone silent")]
+    #[error("timed out waiting for the server")]
     Silent,
     /// The server refused the request.
-    #[error("{method} {path} was answered {status}: {body}")]
+    #[error("{method} {path} returned {status}: {body}")]
     Refused {
         /// Method of the request.
         method: http::Method,
@@ -56,13 +56,13 @@ pub enum Error {
         body: String,
     },
     /// The stored data does not match the data sent. The upload should be repeated.
-    #[error("the server has stored something else than was sent to {path}")]
+    #[error("the data stored at {path} does not match the data sent")]
     Damaged {
         /// Path of the request.
         path: String,
     },
     /// The response is incomplete or malformed.
-    #[error("the answer to {operation} lacks {what}")]
+    #[error("invalid response to {operation}: expected {what}")]
     Answer {
         /// S3 operation.
         operation: &'static str,

@@ -71,7 +71,7 @@ impl Histories {
         }
         let Some(mut history) = self.listed.pop_front() else { return Ok(None) };
         if history.key <= self.range.after {
-            return Err(Error::Answer { operation: "the listing", what: "the order of its keys" });
+            return Err(Error::Answer { operation: "the listing", what: "keys in ascending order" });
         }
         self.range.after.clone_from(&history.key);
         history.versions.reverse();
@@ -103,7 +103,7 @@ impl Histories {
             return Ok(());
         };
         if from == span.from || self.listed.back().is_some_and(|last| VERSIONS_MAX < last.versions.len()) {
-            return Err(Error::Answer { operation: "the listing", what: "an end" });
+            return Err(Error::Answer { operation: "the listing", what: "a listing that terminates" });
         }
         self.range.expected = None;
         match last.filter(|last| last.strip_prefix(&span.prefix).is_some_and(|rest| rest.contains('/'))) {

@@ -160,7 +160,8 @@ impl Keys {
             return Ok(key.to_owned());
         }
         // Some servers encode a space as `+`. A literal plus is always escaped.
-        decode(&key.replace('+', " ")).map_err(|_| Error::Answer { operation: "the listing", what: "a readable key" })
+        decode(&key.replace('+', " "))
+            .map_err(|_| Error::Answer { operation: "the listing", what: "a valid URL-encoded key" })
     }
 }
 

@@ -204,7 +204,7 @@ impl Download {
         let mut body = Vec::new();
         while let Some(data) = self.next().await? {
             if ANSWER_SIZE_MAX < body.len() + data.len() {
-                return Err(Error::Answer { operation: "the request", what: "an end" });
+                return Err(Error::Answer { operation: "the request", what: "a body within the size limit" });
             }
             body.extend_from_slice(&data);
         }

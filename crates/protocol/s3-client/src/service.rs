@@ -230,7 +230,7 @@ pub(crate) fn document(body: &[u8], root: &str, operation: &'static str) -> Resu
         let (method, status) = (Method::POST, http::StatusCode::INTERNAL_SERVER_ERROR);
         return Err(Error::refused(method, operation.to_owned(), status, body));
     }
-    Err(Error::Answer { operation, what: "the document that belongs to it" })
+    Err(Error::Answer { operation, what: "the XML result of this operation" })
 }
 
 /// Returns the text of a child, or an empty string if there is none.

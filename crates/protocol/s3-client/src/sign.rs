@@ -116,7 +116,7 @@ impl Endpoint {
     /// [`Error::Sign`] without credentials.
     pub(crate) fn link(&self, call: &Call, valid: Duration, now: UnixMillis) -> Result<String> {
         if self.credentials.is_none() {
-            return Err(Error::Sign { reason: "there are no credentials".to_owned() });
+            return Err(Error::Sign { reason: "no credentials are configured".to_owned() });
         }
         let mut request = Request::builder().method(call.method.clone()).uri(&call.path).body(Full::default())?;
         let mut settings = SigningSettings::default();

@@ -57,7 +57,7 @@ pub fn size(bytes: u64) -> String {
     if power == 0 {
         return format!("{bytes} B");
     }
-    #[expect(clippy::cast_precision_loss, reason = "for people to read")]
+    #[expect(clippy::cast_precision_loss, reason = "the value is rounded for display")]
     let number = bytes as f64 / (1_u64 << (10 * power)) as f64;
     format!("{number:.1} {}", UNITS[power])
 }

@@ -143,7 +143,7 @@ impl Service {
         let mut call = Call::new(Method::POST, upload.path()).with_body(body);
         call.headers.clone_from(&upload.completion);
         if let Some(whole) = whole {
-            assert_eq!(whole.kind, ChecksumKind::Crc64Nvme, "uploads begin with it");
+            assert_eq!(whole.kind, ChecksumKind::Crc64Nvme, "multipart uploads are created with CRC64NVME");
             call = call.with_header(whole.kind.header(), &whole.encode())?;
             call = call.with_header("x-amz-checksum-type", "FULL_OBJECT")?;
         }
