@@ -146,7 +146,7 @@ impl Users<'_> {
     pub async fn create_access_key(self, holder: KeyHolder, expires: Option<UnixMillis>) -> Result<NewAccessKey> {
         let now = self.documents.now();
         if expires.is_some_and(|expires| expires.0 <= now) {
-            return Err(Error::Validation("The key would end before it begins.".to_owned()));
+            return Err(Error::Validation("The expiration time of the access key must be in the future.".to_owned()));
         }
         let seals = self.documents.seals().await?;
         let secret_key = random_secret(self.documents.env.entropy.as_ref());

@@ -121,7 +121,7 @@ impl Accounts<'_> {
         name::check("accountName", &name, 64)?;
         let email_valid = email.as_deref().is_none_or(|email| (3..=254).contains(&email.len()) && email.contains('@'));
         if !email_valid {
-            return Err(Error::Validation("The specified mail address is invalid.".to_owned()));
+            return Err(Error::Validation("The specified email address is invalid.".to_owned()));
         }
         let seals = self.documents.seals().await?;
         let entropy = self.documents.env.entropy.as_ref();
@@ -175,7 +175,7 @@ impl Accounts<'_> {
                 let record = found.ok_or_else(|| Error::no_such("account", &name))?;
                 let account = account_of(&record);
                 if account == Account::root() {
-                    return Err(Error::InvalidInput("The account of the cluster itself stays.".to_owned()));
+                    return Err(Error::InvalidInput("The root account cannot be deleted.".to_owned()));
                 }
                 let Summary { users, groups, roles, policies, providers, .. } =
                     summary(transaction, account.account_id())?;

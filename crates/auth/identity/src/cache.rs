@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use crate::known::Known;
 
 /// Maximum number of cached access keys. The least recently used key is evicted first.
-const KEYS_MAX: NonZero<usize> = NonZero::new(8192).expect("not zero");
+const KEYS_MAX: NonZero<usize> = NonZero::new(8192).expect("the limit is not zero");
 
 /// Caches the owners of access keys for one value of the stamp, the version number of all identities. Every identity
 /// change advances the stamp, and every lookup compares it with the stamp in the metadata.

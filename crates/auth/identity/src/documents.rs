@@ -132,7 +132,7 @@ impl Documents {
             }
             let record = Seals::unwrap(&record, previous)?.wrap(new, self.env.entropy.as_ref());
             self.set_seal(state, &record).await?;
-            tracing::info!("secrets of users are sealed under the new root secret");
+            tracing::info!("user secrets are now encrypted under the new root secret");
         }
         Err(Error::Contended)
     }
@@ -211,8 +211,8 @@ impl Documents {
             Ok(_) => Ok(Some(result)),
             Err(Refusal::VersionChanged { .. }) => Ok(None),
             Err(refusal) => {
-                tracing::error!(?refusal, "a change of identities was refused");
-                Err(Error::Meta(meta::Error::Inconsistent("a document of an identity cannot be set")))
+                tracing::error!(?refusal, "an identity change was rejected");
+                Err(Error::Meta(meta::Error::Inconsistent("an identity document cannot be written")))
             }
         }
     }

@@ -50,21 +50,21 @@ pub enum Error {
     /// The root secret does not unwrap the sealing key. To change the secret, start the server once with the previous
     /// one as well.
     #[error(
-        "secrets of users are sealed under another root secret key: set the current one. To change the secret, start \
-         once with the former one in STONECROP_PREVIOUS_SECRET_KEY, which seals them anew"
+        "user secrets are encrypted under a different root secret key: set the current key. To change the key, start \
+         the server once with the previous key in STONECROP_PREVIOUS_SECRET_KEY, which re-encrypts the secrets"
     )]
     OtherRootSecret,
     /// A stored document cannot be read. Restore it, or delete the entity that it describes.
-    #[error("the document {name} of an identity cannot be read")]
+    #[error("cannot read the identity document {name}")]
     Damaged {
         /// The document's name.
         name: String,
     },
     /// Concurrent changes prevented the commit. The operation can be retried.
-    #[error("others change identities at the same time")]
+    #[error("too many concurrent identity changes")]
     Contended,
     /// The metadata operation failed. It can be retried later.
-    #[error("the metadata does not answer")]
+    #[error("the metadata is unavailable")]
     Meta(#[from] meta::Error),
 }
 
@@ -82,7 +82,7 @@ impl Error {
 #[derive(Debug, thiserror::Error)]
 pub enum LookUpError {
     /// The access key does not exist, is inactive or has expired.
-    #[error("there is no such access key")]
+    #[error("the access key does not exist")]
     UnknownKey,
     /// The session token was not issued by this cluster, belongs to another key, or is no longer valid for its subject.
     #[error("the session token is not valid")]

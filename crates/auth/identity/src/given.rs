@@ -43,7 +43,8 @@ impl Given {
     pub fn why_not_reverted(&self, wanted: &str, found: Option<&str>) -> Option<&'static str> {
         let last = self.values.last().map(String::as_str);
         (last != Some(wanted) && last == found).then_some(
-            "it keeps the value of a later plan, because plans never return to an earlier one: change it by hand",
+            "it keeps the value from a later plan, because provisioning never reverts to an earlier value: change \
+             it manually",
         )
     }
 

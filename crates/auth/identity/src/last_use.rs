@@ -70,7 +70,7 @@ impl Directory {
         let mut waiting = std::mem::take(&mut *self.uses.0.lock());
         while let Some((access_key, last)) = waiting.pop_first() {
             let Err(error) = self.flush(&access_key, &last).await else { continue };
-            tracing::warn!(%error, "the last use of an access key was not written down");
+            tracing::warn!(%error, "cannot record the last use of an access key");
             self.uses.0.lock().entry(access_key).or_insert(last);
             if matches!(error, Error::Meta(_)) {
                 // Each remaining write would wait as long for the same error, which would delay a shutdown.

@@ -329,7 +329,7 @@ impl Policies<'_> {
                 let (folded, record) = require(transaction, &account, &wanted)?;
                 check_bare([
                     (0 < record.attachments + record.boundaries, "detach the policy from all users, groups and roles"),
-                    (1 < record.versions.len(), "delete all versions of the policy but the default one"),
+                    (1 < record.versions.len(), "delete all versions of the policy except the default version"),
                 ])?;
                 transaction.remove::<PolicyRecord>(&account, &folded);
                 Ok(())
@@ -457,7 +457,7 @@ impl Policies<'_> {
                 let (folded, mut record) = require(transaction, &account, &wanted)?;
                 check_version(&record, number)?;
                 if record.default == number {
-                    return Err(Error::DeleteConflict("make another version of the policy the default one"));
+                    return Err(Error::DeleteConflict("set another version of the policy as the default"));
                 }
                 record.versions.remove(&number);
                 transaction.put(&account, &folded, &record);

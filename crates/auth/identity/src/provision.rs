@@ -200,7 +200,7 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
         return other_secret(transaction, account, prepared);
     }
     let left = match find(transaction, account, wanted)? {
-        Found::NoHolder => Some(format!("{title} was not made: whom it belongs to is gone")),
+        Found::NoHolder => Some(format!("{title} was not created: the user or group no longer exists")),
         Found::Value(found) if found == value => None,
         found => {
             let found = if let Found::Value(found) = found { Some(found) } else { None };
@@ -208,11 +208,11 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
                 match make(transaction, account, prepared) {
                     Err(error @ (Error::Damaged { .. } | Error::Meta(_))) => return Err(error),
                     // The value is not recorded, so the next start retries it.
-                    Err(refused) => return Ok(Some(format!("{title} was not made: {refused}"))),
+                    Err(refused) => return Ok(Some(format!("{title} was not created: {refused}"))),
                     Ok(()) => None,
                 }
             } else {
-                Some(format!("{title} stays as it is: somebody has changed it"))
+                Some(format!("{title} was not updated: it was changed outside the plan"))
             }
         }
     };
@@ -231,7 +231,7 @@ fn other_secret(transaction: &Transaction<'_>, account: &str, prepared: &Prepare
     let key = user.and_then(|user| user.keys.into_iter().find(|key| key.id == access_key.as_str()));
     let secret = key.and_then(|key| access_key::open(seals, &key)).and_then(|secret| SecretKey::parse(&secret).ok());
     let differs = secret.is_some_and(|secret| secret != *secret_key);
-    Ok(differs.then(|| format!("{} keeps its secret: name a new key to change it", prepared.wanted.title())))
+    Ok(differs.then(|| format!("{} keeps its secret: specify a new access key to change it", prepared.wanted.title())))
 }
 
 fn find(transaction: &Transaction<'_>, account: &str, wanted: &NewIdentity) -> Result<Found> {
@@ -284,7 +284,7 @@ fn make(transaction: &mut Transaction<'_>, account: &str, prepared: &Prepared) -
         }
         NewIdentity::Key { user, .. } => {
             let holder = access_key::KeyHolder { account: account.to_owned(), user: Some(user.clone()) };
-            let (record, _) = key.as_ref().expect("prepared with the key");
+            let (record, _) = key.as_ref().expect("the key was generated during preparation");
             access_key::add(transaction, &holder, record).map(drop)
         }
         NewIdentity::Member { user, group } => group::add(transaction, account, group, user),

@@ -30,7 +30,7 @@ pub(crate) fn document_name<R: Record>(account: &str, name: &str) -> String {
 /// Serializes a record as a version byte followed by JSON.
 pub(crate) fn encode(record: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![VERSION];
-    serde_json::to_writer(&mut bytes, record).expect("records have text for keys");
+    serde_json::to_writer(&mut bytes, record).expect("records have only string keys");
     bytes
 }
 

@@ -90,7 +90,7 @@ impl Sealer {
     fn derive(secret: &[u8], salt: &[u8], purpose: &[u8]) -> Self {
         let derived = Salt::new(HKDF_SHA256, salt).extract(secret);
         let purposes = [purpose];
-        let key = derived.expand(&purposes, &AES_256_GCM).expect("a key is shorter than HKDF's output may be");
+        let key = derived.expand(&purposes, &AES_256_GCM).expect("the key size is within HKDF's output limit");
         Self(LessSafeKey::new(UnboundKey::from(key)))
     }
 
@@ -103,7 +103,7 @@ impl Sealer {
         let unique = Nonce::assume_unique_for_key(nonce);
         self.0
             .seal_in_place_append_tag(unique, Aad::from(associated), &mut sealed)
-            .expect("secrets are far shorter than AES-GCM can seal");
+            .expect("secrets are far below AES-GCM's size limit");
         let mut whole = nonce.to_vec();
         whole.append(&mut sealed);
         whole

@@ -265,7 +265,7 @@ impl Directory {
             root_binding,
         };
         let access_key = self.documents.random_id("ASIA");
-        let mut plain = serde_json::to_vec(&record).expect("sessions have text for keys");
+        let mut plain = serde_json::to_vec(&record).expect("sessions have only string keys");
         // Base64 encodes three bytes as four characters. JSON parsers ignore the trailing spaces.
         let size = plain.len().max(order.token_size_min.div_ceil(4) * 3);
         plain.resize(size, b' ');

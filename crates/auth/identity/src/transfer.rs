@@ -23,11 +23,11 @@ use crate::transaction::Transaction;
 const KINDS: [&str; 7] = ["account", "group", "key", "policy", "provider", "role", "user"];
 const KEY_PREFIX: &str = "iam/key/";
 const RECEIPT_PREFIX: &str = "iam/received/";
-const OLDER: &str = "The identities are older than those that their source sent before";
-const ROLLED_BACK: &str = "The identities are older than those that their source sent before, and would revive revoked \
-    keys. To send them anyway, remove the site and add it again";
-const CIRCULAR: &str = "The target sends its own identities to this cluster, and identities travel one way. To reverse \
-    it, repeat `stonecrop site add` there without --identities";
+const OLDER: &str = "The identities are older than those previously received from the same source";
+const ROLLED_BACK: &str = "The identities are older than those previously received from the same source, and would \
+    restore revoked keys. To send them anyway, remove the site and add it again";
+const CIRCULAR: &str = "The target sends its own identities to this cluster, and identities replicate in one \
+    direction only. To reverse the direction, repeat `stonecrop site add` on the target without --identities";
 
 /// An export of accounts, users, groups, roles, policies, providers and access keys. The secrets are in plaintext.
 #[derive(Serialize, Deserialize)]
@@ -76,12 +76,12 @@ impl Identities {
     pub fn parse(text: &str) -> Result<Self> {
         let read = serde_json::from_str::<Self>(text).ok();
         let read = read.filter(|read| read.documents.iter().all(|(name, document)| is_valid(name, document)));
-        read.ok_or_else(|| Error::Validation("The identities are damaged, or of a newer release".to_owned()))
+        read.ok_or_else(|| Error::Validation("The identities are corrupt, or come from a newer release".to_owned()))
     }
 
     /// Serializes the identities as JSON.
     pub fn text(&self) -> String {
-        serde_json::to_string(self).expect("documents have text for keys")
+        serde_json::to_string(self).expect("documents have only string keys")
     }
 
     /// Returns a hash of the documents. Equal identities have the same hash in every cluster.
@@ -198,7 +198,9 @@ impl Identities {
                 continue;
             }
             if had.is_some_and(|had| last.hashes.get(name) != Some(&hash(had))) {
-                return Err(Error::Validation(format!("No identity was taken, as {name} is different at the target")));
+                return Err(Error::Validation(format!(
+                    "No identities were applied, because {name} differs on the target"
+                )));
             }
             let Some(mut document) = wanted.cloned() else {
                 transaction.erase(name.clone());
@@ -316,7 +318,7 @@ fn id_text(id: u128) -> String {
 }
 
 fn hash(value: &impl Serialize) -> String {
-    hex::encode(digest(&SHA256, &serde_json::to_vec(value).expect("documents have text for keys")))
+    hex::encode(digest(&SHA256, &serde_json::to_vec(value).expect("documents have only string keys")))
 }
 
 fn keys_of(document: &mut Value) -> Option<&mut Vec<Value>> {

@@ -7,15 +7,15 @@ pub enum Error {
     #[error("the user name or the password is wrong")]
     Refused,
     /// The login timed out. It can be retried later.
-    #[error("the LDAP server does not answer in time")]
+    #[error("the request to the LDAP server timed out")]
     Timeout,
     /// The attribute with the user's name is unreadable. The service account or the user needs read access to it.
-    #[error("the group filter needs the user's name, and the attribute {attribute} cannot be read")]
+    #[error("the group filter requires the user name, but the attribute {attribute} cannot be read")]
     UnreadableName {
         /// The attribute that holds the name.
         attribute: String,
     },
     /// An LDAP operation failed. Check the server and the settings.
-    #[error("the LDAP server cannot be used: {0}")]
+    #[error("the LDAP operation failed: {0}")]
     Failed(#[from] ldap3::LdapError),
 }

@@ -72,7 +72,7 @@ impl Issuers {
         if keys.verifies(token) {
             Ok(())
         } else {
-            Err(Error::BadToken("The token's signature is not that of its issuer."))
+            Err(Error::BadToken("The token's signature does not match any key of its issuer."))
         }
     }
 
@@ -105,16 +105,19 @@ impl Issuers {
 
     async fn ask(&self, issuer: &str) -> Result<KeySet, Error> {
         let keys = self.document(&self.discover(issuer).await?.jwks_uri).await?;
-        KeySet::parse(&keys).ok_or_else(|| Error::Unreachable(format!("the key set of {issuer} cannot be understood")))
+        KeySet::parse(&keys).ok_or_else(|| Error::Unreachable(format!("cannot parse the key set of {issuer}")))
     }
 
     pub(crate) async fn discover(&self, issuer: &str) -> Result<Discovery, Error> {
-        let broken = |_| Error::Unreachable(format!("the configuration of {issuer} cannot be understood"));
+        let broken = |_| Error::Unreachable(format!("cannot parse the discovery document of {issuer}"));
         let address = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let document = self.document(&address).await?;
         let discovery: Discovery = serde_json::from_slice(&document).map_err(broken)?;
         if discovery.issuer.trim_end_matches('/') != issuer.trim_end_matches('/') {
-            return Err(Error::Unreachable(format!("{issuer} says that it is {}", discovery.issuer)));
+            return Err(Error::Unreachable(format!(
+                "the discovery document of {issuer} has a different issuer: {}",
+                discovery.issuer
+            )));
         }
         Ok(discovery)
     }
@@ -125,7 +128,7 @@ impl Issuers {
         let answer = self.send(address, request).await?;
         match answer.status() {
             StatusCode::OK => Ok(answer.into_body()),
-            status => Err(Error::Unreachable(format!("{address} cannot be read: the server answers {status}"))),
+            status => Err(Error::Unreachable(format!("{address} cannot be read: the server returned {status}"))),
         }
     }
 
@@ -136,7 +139,7 @@ impl Issuers {
         request: http::Result<Request<Bytes>>,
     ) -> Result<Response<Bytes>, Error> {
         let unreachable = |reason: &dyn Display| Error::Unreachable(format!("{address} cannot be read: {reason}"));
-        let request = request.map_err(|_| unreachable(&"it is no address"))?;
+        let request = request.map_err(|_| unreachable(&"the URL is not valid"))?;
         let client = self.client.get_or_try_init(async || {
             let roots = self.env.blocking(Roots::of_system).await;
             let roots = if self.authorities.is_empty() { roots } else { roots.with(&self.authorities)? };

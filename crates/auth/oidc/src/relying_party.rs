@@ -107,7 +107,7 @@ impl RelyingParty {
     /// [`Error::BadToken`] if the state or nonce belongs to another attempt; [`Error::Unreachable`] if the provider
     /// returns no token.
     pub async fn redeem(&self, attempt: &Attempt<'_>, state: &str, code: &str) -> Result<String, Error> {
-        let foreign = || Error::BadToken("This login was not begun in this browser.");
+        let foreign = || Error::BadToken("This login was not started in this browser.");
         if state != attempt.hash("state") {
             return Err(foreign());
         }
@@ -131,7 +131,7 @@ impl RelyingParty {
         let said: Value = serde_json::from_slice(answer.body()).unwrap_or_default();
         let Some(token) = said["id_token"].as_str() else {
             let reason = said["error"].as_str().map_or_else(|| answer.status().to_string(), str::to_owned);
-            return Err(Error::Unreachable(format!("{address} gives no ID token: {reason}")));
+            return Err(Error::Unreachable(format!("{address} returned no ID token: {reason}")));
         };
         let is_own = Token::parse(token)?.claims.text("nonce") == Some(&attempt.hash("nonce"));
         if is_own { Ok(token.to_owned()) } else { Err(foreign()) }
@@ -145,7 +145,7 @@ impl RelyingParty {
     pub async fn verify(&self, token: &Token) -> Result<(), Error> {
         let own = self.registration.issuer.trim_end_matches('/');
         if token.claims.text("iss").map(|issuer| issuer.trim_end_matches('/')) != Some(own) {
-            return Err(Error::BadToken("The token is of another issuer, and needs a RoleArn."));
+            return Err(Error::BadToken("The token is from a different issuer and requires a RoleArn."));
         }
         self.issuers.verify(own, token).await
     }
@@ -155,8 +155,9 @@ impl RelyingParty {
         let discover = async || {
             let found = self.issuers.discover(issuer).await?;
             let both = found.authorization_endpoint.zip(found.token_endpoint);
-            both.map(|(authorization, token)| Endpoints { authorization, token })
-                .ok_or_else(|| Error::Unreachable(format!("{issuer} names no endpoints for logins")))
+            both.map(|(authorization, token)| Endpoints { authorization, token }).ok_or_else(|| {
+                Error::Unreachable(format!("{issuer} publishes no authorization endpoint or no token endpoint"))
+            })
         };
         self.endpoints.get_or_try_init(discover).await
     }

@@ -49,7 +49,7 @@ impl Token {
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| malformed());
         let header: Header = serde_json::from_slice(&decode(header)?).map_err(|_| malformed())?;
         if header.crit.is_some() {
-            return Err(Error::BadToken("The token demands extensions that are not known."));
+            return Err(Error::BadToken("The token requires unsupported extensions."));
         }
         let algorithm =
             Algorithm::parse(&header.alg).ok_or(Error::BadToken("The token must be signed with RS256 or ES256."))?;
@@ -76,7 +76,7 @@ impl Claims {
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
-            reason = "saturates, and parts of a second do not matter"
+            reason = "the cast saturates, and fractions of a second do not matter"
         )]
         value.as_u64().or_else(|| value.as_f64().map(|seconds| seconds as u64))
     }

@@ -52,7 +52,7 @@ impl<'a> Value<'a> {
 
     pub(super) fn as_number(&self) -> Option<f64> {
         match self {
-            #[expect(clippy::cast_precision_loss, reason = "counts and ages of requests are far below 2^53")]
+            #[expect(clippy::cast_precision_loss, reason = "counts, times and ages in requests are far below 2^53")]
             Self::Number(number) => Some(*number as f64),
             Self::Text(text) => text.parse().ok(),
             Self::Time(_) | Self::Address(_) | Self::Flag(_) => None,

@@ -127,7 +127,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
             let allows = |policy: &Policy| contexts.map(|context| home.allows(policy, principal, asked, context));
             let allowed = allows(policy);
             if let Some(reversed) = &reversed {
-                assert_eq!(allows(reversed), allowed, "in another order: {asked:?} {text}");
+                assert_eq!(allows(reversed), allowed, "statement order changed the decision: {asked:?} {text}");
             }
             let reached = match (home, asked) {
                 (Home::Bucket, (action, Resource::S3(_))) => !principal.is_root() || action != Action::PutBucketPolicy,

@@ -103,7 +103,7 @@ impl<'de> Visitor<'de> for JsonVisitor {
         let mut members: Vec<(String, Json)> = Vec::new();
         while let Some((name, value)) = map.next_entry::<String, Json>()? {
             if members.iter().any(|(known, _)| *known == name) {
-                return Err(de::Error::custom("a member is there twice"));
+                return Err(de::Error::custom("duplicate field"));
             }
             members.push((name, value));
         }

@@ -21,7 +21,7 @@ fn a_syntax_error_names_its_cause_and_its_line() {
         ("{", "EOF while parsing an object at line 1"),
         ("{} x", "trailing characters at line 1"),
         ("{\n\"Id\": \"a\",\n}", "trailing comma at line 3"),
-        ("{\"Id\": 1,\n\"Id\": 2}", "a member is there twice at line 2"),
+        ("{\"Id\": 1,\n\"Id\": 2}", "duplicate field at line 2"),
     ] {
         let message = Policy::of_bucket(text, "photos").unwrap_err().to_string();
         assert!(message.starts_with(&format!("This policy contains invalid Json: {cause}")), "{message}");
