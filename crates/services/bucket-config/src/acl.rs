@@ -37,7 +37,7 @@ impl Document for Acl {
 /// Returns `InternalError` if the ACL cannot be parsed, which denies all access.
 pub fn of_object(stored: &str) -> Result<Acl> {
     Acl::parse(stored.as_bytes(), "").map_err(|error| {
-        tracing::error!(%error, "the access control list of an object cannot be read");
+        tracing::error!(%error, "cannot read an object ACL");
         ErrorCode::InternalError.into()
     })
 }

@@ -25,7 +25,7 @@ pub trait Document: Sized {
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) fn check_round_trip<D: Document + std::fmt::Debug + PartialEq>(document: &D) {
     let written = document.write();
-    let read = D::parse(written.as_bytes(), "bucket").expect("what was written can be read");
+    let read = D::parse(written.as_bytes(), "bucket").expect("a serialized document parses");
     assert_eq!(&read, document, "{written}");
     assert_eq!(read.write(), written);
 }

@@ -28,7 +28,7 @@ pub fn configuration(input: &[u8]) {
     document::<Tags>(input);
     document::<Website>(input);
     if let Ok(acl) = Acl::parse(input, "bucket") {
-        let written = Acl::parse(acl.write().as_bytes(), "bucket").expect("what was written can be read");
+        let written = Acl::parse(acl.write().as_bytes(), "bucket").expect("a serialized value parses");
         // Serialization moves the groups to the front, so the order may differ.
         let same =
             acl.grants.len() == written.grants.len() && acl.grants.iter().all(|grant| written.grants.contains(grant));
@@ -37,11 +37,11 @@ pub fn configuration(input: &[u8]) {
     }
     if let Ok(inventory) = Inventory::parse(input) {
         let mut stored = Inventories::default();
-        stored.put(&inventory).expect("it is the first");
+        stored.put(&inventory).expect("the list is empty");
         check_round_trip(&stored);
     }
     if let Ok(found) = tags::of_object(input) {
-        assert_eq!(tags::of_header(&tags::to_header(&found)).expect("what was written can be read"), found);
+        assert_eq!(tags::of_header(&tags::to_header(&found)).expect("a serialized value parses"), found);
     }
 }
 

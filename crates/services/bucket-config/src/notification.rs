@@ -62,7 +62,10 @@ impl Document for Notifications {
     fn parse(body: &[u8], _: &str) -> Result<Self> {
         let document = Element::parse(body, "NotificationConfiguration")?;
         if RULE_COUNT_MAX < document.all_children().len() {
-            return Err(Error::with_message(ErrorCode::InvalidArgument, "A bucket has at most 100 notification rules"));
+            return Err(Error::with_message(
+                ErrorCode::InvalidArgument,
+                "A bucket can have at most 100 notification rules",
+            ));
         }
         let mut rules: Vec<Rule> = document.all_children().iter().map(Rule::parse).collect::<Result<_>>()?;
         for position in 0..rules.len() {
@@ -90,7 +93,7 @@ impl Rule {
         if element.name() == "EventBridgeConfiguration" {
             return Err(Error::with_message(
                 ErrorCode::NotImplemented,
-                "There is no EventBridge: name a target by ARN",
+                "EventBridge is not supported: specify a target by ARN",
             ));
         }
         let elements = ELEMENTS.into_iter().find(|(name, _)| *name == element.name()).ok_or(ErrorCode::MalformedXml)?;
@@ -128,8 +131,8 @@ impl Rule {
     }
 
     fn resolve(&self, targets: &[String]) -> Result<NotificationRule> {
-        const UNKNOWN: &str = "Unable to validate the following destination configurations: the ARN names no target \
-                               of this server. `stonecrop admin notify status` lists them.";
+        const UNKNOWN: &str = "Unable to validate the following destination configurations: the ARN matches no target \
+                               on this server. Run `stonecrop admin notify status` to list the targets.";
         let target = target_name(&self.arn).and_then(|name| find_target(targets.iter().map(String::as_str), &name));
         let target = target.ok_or_else(|| Error::invalid_argument(UNKNOWN, self.elements.1, &self.arn))?.to_owned();
         let kinds = self.events.iter().try_fold(0, |all, event| self.kinds(event).map(|kinds| all | kinds))?;
@@ -146,7 +149,7 @@ impl Rule {
         }
         let plain = [prefix.trim_end_matches('*'), suffix.trim_start_matches('*')];
         match plain.into_iter().find(|text| text.contains('*')) {
-            Some(text) => Err(Error::invalid_argument("Filters have no wildcards", "FilterRule.Value", text)),
+            Some(text) => Err(Error::invalid_argument("Filters do not support wildcards", "FilterRule.Value", text)),
             None => Ok(plain),
         }
     }
@@ -162,7 +165,7 @@ impl Rule {
         let selects = |kind: &&EventKind| matches(kind.name()) || (self.is_minio() && matches(kind.minio_name()));
         match EventKind::ALL.iter().filter(selects).map(|kind| kind.bit()).sum() {
             0 if UNSENT.iter().any(|family| event.starts_with(family)) => {
-                let message = format!("Only changes of objects are sent as events: leave out {event}");
+                let message = format!("Only object changes are sent as events: remove {event}");
                 Err(Error::with_message(ErrorCode::NotImplemented, message))
             }
             0 if !IMPOSSIBLE.into_iter().any(matches) => {
@@ -190,7 +193,7 @@ fn parse_filter(element: &Element) -> Result<Vec<(String, String)>> {
         let (name, value) = rule.child_text("Name")?.zip(rule.child_text("Value")?).ok_or(ErrorCode::MalformedXml)?;
         let is_known = ["prefix", "suffix"].iter().any(|known| name.eq_ignore_ascii_case(known));
         if !is_known || filter(&filters, name).is_some() || FILTER_SIZE_MAX < value.len() {
-            let message = "A filter takes one prefix and one suffix, of at most 1024 bytes each";
+            let message = "A filter can have one prefix and one suffix, of at most 1024 bytes each";
             return Err(Error::invalid_argument(message, "FilterRule.Name", name));
         }
         filters.push((name.to_owned(), value.to_owned()));

@@ -122,7 +122,11 @@ fn parse_arn(arn: &str) -> Result<(String, String)> {
         {
             Ok((site.to_owned(), bucket.to_owned()))
         }
-        _ => Err(Error::invalid_argument("A destination is arn:stonecrop:replication::SITE:BUCKET", "Bucket", arn)),
+        _ => Err(Error::invalid_argument(
+            "The destination must be arn:stonecrop:replication::SITE:BUCKET",
+            "Bucket",
+            arn,
+        )),
     }
 }
 
@@ -144,7 +148,7 @@ fn is_enabled(element: &Element) -> Result<bool> {
 
 fn text(element: &Element, name: &'static str) -> Result<Option<String>> {
     match element.child_text(name)? {
-        Some(text) if TEXT_SIZE_MAX < text.len() => Err(Error::invalid_argument("It is too long", name, text)),
+        Some(text) if TEXT_SIZE_MAX < text.len() => Err(Error::invalid_argument("The value is too long", name, text)),
         text => Ok(text.map(str::to_owned)),
     }
 }

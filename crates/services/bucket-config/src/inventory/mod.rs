@@ -120,7 +120,7 @@ impl Destination {
     fn read(destination: &Element) -> Result<Self> {
         match child(destination, "Format")?.text().trim() {
             "CSV" => {}
-            "ORC" | "Parquet" => return Err(Error::with_message(ErrorCode::NotImplemented, "Reports are CSV only.")),
+            "ORC" | "Parquet" => return Err(Error::with_message(ErrorCode::NotImplemented, "Only CSV is supported.")),
             _ => return Err(ErrorCode::MalformedXml.into()),
         }
         let arn = child(destination, "Bucket")?.text().trim();
@@ -176,7 +176,7 @@ fn text(parent: &Element, name: &'static str, is_valid: fn(&str) -> bool) -> Res
     match parent.child_text(name)? {
         None | Some("") => Ok(None),
         Some(text) if is_valid(text) && text.chars().all(is_writable) => Ok(Some(text.to_owned())),
-        Some(text) => Err(Error::invalid_argument(format!("{name} is too long or has the wrong form"), name, text)),
+        Some(text) => Err(Error::invalid_argument(format!("{name} is too long or has an invalid format"), name, text)),
     }
 }
 
