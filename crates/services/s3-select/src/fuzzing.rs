@@ -36,7 +36,7 @@ pub fn select(input: &[u8]) {
         if whole == Err(Code::RequestTimeout) || cut == Err(Code::RequestTimeout) {
             continue;
         }
-        assert_eq!(whole, cut, "the answer depends on the pieces in which the object arrives");
+        assert_eq!(whole, cut, "the result depends on how the input is chunked");
         for line in whole.unwrap_or_default().lines() {
             serde_json::from_str::<&serde_json::value::RawValue>(line).expect("each record is JSON");
         }
@@ -59,7 +59,7 @@ pub(crate) fn run(query: &Query, object: &[u8], piece_size: usize) -> Result<Str
     let host = MemoryHost { object, piece_size, patience: Cell::new(100_000), records: RefCell::default() };
     let memory = Memory::new(MEMORY_SIZE);
     let outcome = query.run(&host, &memory);
-    assert!(memory.share().lease(MEMORY_SIZE).is_ok(), "all memory is given back");
+    assert!(memory.share().lease(MEMORY_SIZE).is_ok(), "all memory is released");
     outcome.map(|()| host.records.take())
 }
 
@@ -73,7 +73,8 @@ impl Host for MemoryHost<'_> {
     }
 
     fn read(&self, range: Range<u64>) -> Result<Bytes> {
-        let [start, end] = [range.start, range.end].map(|bound| usize::try_from(bound).expect("inside the object"));
+        let [start, end] =
+            [range.start, range.end].map(|bound| usize::try_from(bound).expect("the range is inside the object"));
         Ok(Bytes::copy_from_slice(self.object[start..end].chunks(self.piece_size).next().expect("no range is empty")))
     }
 

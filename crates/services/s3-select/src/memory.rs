@@ -79,7 +79,7 @@ impl Lease<'_> {
             return refuse(Code::InvalidRequest, message);
         }
         if memory.free.fetch_update(Relaxed, Relaxed, |free| free.checked_sub(more)).is_err() {
-            return refuse(Code::SlowDown, "Other queries hold the memory that this one needs.");
+            return refuse(Code::SlowDown, "Other queries are using the memory that this query needs.");
         }
         held.set(held.get() + more);
         self.size = size;

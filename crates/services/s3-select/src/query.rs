@@ -122,7 +122,7 @@ impl Query {
 
 impl ScanRange {
     fn read(range: &Element) -> Result<Self> {
-        let invalid = || Error::with_message(Code::InvalidRequestParameter, "ScanRange needs 0 <= Start <= End.");
+        let invalid = || Error::with_message(Code::InvalidRequestParameter, "ScanRange requires 0 <= Start <= End.");
         let bound = |name| range.child_text(name)?.map(|text| text.trim().parse().map_err(|_| invalid())).transpose();
         match (bound("Start")?, bound("End")?) {
             (None, None) => Err(invalid()),
@@ -165,7 +165,9 @@ fn read_input(input: &Element) -> Result<InputFormat> {
             choice(json, "Type", &types, Code::InvalidJsonType)
         }
         (None, None, Some(_)) => Ok(InputFormat::Parquet),
-        (None, None, None) => refuse(Code::MissingRequiredParameter, "InputSerialization needs CSV, JSON or Parquet."),
+        (None, None, None) => {
+            refuse(Code::MissingRequiredParameter, "InputSerialization requires CSV, JSON or Parquet.")
+        }
         _ => Err(Code::ObjectSerializationConflict.into()),
     }
 }
@@ -178,7 +180,7 @@ fn read_output(output: &Element) -> Result<OutputFormat> {
             Ok(OutputFormat::Csv { dialect: read_dialect(csv)?, always_quotes })
         }
         (None, Some(json)) => Ok(OutputFormat::Json { record_delimiter: delimiter(json, "RecordDelimiter", "\n")? }),
-        (None, None) => refuse(Code::MissingRequiredParameter, "OutputSerialization needs CSV or JSON."),
+        (None, None) => refuse(Code::MissingRequiredParameter, "OutputSerialization requires CSV or JSON."),
         _ => Err(Code::ObjectSerializationConflict.into()),
     }
 }

@@ -96,10 +96,10 @@ fn position(name: &Name, header: &Fields) -> Result<usize> {
         (None, Some(Ok(number))) => Ok(number.checked_sub(1).ok_or(Code::InvalidColumnIndex)?),
         (None, _) => {
             let hint = match &header.iter().take(8).map(excerpt).collect::<Vec<_>>()[..] {
-                [] => "Names need FileHeaderInfo USE, and strings stand in single quotes".to_owned(),
+                [] => "Column names require FileHeaderInfo USE, and string literals use single quotes".to_owned(),
                 names => format!("With these delimiters, the header begins with {}", names.join(", ")),
             };
-            refuse(Code::MissingHeaders, format!("There is no column {}. {hint}.", excerpt(&name.text)))
+            refuse(Code::MissingHeaders, format!("The column {} does not exist. {hint}.", excerpt(&name.text)))
         }
     }
 }
@@ -174,7 +174,7 @@ impl<'a> Reader<'a> {
                 let escapes_quote = !self.text.eat(escape)? && self.text.eat(quote)?;
                 bytes.extend(if escapes_quote { quote } else { escape }.as_bytes());
             } else if !self.format.allows_quoted_record_delimiter && self.text.eat(record_delimiter)? {
-                let what = "a record delimiter stands in quotes, which needs AllowQuotedRecordDelimiter";
+                let what = "a record delimiter inside quotes requires AllowQuotedRecordDelimiter";
                 return Err(self.text.error(Code::CsvParsingError, what));
             } else if !self.copy_run(bytes)? {
                 return Err(self.text.error(Code::CsvParsingError, "a quote is never closed"));

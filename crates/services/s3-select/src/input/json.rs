@@ -166,7 +166,7 @@ impl Reader<'_> {
             check_record_size(self.token.len())?;
         }
         self.token.push(b'"');
-        let text: String = serde_json::from_slice(&self.token).map_err(|_| self.expected("a valid string of UTF-8"))?;
+        let text: String = serde_json::from_slice(&self.token).map_err(|_| self.expected("a valid UTF-8 string"))?;
         Ok(Value::Text(text.into()))
     }
 

@@ -77,7 +77,7 @@ impl Parser<'_> {
             // Ceph's short forms of CAST.
             "INT" => (Function::Cast(Type::Int), 1),
             "FLOAT" => (Function::Cast(Type::Float), 1),
-            _ => return refuse(Code::UnsupportedFunction, format!("There is no function {}.", excerpt(name))),
+            _ => return refuse(Code::UnsupportedFunction, format!("The function {} is not supported.", excerpt(name))),
         };
         Ok((Operator::Strict(function), count..=count))
     }

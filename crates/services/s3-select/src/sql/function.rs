@@ -42,7 +42,7 @@ impl Function {
     /// Applies the function. Omitted arguments are `MISSING`. The others are never `NULL` or `MISSING`.
     pub(super) fn apply(self, [first, second, third]: &[Value; 3]) -> Result<Value> {
         let third = Some(third).filter(|third| !third.is_unknown());
-        let outside = || Error::with_message(Code::EvaluatorInvalidArguments, "Years go from 1 to 9999.");
+        let outside = || Error::with_message(Code::EvaluatorInvalidArguments, "The year must be from 1 to 9999.");
         Ok(match self {
             Self::Not => Value::of_truth(first.truth()?.map(|truth| !truth)),
             Self::Equal => Value::of_truth(first.equals(second)),

@@ -33,7 +33,7 @@ pub(super) fn like(text: &str, pattern: &str, escape: Option<&str>) -> Result<bo
             },
         }
     }
-    refuse(Code::LikeInvalidInputs, "The pattern of LIKE takes too many steps on this text.")
+    refuse(Code::LikeInvalidInputs, "Matching the LIKE pattern against this string takes too many steps.")
 }
 
 fn pieces(pattern: &str, escape: Option<&str>) -> Option<Vec<Piece>> {

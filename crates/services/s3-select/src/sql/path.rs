@@ -47,7 +47,7 @@ impl Name {
     }
 
     pub(crate) fn ambiguous<T>(&self) -> Result<T> {
-        refuse(Code::AmbiguousFieldName, format!("Several fields are called {}.", excerpt(&self.text)))
+        refuse(Code::AmbiguousFieldName, format!("Several fields match the name {}.", excerpt(&self.text)))
     }
 }
 

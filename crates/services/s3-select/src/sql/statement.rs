@@ -78,7 +78,10 @@ fn projection(parser: &mut Parser<'_>) -> Result<Projection> {
         items.push((name, item));
     }
     if parser.projects_columns && !parser.aggregates.is_empty() {
-        return refuse(Code::UnsupportedSqlStructure, "Beside an aggregate, a column must be inside an aggregate.");
+        return refuse(
+            Code::UnsupportedSqlStructure,
+            "If the SELECT list has an aggregate, every column in it must be inside an aggregate.",
+        );
     }
     Ok(Projection::Items(items))
 }
@@ -86,7 +89,7 @@ fn projection(parser: &mut Parser<'_>) -> Result<Projection> {
 /// Rejects a path that contains wildcards.
 pub(super) fn check_plain(path: &[Step]) -> Result<()> {
     if path.iter().any(|step| matches!(step, Step::AllItems | Step::AllMembers)) {
-        return refuse(Code::ParseInvalidPathComponent, "A wildcard can stand in FROM, or alone behind SELECT.");
+        return refuse(Code::ParseInvalidPathComponent, "A wildcard is allowed only in FROM, or alone after SELECT.");
     }
     Ok(())
 }
@@ -101,7 +104,10 @@ fn source(tokens: &mut Tokens<'_>, format: &InputFormat) -> Result<Vec<Step>> {
     match (&tokens.path()?[1..], format) {
         ([] | [Step::AllItems], _) => Ok(Vec::new()),
         ([Step::AllItems, path @ ..], InputFormat::JsonDocument | InputFormat::JsonLines) => Ok(path.to_vec()),
-        _ => refuse(Code::ParseInvalidPathComponent, "A path in FROM needs JSON, and begins with S3Object[*]."),
+        _ => refuse(
+            Code::ParseInvalidPathComponent,
+            "A path in FROM requires JSON input and must start with S3Object[*].",
+        ),
     }
 }
 

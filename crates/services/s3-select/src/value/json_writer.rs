@@ -45,6 +45,6 @@ impl<'a> JsonWriter<'a> {
     }
 
     fn string(&mut self, text: &str) {
-        self.text.push_str(&serde_json::to_string(text).expect("every string can be JSON"));
+        self.text.push_str(&serde_json::to_string(text).expect("a string serializes to JSON"));
     }
 }

@@ -57,7 +57,7 @@ fn read_footer<'a>(session: &'a Session<'a>) -> Result<(Vec<u8>, Lease<'a>)> {
     let (end, mut tail) = (session.host.size().saturating_sub(8), Vec::new());
     session.read_into(end..session.host.size(), &mut tail)?;
     let Some((size, b"PAR1")) = tail.split_first_chunk() else {
-        return refuse(Code::ParquetParsingError, "The object is no Parquet file, or its footer is encrypted.");
+        return refuse(Code::ParquetParsingError, "The object is not a Parquet file, or its footer is encrypted.");
     };
     let size = u32::from_le_bytes(*size);
     let start = end.checked_sub(size.into()).ok_or_else(|| damaged("the footer"))?;
@@ -88,5 +88,5 @@ fn scan_group(scan: Scan<'_>, schema: &Schema, group: &Struct<'_>, sink: &mut Si
 }
 
 fn damaged(what: &str) -> Error {
-    Error::with_message(Code::ParquetParsingError, format!("In the Parquet file, {what} is damaged or not supported."))
+    Error::with_message(Code::ParquetParsingError, format!("In the Parquet file, {what} is corrupt or not supported."))
 }

@@ -136,7 +136,7 @@ impl<'a> Pages<'a> {
                 return self.session.note_processed(size).map(|()| header);
             }
         }
-        Err(damaged("the header of a page"))
+        Err(damaged("a page header"))
     }
 
     /// Fills the buffer to at least `size` bytes, unless the chunk ends first.
