@@ -244,9 +244,9 @@ impl Cluster {
             match answer(&self.env, disk.close()).await {
                 Some(Ok(())) => {}
                 Some(Err(error)) => {
-                    tracing::warn!(disk = %id, %error, "disk did not close cleanly: its next start takes longer");
+                    tracing::warn!(disk = %id, %error, "disk did not close cleanly: its next startup will take longer");
                 }
-                None => tracing::error!(disk = %id, "disk hangs: it is left as it is"),
+                None => tracing::error!(disk = %id, "timeout while closing the disk: leaving it open"),
             }
         }
         watched?;

@@ -57,7 +57,7 @@ impl Controller {
             documents.borrow_and_update();
             if self.consensus.is_leader() {
                 if let Err(error) = self.work().await {
-                    tracing::warn!(%error, "the cluster could not be looked after: trying again");
+                    tracing::warn!(%error, "cluster controller round failed: retrying");
                 }
             } else {
                 self.silent_disks.clear();
@@ -77,7 +77,7 @@ impl Controller {
     pub(crate) async fn work_at_start(&mut self) -> Result<()> {
         match self.work().await {
             Err(Error::Consensus { reason }) => {
-                tracing::warn!(reason, "the members could not be changed yet");
+                tracing::warn!(reason, "cluster membership could not be changed yet");
                 Ok(())
             }
             worked => worked,
@@ -125,11 +125,11 @@ impl Controller {
             match membership.membership().get_node(&id) {
                 _ if node.leaving => {}
                 None => {
-                    tracing::info!(node = id, address = node.address, "a node follows the log");
+                    tracing::info!(node = id, address = node.address, "adding node as a Raft learner");
                     self.consensus.add_learner(NodeId(id), &node.address).await?;
                 }
                 Some(known) if known.addr != node.address => {
-                    tracing::info!(node = id, address = node.address, "a node has moved");
+                    tracing::info!(node = id, address = node.address, "node address changed");
                     self.consensus.set_address(NodeId(id), &node.address).await?;
                 }
                 Some(_) => {}
@@ -169,7 +169,7 @@ impl Controller {
         if voters.is_empty() || voters == current {
             return Ok(());
         }
-        tracing::info!(?voters, before = ?current, "other nodes vote");
+        tracing::info!(?voters, before = ?current, "changing the set of voters");
         self.consensus.set_voters(voters).await
     }
 
@@ -185,7 +185,10 @@ impl Controller {
             let expired =
                 self.silent_disks.get(&id).is_some_and(|since| self.absence_max <= now.saturating_sub(*since));
             if expired {
-                tracing::error!(disk = %id, node = node.0, "disk is declared lost: others take over what it held");
+                tracing::error!(
+                    disk = %id, node = node.0,
+                    "disk is declared lost: its data will be rebuilt on other disks"
+                );
                 self.change_entry(node, id, |entry| entry.state = entry.state.seen(ObservedState::Lost)).await?;
                 self.silent_disks.remove(&id);
             }
@@ -243,7 +246,11 @@ impl Controller {
         }
         let found = find_use(&self.env, self.consensus.as_ref(), &self.tables, &there).await?;
         if let Some(Use::Substitutes(shards)) = found {
-            tracing::info!(node = node.0, shards, "a node that leaves still has shards in place of others");
+            tracing::info!(
+                node = node.0,
+                shards,
+                "node removal is waiting: the node still stores shards on behalf of other disks"
+            );
             self.needed_at.insert(node, now);
         }
         Ok(found.is_some())
@@ -269,7 +276,7 @@ impl Controller {
             // then repeats the checks, or adds the learner again.
             let consensus: Arc<dyn Consensus> = self.consensus.clone();
             if documents::replace(&consensus, NODES, version, &nodes).await?.is_some() {
-                tracing::info!(node = id, "a node has left");
+                tracing::info!(node = id, "node left the cluster");
             }
         }
         Ok(())

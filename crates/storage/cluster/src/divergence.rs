@@ -72,8 +72,8 @@ impl Comparison {
             }
             if self.compare().await.condemns() {
                 tracing::error!(
-                    "this node's metadata differs from the others': it serves nobody any more. Stop it, keep its disks for \
-                     inspection, and let the cluster go on without it"
+                    "this node's metadata has diverged from the other nodes, so it no longer serves requests. Stop the \
+                     node, keep its disks for inspection, and run the cluster without it"
                 );
                 self.consensus.condemn().await;
                 return;
@@ -97,7 +97,11 @@ impl Comparison {
             match agreement {
                 Agreement::Equal { .. } => tally.like += 1,
                 Agreement::Diverged { index } => {
-                    tracing::error!(index, other = other.0, "two nodes made different things of the same entries");
+                    tracing::error!(
+                        index,
+                        other = other.0,
+                        "metadata diverged: two nodes applied the same log entries with different results"
+                    );
                     tally.unlike += 1;
                     tally.differs_from_leader |= leader == Some(other);
                 }
@@ -143,7 +147,7 @@ mod tests {
             ("one of three is down, this leader differs from the follower", tally(3, 1, 1, false), false),
             ("a learner differs from the only voter", tally(1, 0, 1, true), true),
             ("a learner agrees with two of three, not with the leader", tally(3, 2, 1, true), false),
-            ("nobody answers", tally(5, 1, 0, false), false),
+            ("no response to cluster discovery", tally(5, 1, 0, false), false),
             ("two of five differ", tally(5, 3, 2, true), false),
             ("three of five differ", tally(5, 2, 3, false), true),
         ] {

@@ -104,7 +104,7 @@ pub(crate) async fn replace<T: Document>(
     let command = SetDocument { name: name.to_owned(), expected, value: Some(value.encode()) };
     match consensus.propose(Command::SetDocument(command)).await? {
         Ok(Reply::Version(version)) => Ok(Some(version)),
-        Ok(_) => Err(Error::Meta(meta::Error::Inconsistent("a document was set and has no version"))),
+        Ok(_) => Err(Error::Meta(meta::Error::Inconsistent("a document update returned no version"))),
         Err(Refusal::VersionChanged { .. }) => Ok(None),
         Err(refusal) => Err(Error::Refused { what: T::WHAT, refusal }),
     }

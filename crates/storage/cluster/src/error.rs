@@ -11,16 +11,16 @@ pub type Result<T> = std::result::Result<T, Error>;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No storage directory was given.
-    #[error("no storage directory was named: name at least one")]
+    #[error("no storage directory was specified: specify at least one")]
     NoDisks,
     /// A storage directory was given twice.
-    #[error("{path:?} is named twice: name each storage directory once")]
+    #[error("{path:?} is specified twice: specify each storage directory once")]
     DuplicateDirectory {
         /// The directory.
         path: PathBuf,
     },
     /// Two directories contain the same disk. The copy must be removed.
-    #[error("{first:?} and {second:?} hold the same disk: one is a copy of the other, remove the copy")]
+    #[error("{first:?} and {second:?} contain the same disk: remove the directory that is a copy")]
     DuplicateDisk {
         /// A directory.
         first: PathBuf,
@@ -28,7 +28,7 @@ pub enum Error {
         second: PathBuf,
     },
     /// The directories belong to different clusters.
-    #[error("{first:?} and {second:?} belong to different clusters: name directories of one cluster only")]
+    #[error("{first:?} and {second:?} belong to different clusters: specify the directories of one cluster only")]
     MixedClusters {
         /// A directory.
         first: PathBuf,
@@ -36,15 +36,15 @@ pub enum Error {
         second: PathBuf,
     },
     /// A former mount point is now an empty directory. Mount the disk, or a replacement for it.
-    #[error("{path:?} used to be a mounted disk and is an empty directory now: mount the disk that belongs there")]
+    #[error("{path:?} was a mount point and is now an empty directory: mount the disk or its replacement")]
     Unmounted {
         /// The directory.
         path: PathBuf,
     },
     /// No available disk has the metadata. The missing disks must be brought back.
     #[error(
-        "none of the {present} directories found holds the cluster's metadata: \
-         bring back the disks that are missing ({missing:?})"
+        "no available storage directory contains the cluster's metadata ({present} found): reattach the missing disks \
+         ({missing:?})"
     )]
     MetadataMissing {
         /// The number of this cluster's directories that were found.
@@ -53,13 +53,17 @@ pub enum Error {
         missing: Vec<PathBuf>,
     },
     /// A directory to inspect does not belong to the cluster.
-    #[error("{path:?} is not part of the cluster: name the directories that the server was started with")]
+    #[error("{path:?} is not part of the cluster: specify the directories that the server was started with")]
     NotMember {
         /// The directory.
         path: PathBuf,
     },
     /// The erasure coding profile needs more directories than were given.
-    #[error("erasure profile {profile} needs {} storage directories, {disks} are named: name more, or choose another profile", profile.shards())]
+    #[error(
+        "erasure profile {profile} needs {} storage directories, but got {disks}: specify more, or choose another \
+         profile",
+        profile.shards()
+    )]
     TooFewDisks {
         /// The profile.
         profile: Profile,
@@ -67,13 +71,18 @@ pub enum Error {
         disks: usize,
     },
     /// The operator declined to add disks to a store without parity.
-    #[error("no disk was added: name only the former directories, or confirm the new ones with --erasure {profile}")]
+    #[error(
+        "no disk was added: specify only the existing directories, or confirm the new ones with --erasure {profile}"
+    )]
     DisksDeclined {
         /// The store's profile, which has no parity.
         profile: Profile,
     },
     /// The requested profile differs from the one that was fixed when the cluster was created.
-    #[error("the cluster keeps its data as {existing}, which cannot become {wanted}: start without another profile")]
+    #[error(
+        "the cluster's erasure profile is {existing} and cannot be changed to {wanted}: start without specifying a \
+         different profile"
+    )]
     ProfileChanged {
         /// The cluster's profile.
         existing: Profile,
@@ -81,7 +90,10 @@ pub enum Error {
         wanted: Profile,
     },
     /// A document or file has an unknown format version. Run the release that wrote it, or a later one.
-    #[error("the {what} has format version {found}, this program reads version {known}: run the version that wrote it")]
+    #[error(
+        "the {what} has format version {found}, but this release supports version {known}: run the release that wrote \
+         it"
+    )]
     UnknownFormat {
         /// The document.
         what: &'static str,
@@ -91,7 +103,7 @@ pub enum Error {
         known: u8,
     },
     /// A document or file is corrupt. Restore from a backup.
-    #[error("the {what} is damaged: {reason}")]
+    #[error("the {what} is corrupt: {reason}")]
     Damaged {
         /// The document.
         what: &'static str,
@@ -99,7 +111,7 @@ pub enum Error {
         reason: &'static str,
     },
     /// The state machine refused a command that only this crate proposes. This indicates a bug.
-    #[error("the cluster's own {what} was refused: {refusal}")]
+    #[error("internal update of the {what} was rejected: {refusal}")]
     Refused {
         /// The subject of the command.
         what: &'static str,
@@ -107,7 +119,7 @@ pub enum Error {
         refusal: meta::Refusal,
     },
     /// An update failed repeatedly because of concurrent changes. It can be retried.
-    #[error("the {what} was changed by others again and again: try again")]
+    #[error("the {what} could not be updated because of repeated concurrent changes: try again")]
     Contended {
         /// The document that was to be changed.
         what: &'static str,
@@ -132,40 +144,40 @@ pub enum Error {
         source: std::io::Error,
     },
     /// The consensus cannot be started or has stopped; restart the node.
-    #[error("the consensus has stopped: {reason}")]
+    #[error("metadata consensus failed: {reason}")]
     Consensus {
         /// The cause.
         reason: String,
     },
     /// Recovery is unnecessary, because the node is already the only voter.
-    #[error("node {} decides alone already: there is nothing to recover", node.0)]
+    #[error("node {} is already the only voter: recovery is not needed", node.0)]
     NotNeeded {
         /// The node.
         node: placement::NodeId,
     },
     /// The node to recover is no longer a member. Use another node.
-    #[error("node {} is no member of the cluster any more, by what it knows: recover another node", node.0)]
+    #[error("node {} is no longer a cluster member according to its own metadata: recover another node", node.0)]
     NoMember {
         /// The node.
         node: placement::NodeId,
     },
     /// A key or certificate cannot be created or read.
-    #[error("cannot make or read a certificate: {reason}")]
+    #[error("cannot create or read a certificate: {reason}")]
     Certificate {
         /// The cause.
         reason: String,
     },
     /// The node could not join. Use a new token, or check the members' addresses.
-    #[error("the cluster did not admit this node: {reason}")]
+    #[error("this node could not join the cluster: {reason}")]
     NotAdmitted {
         /// The members' responses, or the reasons why they were unreachable.
         reason: String,
     },
     /// The directories are blank, and neither `--init` nor `--join` was given.
-    #[error("these directories are new: begin a cluster with --init, or join one with --join and --token")]
+    #[error("the storage directories are new: create a cluster with --init, or join a cluster with --join and --token")]
     NeitherInitNorJoin,
     /// The ID prefix matches no disk, or more than one.
-    #[error("no disk, or more than one, has an identity that begins with {disk:?}")]
+    #[error("the ID prefix {disk:?} matches no disk, or more than one")]
     NoSuchDisk {
         /// The prefix that was given.
         disk: String,
@@ -177,14 +189,15 @@ pub enum Error {
         reason: String,
     },
     /// No node has the given ID.
-    #[error("there is no node {node}")]
+    #[error("node {node} does not exist")]
     NoSuchNode {
         /// The ID that was given.
         node: u64,
     },
     /// The command would leave fewer working disks than a stripe has shards.
     #[error(
-        "only {left} working disks would be left, and {profile} needs {}: add disks first", profile.shards()
+        "erasure profile {profile} needs {} working disks, but only {left} would remain: add disks first",
+        profile.shards()
     )]
     TooFewLeft {
         /// The erasure coding profile.
@@ -193,7 +206,7 @@ pub enum Error {
         left: usize,
     },
     /// The remaining disks lack space for the shards that would have to move.
-    #[error("the other disks have space for {free} more bytes, and {needed} would have to move there: add disks first")]
+    #[error("{needed} bytes would have to move, but the other disks have space for only {free} bytes: add disks first")]
     NoRoom {
         /// Bytes that would have to move.
         needed: u64,
@@ -201,13 +214,16 @@ pub enum Error {
         free: u64,
     },
     /// Reads or writes would fail without the disk. Wait until the cluster is healthy.
-    #[error("without it {shortfall}: wait until what is missing is back, or rebuilt")]
+    #[error("without this disk, {shortfall}; wait until the missing disks and nodes are available again or rebuilt")]
     Shortfall {
         /// The requests that could not be served.
         shortfall: String,
     },
     /// The disk still holds slots. Drain it, and wait until it is empty.
-    #[error("disk {disk} still holds {slots} slots: drain it, and wait until `admin info` calls it empty")]
+    #[error(
+        "disk {disk} is still in use (assigned slots: {slots}): drain it, and wait until `admin info` shows it as \
+         empty"
+    )]
     DiskInUse {
         /// The disk.
         disk: placement::DiskId,
@@ -215,7 +231,7 @@ pub enum Error {
         slots: usize,
     },
     /// The disk must be drained before it can be removed.
-    #[error("disk {disk} is in service and can get slots: drain it, and wait until `admin info` calls it empty")]
+    #[error("disk {disk} is in service and can receive data: drain it, and wait until `admin info` shows it as empty")]
     NotDrained {
         /// The disk.
         disk: placement::DiskId,
@@ -227,7 +243,7 @@ pub enum Error {
         disk: placement::DiskId,
     },
     /// The disk still holds handoff shards. Retry after they have been moved.
-    #[error("{shards} shards still lie on disk {disk} in place of others: they are being moved, try again in a minute")]
+    #[error("disk {disk} still stores shards on behalf of other disks ({shards} left to move): try again in a minute")]
     SubstitutesLeft {
         /// The disk.
         disk: placement::DiskId,
@@ -235,13 +251,13 @@ pub enum Error {
         shards: usize,
     },
     /// The node would have no working disk left. Remove the node, or add another disk to it first.
-    #[error("node {} would have no working disk left, and it keeps metadata on its disks: remove, or stop, the node instead", node.0)]
+    #[error("node {} would have no working disk left for its metadata: remove or stop the node instead", node.0)]
     LastDisk {
         /// The node.
         node: placement::NodeId,
     },
     /// The node did not add the directory.
-    #[error("node {node} did not add it: {reason}")]
+    #[error("cannot add the directory to node {node}: {reason}")]
     NotAdded {
         /// The node.
         node: u64,
@@ -255,13 +271,13 @@ pub enum Error {
         obstacles: String,
     },
     /// The path of the directory to add is not absolute.
-    #[error("{path:?} is relative: name the directory by its whole path on that node")]
+    #[error("{path:?} is a relative path: specify the absolute path of the directory on that node")]
     RelativePath {
         /// The directory.
         path: PathBuf,
     },
     /// The directory is already a disk of this node.
-    #[error("{path:?} is a disk of this node already: {disk}")]
+    #[error("{path:?} is already a disk of this node: {disk}")]
     AlreadyAdded {
         /// The directory.
         path: PathBuf,
@@ -269,7 +285,7 @@ pub enum Error {
         disk: placement::DiskId,
     },
     /// The directory contains another storage directory, or is contained in one.
-    #[error("{path:?} and the storage directory {other:?} lie in one another: name a directory of its own")]
+    #[error("{path:?} contains or is inside the storage directory {other:?}: specify a separate directory")]
     Nested {
         /// The directory.
         path: PathBuf,
@@ -277,7 +293,7 @@ pub enum Error {
         other: PathBuf,
     },
     /// The directory holds a disk of another node, which must remove it first.
-    #[error("{path:?} holds disk {disk} of node {}: drain and remove it there first", node.0)]
+    #[error("{path:?} contains disk {disk} of node {}: drain and remove the disk on that node first", node.0)]
     DiskElsewhere {
         /// The directory.
         path: PathBuf,
@@ -287,27 +303,27 @@ pub enum Error {
         node: placement::NodeId,
     },
     /// The node was removed from the cluster. It can join again with empty directories.
-    #[error("node {} was removed from the cluster: empty its directories and join anew", node.0)]
+    #[error("node {} was removed from the cluster: empty its directories and join again", node.0)]
     Removed {
         /// The node.
         node: placement::NodeId,
     },
     /// `--init` was given, but the directories already belong to a cluster.
-    #[error("{path:?} belongs to a cluster already: start without --init")]
+    #[error("{path:?} already belongs to a cluster: start without --init")]
     AlreadyBegun {
         /// A directory.
         path: PathBuf,
     },
     /// The join token is for a different cluster than the directories.
-    #[error("the token is for another cluster than the one that {path:?} belongs to")]
+    #[error("the join token is for another cluster: it does not match the cluster of {path:?}")]
     WrongCluster {
         /// A directory.
         path: PathBuf,
     },
     /// A node of a multi-node cluster cannot be inspected offline. Check the running cluster instead.
     #[error(
-        "node {} is one of several, and its metadata cannot be read without the others: check the running cluster with \
-         `stonecrop admin scrub start`, `stonecrop admin heal lost` and `stonecrop key usage`",
+        "node {} is part of a multi-node cluster, and its metadata cannot be read without the other nodes: check the \
+         running cluster with `stonecrop admin scrub start`, `stonecrop admin heal lost` and `stonecrop key usage`",
         node.0
     )]
     NotAlone {
@@ -315,13 +331,16 @@ pub enum Error {
         node: placement::NodeId,
     },
     /// A node of a multi-node cluster was started without its address.
-    #[error("node {} is one of several: start it with --node-address", node.0)]
+    #[error("node {} is part of a multi-node cluster: start it with --node-address", node.0)]
     NeedsAddress {
         /// The node.
         node: placement::NodeId,
     },
     /// The join token cannot be parsed.
-    #[error("this is no join token: it begins with `stonecrop1.` and is printed whole by the first node")]
+    #[error(
+        "invalid join token: use the complete token that the first node or `stonecrop admin token` prints, which \
+         starts with `stonecrop1.`"
+    )]
     MalformedToken,
     /// The address for calls from other nodes cannot be bound.
     #[error("cannot listen on {address} for other nodes")]

@@ -43,7 +43,7 @@ impl Follower {
             documents.borrow_and_update();
             let down = self.down.borrow_and_update().clone();
             if let Err(error) = self.refresh(&down) {
-                tracing::error!(%error, "cannot follow the cluster's documents");
+                tracing::error!(%error, "cannot apply the latest cluster configuration");
             }
             tokio::select! {
                 biased;

@@ -64,7 +64,7 @@ impl ReadWatermarks {
                 Some(oldest)
             }
             Ok(None) | Err(_) if SILENCE_MAX <= asked.saturating_sub(*last) => {
-                tracing::debug!(node = node.0, "what a silent node may read is freed");
+                tracing::debug!(node = node.0, "ignoring the read watermark of an unresponsive node");
                 Some(u64::MAX)
             }
             Ok(None) | Err(_) => None,

@@ -381,7 +381,7 @@ impl Parts {
     /// Closes configured disks that were removed, or are offline and were declared lost. Their metadata is stale.
     async fn leave_alone(&self, removed: OpenDisks) {
         for disk in removed.values() {
-            tracing::warn!(path = %disk.path().display(), "a disk that was removed, or is offline, is left alone");
+            tracing::warn!(path = %disk.path().display(), "ignoring a disk that was removed or is offline");
             self.consensus.engine().retire_mirror(&meta_directory(disk.path()));
         }
         close_disks(removed.into_values()).await;
@@ -406,7 +406,7 @@ impl Parts {
                         if self.links.peers.say_removed().await {
                             return Err(Error::Removed { node: self.node() });
                         }
-                        tracing::warn!(%error, "waiting for a majority of the nodes that decide");
+                        tracing::warn!(%error, "waiting for a quorum of voters");
                     }
                     attempts += 1;
                     self.env.clock.sleep(WAIT_PAUSE).await;

@@ -156,7 +156,7 @@ impl TableKeeper {
     async fn propose(&self, command: SetTable) -> Result<std::result::Result<u64, Refusal>> {
         match self.consensus.propose(Command::SetTable(command)).await? {
             Ok(Reply::Version(version)) => Ok(Ok(version)),
-            Ok(_) => Err(Error::Meta(meta::Error::Inconsistent("a table was set and has no version"))),
+            Ok(_) => Err(Error::Meta(meta::Error::Inconsistent("a placement table update returned no version"))),
             Err(refusal) => Ok(Err(refusal)),
         }
     }

@@ -61,9 +61,11 @@ impl Upgrade {
     fn obstacles(&self) -> Vec<String> {
         let obstacle = |node: &NodeReach| match node.highest {
             Some(highest) if self.level < highest => None,
-            Some(highest) => Some(format!("node {} reaches level {highest}: start it with the new release", node.node)),
+            Some(highest) => {
+                Some(format!("node {} supports only feature level {highest}: start it with the new release", node.node))
+            }
             None => Some(format!(
-                "node {0} does not answer: start it, or remove it with `stonecrop admin node remove {0}`",
+                "node {0} is not responding: start it, or remove it with `stonecrop admin node remove {0}`",
                 node.node
             )),
         };
@@ -119,7 +121,7 @@ impl Upgrader {
         if !self.consensus.is_leader() {
             *grace = GracePeriod::default();
         } else if let Err(error) = self.look_after(grace).await {
-            tracing::warn!(%error, "the level of the data could not be looked after: trying again");
+            tracing::warn!(%error, "cannot check or raise the feature level: retrying");
         }
         self.env.clock.sleep(PERIOD).await;
     }
@@ -149,9 +151,12 @@ impl Upgrader {
 
     async fn raise(&self, to: Level) -> Result<()> {
         let raised = self.consensus.propose(Command::RaiseLevel(RaiseLevel { to })).await?;
-        raised.map_err(|refusal| Error::Refused { what: "level", refusal })?;
+        raised.map_err(|refusal| Error::Refused { what: "feature level", refusal })?;
         Moment::LevelRaised.note();
-        tracing::info!(level = to, "the data has a higher level: releases that do not reach it cannot be put back");
+        tracing::info!(
+            level = to,
+            "feature level raised: a downgrade to a release that does not support it is no longer possible"
+        );
         Ok(())
     }
 

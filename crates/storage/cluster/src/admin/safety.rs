@@ -48,13 +48,13 @@ impl Cluster {
         let members = topology.members().iter().filter(|(_, member)| member.node.0 == node);
         let disks: BTreeSet<DiskId> = members.map(|(id, _)| *id).collect();
         if let Some(shortfall) = self.evidence().without_node(NodeId(node)).shortfall() {
-            safety.object(format!("without it {shortfall}"));
+            safety.object(format!("without this node, {shortfall}"));
         }
         let is_filled =
             |slot: &&Slot| slot.settled().is_some() && slot.read_sources().any(|disk| disks.contains(&disk));
         let filled = topology.table().groups().flat_map(|(_, group)| &group.slots).filter(is_filled).count();
         if 0 < filled {
-            safety.object(format!("{filled} slots are being moved or rebuilt with its disks"));
+            safety.object("data is being moved or rebuilt on this node's disks".to_owned());
         }
         Ok(safety)
     }

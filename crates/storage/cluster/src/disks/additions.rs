@@ -81,7 +81,7 @@ impl Monitor {
         self.look().await?;
         let (env, named, start) = (self.env.clone(), path.clone(), self.disks.start());
         let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));
-        let silent = || disk::Error::Failed { path: path.clone(), reason: "it does not answer".to_owned() };
+        let silent = || disk::Error::Failed { path: path.clone(), reason: "the disk is not responding".to_owned() };
         let site = answer(&self.env, looked).await.ok_or_else(silent)??;
         let formatted = self.refuse(&Fleet::read(view.as_ref())?, &site)?;
         let replaces = self.disks.roster().at(&site.path).map(|(disk, _)| disk).filter(|disk| Some(*disk) != formatted);

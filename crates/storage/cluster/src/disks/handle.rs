@@ -17,19 +17,19 @@ pub enum ShardError {
     #[error("the disk does not hold the shard")]
     NotFound,
     /// The shard is corrupt. Read other shards instead, and repair this one.
-    #[error("the shard is damaged")]
+    #[error("the shard is corrupt")]
     Corrupt,
     /// The disk is full. Write to another disk.
     #[error("the disk is full")]
     Full,
     /// The disk no longer holds the shard's slot. Write to the target in the newer placement table.
-    #[error("the disk holds its slot no longer since epoch {}", epoch.0)]
+    #[error("the slot is no longer assigned to the disk as of epoch {}", epoch.0)]
     StaleEpoch {
         /// The group's epoch on the disk's node.
         epoch: placement::Epoch,
     },
     /// The disk or its node is unavailable. A write may or may not have been stored.
-    #[error("the disk does not answer: {reason}")]
+    #[error("the disk is unavailable: {reason}")]
     Unavailable {
         /// The cause.
         reason: String,

@@ -26,7 +26,7 @@ const STEPS: u64 = 2;
 /// [`Error::Io`].
 pub(crate) fn is_marked(env: &Env, disk: &Path) -> Result<bool> {
     let path = disk.join(NAME);
-    env.files.exists(&path).map_err(|source| Error::Io { operation: "look for", path, source })
+    env.files.exists(&path).map_err(|source| Error::Io { operation: "existence check", path, source })
 }
 
 /// Returns the highest start number on any of `disks`, or 0 if there is none. Blocks.

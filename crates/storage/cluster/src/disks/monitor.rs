@@ -80,7 +80,7 @@ impl Monitor {
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         loop {
             if let Err(error) = self.look().await {
-                tracing::error!(%error, "looking after the disks failed: trying again later");
+                tracing::error!(%error, "disk monitoring failed: retrying later");
             }
             let addition = tokio::select! {
                 biased;
@@ -124,13 +124,13 @@ impl Monitor {
         let pack_count = match self.probes.run(Path::new("metadata"), move || engine.scrub_next()).await {
             Some(Ok(Some(found))) => {
                 if 0 < found.damaged {
-                    tracing::warn!(found.damaged, found.lost, "rereading the metadata found damage");
+                    tracing::warn!(found.damaged, found.lost, "metadata scrub found corruption");
                 }
                 u32::try_from(found.pack_count).unwrap_or(u32::MAX)
             }
             Some(Ok(None)) | None => 1,
             Some(Err(error)) => {
-                tracing::error!(%error, "cannot reread the metadata");
+                tracing::error!(%error, "metadata scrub failed");
                 1
             }
         };
@@ -147,16 +147,16 @@ impl Monitor {
         self.reread_at = now + self.config.log_reread_period;
         match answer(&self.env, self.consensus.engine().reread_log()).await {
             Some(Ok(0)) => {}
-            Some(Ok(damaged)) => tracing::warn!(damaged, "rereading the log of the metadata found damage: repaired"),
-            Some(Err(error)) => tracing::error!(%error, "the log of the metadata is not intact"),
-            None => tracing::warn!("rereading the log of the metadata hangs"),
+            Some(Ok(damaged)) => tracing::warn!(damaged, "metadata log scrub found and repaired corruption"),
+            Some(Err(error)) => tracing::error!(%error, "metadata log scrub failed: the log is not intact"),
+            None => tracing::warn!("metadata log scrub timed out"),
         }
     }
 
     /// Checks an open disk and publishes its state. Takes it out of service if it has failed.
     async fn check(&mut self, id: DiskId, member: &Member, disk: &Arc<Disk>) {
         let Some(checked) = answer(&self.env, disk.check()).await else {
-            return self.take_out(id, member, disk, "it does not answer".to_owned()).await;
+            return self.take_out(id, member, disk, "the disk is not responding".to_owned()).await;
         };
         let doubt = match checked {
             disk::DiskState::InService => None,
@@ -180,9 +180,9 @@ impl Monitor {
             return;
         }
         match observed {
-            ObservedState::Suspect { .. } => tracing::warn!(disk = %id, reason, "disk is in doubt"),
+            ObservedState::Suspect { .. } => tracing::warn!(disk = %id, reason, "disk is suspect"),
             _ if full && !member.state().is_full() => {
-                tracing::warn!(disk = %id, "disk is full: it takes no new shards")
+                tracing::warn!(disk = %id, "disk is full and accepts no new data")
             }
             _ => tracing::info!(disk = %id, "disk is healthy"),
         }
@@ -205,8 +205,8 @@ impl Monitor {
         self.consensus.engine().retire_mirror(&meta_directory(&member.path));
         match answer(&self.env, disk.close()).await {
             Some(Ok(())) => {}
-            Some(Err(error)) => tracing::debug!(disk = %id, %error, "a failed disk did not close cleanly"),
-            None => tracing::warn!(disk = %id, "a failed disk hangs and holds its threads"),
+            Some(Err(error)) => tracing::debug!(disk = %id, %error, "failed disk did not close cleanly"),
+            None => tracing::warn!(disk = %id, "timeout while closing a failed disk: its threads remain blocked"),
         }
     }
 
@@ -281,7 +281,7 @@ impl Monitor {
                 // A failure is logged, and a later round tries again.
                 Ok((id, member)) => drop(self.take_in(id, member).await),
                 Err(Error::Disk(error)) => {
-                    tracing::warn!(path = %path.display(), %error, "disk cannot be taken into service");
+                    tracing::warn!(path = %path.display(), %error, "cannot put the disk into service");
                     self.pause(&path);
                 }
                 Err(error) => return Err(error),
@@ -312,7 +312,9 @@ impl Monitor {
             Some(Ok(site)) => site,
             Some(Err(Error::Disk(error))) => unreadable(error),
             Some(Err(_)) => Site { path, found: Found::Nothing, is_mount_point: false },
-            None => unreadable(disk::Error::Failed { path: path.clone(), reason: "it does not answer".to_owned() }),
+            None => {
+                unreadable(disk::Error::Failed { path: path.clone(), reason: "the disk is not responding".to_owned() })
+            }
         };
         match site.found {
             Found::Disk(identity) if identity.cluster_id != self.cluster_id => {
@@ -328,7 +330,7 @@ impl Monitor {
         let path = member.path.clone();
         tracing::info!(disk = %id, path = %member.path.display(), "disk is in service");
         if let Err(error) = self.disks.mark(member.path.clone()).await {
-            tracing::warn!(disk = %id, %error, "disk was not marked as joined");
+            tracing::warn!(disk = %id, %error, "cannot mark the disk as joined");
         }
         let (node, roster) = (self.disks.node(), self.disks.roster());
         self.publisher.change_members(|members| {
@@ -348,7 +350,7 @@ impl Monitor {
         let reason = match self.probes.run(&member.path, move || hook(&path)).await {
             Some(Ok(())) => return Ok(()),
             Some(Err(error)) => error.to_string(),
-            None => "it does not answer".to_owned(),
+            None => "the disk is not responding".to_owned(),
         };
         self.take_out(id, member, disk, reason.clone()).await;
         Err(disk::Error::Failed { path: member.path.clone(), reason }.into())
@@ -380,9 +382,9 @@ impl Monitor {
             spare.into_iter().filter(|directory| !self.is_paused(directory)).take(wanted).collect();
         for directory in ready {
             match self.consensus.engine().replace_mirror(&directory).await {
-                Ok(()) => tracing::info!(directory = %directory.display(), "the metadata has another mirror"),
+                Ok(()) => tracing::info!(directory = %directory.display(), "metadata mirror added"),
                 Err(error) => {
-                    tracing::warn!(directory = %directory.display(), %error, "cannot mirror the metadata here");
+                    tracing::warn!(directory = %directory.display(), %error, "cannot create a metadata mirror");
                     self.pause(&directory);
                 }
             }

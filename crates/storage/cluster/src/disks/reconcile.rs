@@ -86,7 +86,7 @@ pub(crate) fn reconcile(roster: &Roster, sites: &[Site]) -> Vec<Step> {
         .filter(|&(&disk, entry)| !entry.state.is_lost() && !is_present(sites, disk) && !replaced(disk))
         .map(|(&disk, entry)| {
             let known = gone.iter().find(|(other, _)| *other == disk);
-            let unnamed = || format!("{:?} was not named as a storage directory", entry.path);
+            let unnamed = || format!("{:?} was not specified as a storage directory", entry.path);
             Step::Miss { disk, reason: known.map_or_else(unnamed, |(_, reason)| reason.clone()) }
         })
         .collect();
@@ -194,7 +194,7 @@ mod tests {
             (
                 "not named",
                 vec![a(), b()],
-                with(Step::Miss { disk: DiskId(3), reason: "\"/c\" was not named as a storage directory".into() }),
+                with(Step::Miss { disk: DiskId(3), reason: "\"/c\" was not specified as a storage directory".into() }),
             ),
         ];
         for (name, sites, expected) in cases {

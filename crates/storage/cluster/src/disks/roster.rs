@@ -57,20 +57,22 @@ impl Document for Roster {
 
     fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![FORMAT_VERSION];
-        bytes.extend_from_slice(&u32::try_from(self.disks.len()).expect("a node has few disks").to_le_bytes());
+        bytes.extend_from_slice(
+            &u32::try_from(self.disks.len()).expect("a node has fewer than 2^32 disks").to_le_bytes(),
+        );
         for (id, entry) in &self.disks {
             let path = entry.path.as_os_str().as_bytes();
             bytes.extend_from_slice(&id.0.to_le_bytes());
             bytes.push(flags::encode(entry));
             bytes.extend_from_slice(&entry.weight.to_le_bytes());
-            bytes.extend_from_slice(&u32::try_from(path.len()).expect("paths are short").to_le_bytes());
+            bytes.extend_from_slice(&u32::try_from(path.len()).expect("a path is shorter than 4 GiB").to_le_bytes());
             bytes.extend_from_slice(path);
         }
         bytes
     }
 
     fn decode(bytes: &[u8]) -> Result<Self> {
-        let (&found, mut rest) = bytes.split_first().ok_or(damaged("is empty"))?;
+        let (&found, mut rest) = bytes.split_first().ok_or(damaged("no content"))?;
         if found != FORMAT_VERSION {
             return Err(Error::UnknownFormat { what: Self::WHAT, found, known: FORMAT_VERSION });
         }
@@ -80,17 +82,17 @@ impl Document for Roster {
             let [byte] = take(&mut rest)?;
             let weight = u64::from_le_bytes(take(&mut rest)?);
             let length = u32::from_le_bytes(take(&mut rest)?) as usize;
-            let (path, behind) = rest.split_at_checked(length).ok_or(damaged("ends early"))?;
+            let (path, behind) = rest.split_at_checked(length).ok_or(damaged("unexpected end of data"))?;
             rest = behind;
             let place = Entry { path: PathBuf::from(OsStr::from_bytes(path)), weight, ..Entry::default() };
             disks.insert(id, flags::decode(byte, place));
         }
-        if rest.is_empty() { Ok(Self { disks }) } else { Err(damaged("has bytes after its end")) }
+        if rest.is_empty() { Ok(Self { disks }) } else { Err(damaged("unexpected trailing bytes")) }
     }
 }
 
 fn take<const SIZE: usize>(bytes: &mut &[u8]) -> Result<[u8; SIZE]> {
-    let (first, rest) = bytes.split_first_chunk::<SIZE>().ok_or(damaged("ends early"))?;
+    let (first, rest) = bytes.split_first_chunk::<SIZE>().ok_or(damaged("unexpected end of data"))?;
     *bytes = rest;
     Ok(*first)
 }

@@ -18,7 +18,7 @@ use crate::disks::state::{DesiredState, DiskState, ObservedState};
 use crate::error::Result;
 
 /// The reason that is reported for an offline disk.
-pub(crate) const OFFLINE: &str = "the operator has taken it offline";
+pub(crate) const OFFLINE: &str = "taken offline by an operator";
 
 /// How the directory of a joining disk was specified.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -109,7 +109,7 @@ impl DiskSet {
     /// Returns the reason why an open disk must be taken out of service, if there is one.
     pub(crate) fn reason_to_leave(&self, disk: DiskId) -> Option<&'static str> {
         match self.desired_state(disk) {
-            DesiredState::Removed => Some("the operator has removed it"),
+            DesiredState::Removed => Some("removed by an operator"),
             DesiredState::Offline | DesiredState::OfflineDraining => Some(OFFLINE),
             DesiredState::InService | DesiredState::Draining => None,
         }
@@ -218,7 +218,7 @@ impl DiskSet {
         self.keeper.change(change).await?;
         match replaces {
             Some(old) => {
-                tracing::warn!(%disk, replaces = %old, path = %path.display(), "an empty disk replaces a lost one")
+                tracing::warn!(%disk, replaces = %old, path = %path.display(), "empty disk replaces a lost disk")
             }
             None => tracing::info!(%disk, path = %path.display(), "disk joined"),
         }

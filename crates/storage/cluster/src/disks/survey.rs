@@ -10,8 +10,8 @@ use super::marker::{has_missed_start, newest_start};
 use crate::error::{Error, Result};
 
 /// The message for a stale copy of a disk, such as one under the mount point of an unmounted disk.
-const OLD_COPY: &str =
-    "it is an older copy of a disk that was mounted, and the other disks have gone on since: mount the disk";
+const OLD_COPY: &str = "the directory contains an older copy of a disk that was mounted, and the other disks have \
+    been used since: mount the disk";
 
 /// The content of a storage directory.
 #[derive(Clone, Debug)]

@@ -52,7 +52,7 @@ impl DiskCapacities {
         for (node, answer) in join_all(asked).await {
             match answer {
                 Ok(answer) => capacities.0.extend(answer.into_iter().map(|(disk, capacity)| (disk, (node, capacity)))),
-                Err(error) => tracing::debug!(%error, "a node does not say how much its disks hold"),
+                Err(error) => tracing::debug!(%error, "node did not report its disk capacities"),
             }
         }
         capacities
@@ -85,7 +85,7 @@ impl DiskCapacities {
         let (used, available) = self.needed_and_free(in_service, in_service);
         let of_objects = |bytes: u64| {
             let bytes = u128::from(bytes) * u128::from(profile.data()) / profile.shards() as u128;
-            u64::try_from(bytes).expect("a part of 64 bits")
+            u64::try_from(bytes).expect("a fraction of a u64 fits in a u64")
         };
         Capacity { used: of_objects(used), available: of_objects(available) }
     }

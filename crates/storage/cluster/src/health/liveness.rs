@@ -190,7 +190,7 @@ impl Liveness {
         let mut effects = Effects::default();
         let told = self.foca.set_config(foca::Config { num_indirect_probes: members, ..config() });
         if let Err(error) = told.and_then(|()| self.foca.leave_cluster(&mut effects)) {
-            tracing::debug!(%error, "the other nodes are not told that this one stops");
+            tracing::debug!(%error, "cannot announce the shutdown to the other nodes");
         }
         let farewells = effects.messages.into_iter().map(|(node, data)| {
             let call = Call { head: data, ..Call::new(Method::Gossip, &(), SEND_DEADLINE) };
@@ -204,7 +204,7 @@ impl Liveness {
         let handled =
             outlive(&mut self.foca, data, &mut effects).and_then(|()| self.foca.handle_data(data, &mut effects));
         if let Err(error) = handled {
-            tracing::debug!(%error, "a gossip message made no sense");
+            tracing::debug!(%error, "cannot process a gossip message");
         }
         let now = self.env.clock.monotonic();
         self.carry_out(now, &mut effects);
@@ -226,7 +226,7 @@ impl Liveness {
             if node != self.node && !self.up.contains(&node) {
                 let greeted = self.foca.announce(last_life(&self.foca, node), &mut *effects);
                 if let Err(error) = greeted {
-                    tracing::debug!(%error, "a node could not be greeted");
+                    tracing::debug!(%error, "cannot send a gossip announcement to a node");
                 }
             }
         }
@@ -238,7 +238,7 @@ impl Liveness {
                 return;
             }
             if let Err(error) = self.foca.handle_timer(entry.remove(), &mut *effects) {
-                tracing::debug!(%error, "a gossip timer made no sense");
+                tracing::debug!(%error, "cannot process a gossip timer");
             }
         }
     }
@@ -268,10 +268,10 @@ impl Liveness {
             members.iter().copied().filter(|node| *node != self.node && is_down(node)).collect();
         self.down.send_if_modified(|before| {
             for node in down.difference(before) {
-                tracing::warn!(node = node.0, "a node does not answer");
+                tracing::warn!(node = node.0, "node is down");
             }
             for node in before.difference(&down) {
-                tracing::info!(node = node.0, "a node answers");
+                tracing::info!(node = node.0, "node is no longer down");
             }
             let changed = *before != down;
             *before = down.clone();

@@ -108,7 +108,7 @@ impl Directory {
     async fn answer(&self, call: Call) -> Option<Answer> {
         let heard = call.parse()?;
         if let Err(error) = self.hear(heard) {
-            tracing::warn!(%error, "this node cannot say where it is");
+            tracing::warn!(%error, "cannot announce this node's address");
         }
         Some(Answer::new(&self.words()))
     }
@@ -118,7 +118,7 @@ impl Directory {
 fn enter(words: &mut BTreeMap<NodeId, Announcement>, word: Announcement) -> bool {
     let is_news = words.get(&word.node).is_none_or(|known| known.number < word.number);
     if is_news {
-        tracing::debug!(node = word.node.0, address = word.address, "a node says where it is");
+        tracing::debug!(node = word.node.0, address = word.address, "received an address announcement");
         words.insert(word.node, word);
     }
     is_news
@@ -165,16 +165,18 @@ pub(crate) async fn announce(
                 Ok(Ok(heard)) => {
                     told_at.insert(address, (words.clone(), begun));
                     if let Err(error) = directory.hear(heard) {
-                        tracing::warn!(%error, "this node cannot say where it is");
+                        tracing::warn!(%error, "cannot announce this node's address");
                     }
                 }
-                Ok(Err(error)) => tracing::debug!(%error, address, "an answer makes no sense"),
+                Ok(Err(error)) => tracing::debug!(%error, address, "invalid response to an address announcement"),
                 Err(DoorFault::Failed(reason)) => {
-                    tracing::debug!(reason, address, "nobody was told where this node is")
+                    tracing::debug!(reason, address, "address announcement was not delivered")
                 }
                 // During cluster discovery, machines use temporary self-issued certificates.
                 Err(DoorFault::AnotherCluster) if round < EAGER_ROUNDS => {}
-                Err(DoorFault::AnotherCluster) => tracing::warn!(address, "a node of another cluster is there"),
+                Err(DoorFault::AnotherCluster) => {
+                    tracing::warn!(address, "address belongs to a node of another cluster")
+                }
                 Err(DoorFault::NotUnderstood) => drop(deaf.insert(address, round + DEAF_ROUNDS)),
             }
         }

@@ -63,7 +63,7 @@ pub(crate) async fn identify(
                 links.bind(&node.address).await?;
                 let client = JoinClient { token: &token, seeds, address: &node.address, rack: &node.rack, key };
                 let file = client.join(env, &links.levels).await?;
-                tracing::info!(node = file.credentials.node.0, "this node is admitted to the cluster");
+                tracing::info!(node = file.credentials.node.0, "this node was admitted to the cluster");
                 format_all(env, config, sites, token.cluster_id, Some(file.clone())).await?;
                 Ok(Identity { cluster_id: token.cluster_id, node: file.credentials.node, file: Some(file) })
             }
@@ -75,7 +75,7 @@ pub(crate) async fn identify(
                 }
                 let cluster_id = env.random_u128();
                 let cluster = format!("{cluster_id:032x}");
-                tracing::info!(cluster, disks = sites.len(), %profile, "a new cluster begins");
+                tracing::info!(cluster, disks = sites.len(), %profile, "creating a new cluster");
                 format_all(env, config, sites, cluster_id, None).await?;
                 Ok(Identity { cluster_id, node: BOOTSTRAP_NODE, file: None })
             }
@@ -113,7 +113,7 @@ pub(crate) async fn keep_node_file(env: &Env, paths: Vec<std::path::PathBuf>, fi
             match write_node_file(&write_env, &path, &file) {
                 Ok(()) => kept += 1,
                 Err(error) => {
-                    tracing::warn!(path = %path.display(), %error, "one copy of the node file is missing");
+                    tracing::warn!(path = %path.display(), %error, "cannot write a copy of the node file");
                     failed = Some(error);
                 }
             }
@@ -135,7 +135,7 @@ pub(crate) async fn copy_node_file(env: &Env, others: Vec<std::path::PathBuf>, p
         file.map_or(Ok(()), |file| write_node_file(&copy_env, &path, &file))
     });
     if let Err(error) = copied.await {
-        tracing::warn!(%error, "one copy of the node file is missing");
+        tracing::warn!(%error, "cannot write a copy of the node file");
     }
 }
 
@@ -185,7 +185,7 @@ async fn node_file(env: &Env, sites: &[Site], cluster_id: u128) -> Result<Option
                 Ok(Some(file)) if file.credentials.cluster_id == cluster_id => return Ok(Some(file)),
                 Ok(_) => {}
                 Err(error @ Error::UnknownFormat { .. }) => return Err(error),
-                Err(error) => tracing::warn!(path = %path.display(), %error, "a node file cannot be read"),
+                Err(error) => tracing::warn!(path = %path.display(), %error, "cannot read a copy of the node file"),
             }
         }
         Ok(None)

@@ -79,7 +79,7 @@ impl Renewal {
                     LIFETIME / 3
                 }
                 Err(error) => {
-                    tracing::error!(%error, "this node's certificate could not be renewed: trying again in an hour");
+                    tracing::error!(%error, "cannot renew this node's certificate: retrying in an hour");
                     RETRY_PAUSE
                 }
             };

@@ -189,7 +189,7 @@ async fn gather(env: &Env, levels: &Arc<Levels>, address: &str, gathering: &Gath
     let listener = listen(env, address).await?;
     let stopping = watch::Sender::new(false);
     let listener = env.spawn.task("gathering", Box::pin(server.run(listener, stopping.subscribe())));
-    tracing::info!(machines = gathering.listed.join(" "), "this machine is blank: looking for the others");
+    tracing::info!(machines = gathering.listed.join(" "), "storage directories are new: starting cluster discovery");
     let entry = agree(env, levels, gathering, own, &introduction).await;
     stopping.send_replace(true);
     listener.join().await?;
@@ -221,13 +221,13 @@ async fn agree(env: &Env, levels: &Levels, gathering: &Gathering, own: u128, int
             let silent: Vec<&str> = silent.map(|(name, _)| name.as_str()).collect();
             tracing::warn!(
                 silent = silent.join(" "),
-                "waiting for all machines: a cluster begins when each has answered"
+                "waiting for all machines: the cluster is created when all have responded"
             );
         }
         before = met;
         env.clock.sleep(PAUSE).await;
     }
-    unreachable!("there are always more rounds")
+    unreachable!("the discovery loop has no last round")
 }
 
 /// Queries the machine at `address`. Returns `None` unless it responds and proves knowledge of the secret.
@@ -238,18 +238,18 @@ async fn ask(env: &Env, levels: &Levels, secret: &ClusterSecret, address: String
     let (answer, fingerprint) = match ask_stranger(env, levels, &address, None, call).await {
         Ok(answered) => answered,
         Err(DoorFault::Failed(reason)) => {
-            tracing::debug!(address, reason, "nobody answers");
+            tracing::debug!(address, reason, "no response to cluster discovery");
             return None;
         }
         Err(DoorFault::AnotherCluster | DoorFault::NotUnderstood) => {
-            tracing::warn!(address, "a server with another cluster secret is there, or with none");
+            tracing::warn!(address, "server at this address has a different cluster secret, or none");
             return None;
         }
     };
     let word: Word = answer.parse(NodeId(0)).ok()?;
     let is_proven = prove(secret, &nonce, &fingerprint, &word.standing) == word.proof;
     if !is_proven {
-        tracing::warn!(address, "a machine with another cluster secret is there");
+        tracing::warn!(address, "machine at this address has a different cluster secret");
     }
     is_proven.then_some(Met { standing: word.standing, fingerprint })
 }

@@ -86,12 +86,10 @@ impl JoinClient<'_> {
                     Ok(Reply::Admitted(admission)) => return Ok(self.admitted(admission)),
                     Ok(Reply::Refused(reason)) => return Err(Error::NotAdmitted { reason }),
                     Ok(Reply::Later(reason)) | Err(DoorFault::Failed(reason)) => reason,
-                    Err(DoorFault::NotUnderstood) => {
-                        "another release is there, which does not understand this one".to_owned()
-                    }
+                    Err(DoorFault::NotUnderstood) => "the node runs an incompatible release".to_owned(),
                     Err(DoorFault::AnotherCluster) => {
                         wrong_doors += 1;
-                        "it is of another cluster than the token".to_owned()
+                        "the node belongs to another cluster, not to the token's cluster".to_owned()
                     }
                 };
                 reasons.push(format!("{seed}: {reason}"));
@@ -100,7 +98,7 @@ impl JoinClient<'_> {
             if wrong_doors == seeds.len() || begun + PATIENCE < env.clock.monotonic() {
                 return Err(Error::NotAdmitted { reason });
             }
-            tracing::warn!(reason, "no node admits this one yet");
+            tracing::warn!(reason, "cannot join the cluster yet: retrying");
             env.clock.sleep(RETRY_PAUSE).await;
         }
     }
@@ -151,14 +149,16 @@ impl JoinHandler {
         let level = reading.view.level();
         if highest < level {
             let reason =
-                format!("This cluster has level {level}, which this release does not reach: install a later one");
+                format!("this release does not support the cluster's feature level {level}: install a later release");
             return Ok(Reply::Refused(reason));
         }
         let tokens: Tokens = documents::read(reading.view.as_ref(), TOKENS)?;
         let now = self.env.clock.now();
         let knows_secret = self.secret.as_ref().is_some_and(|own| own.admits(self.cluster_id, &request.secret));
         if !knows_secret && !tokens.records.iter().any(|token| token.admits(&request.secret, now)) {
-            return Ok(Reply::Refused("the token is not valid, or not any more: ask for another".to_owned()));
+            return Ok(Reply::Refused(
+                "the join token is not valid or has expired: create a new one with `stonecrop admin token`".to_owned(),
+            ));
         }
         let AuthorityDocument(authority) = documents::read(reading.view.as_ref(), AUTHORITY)?;
         let authority = Authority::decode(&authority)?;
@@ -173,7 +173,7 @@ impl JoinHandler {
             Ok(entered) => entered,
             Err(reason) => return Ok(Reply::Refused(reason)),
         };
-        tracing::info!(node = node.0, address = request.address, "a node joins");
+        tracing::info!(node = node.0, address = request.address, "node is joining the cluster");
         let others = nodes.members.into_iter().filter(|(id, _)| *id != node.0);
         Ok(Reply::Admitted(Admission {
             node,
@@ -222,14 +222,14 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
                 tracing::warn!(
                     node = twin.0,
                     address = former.address,
-                    "another node has taken the address of this one"
+                    "a joining node took over the address of an unreachable node"
                 );
                 former.address.clear();
             }
         }
         Some(NodeId(id)) => {
             return Err(format!(
-                "node {id} has the address {} already: remove it first, or choose another",
+                "node {id} already has the address {}: remove that node first, or choose another address",
                 request.address
             ));
         }

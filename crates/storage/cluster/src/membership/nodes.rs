@@ -161,10 +161,10 @@ pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], what: &'static str) -> Result<T> {
     match bytes.split_first() {
         Some((&VERSION, body)) => {
-            postcard::from_bytes(body).map_err(|_| Error::Damaged { what, reason: "cannot be decoded" })
+            postcard::from_bytes(body).map_err(|_| Error::Damaged { what, reason: "invalid encoding" })
         }
         Some((&found, _)) => Err(Error::UnknownFormat { what, found, known: VERSION }),
-        None => Err(Error::Damaged { what, reason: "is empty" }),
+        None => Err(Error::Damaged { what, reason: "no content" }),
     }
 }
 

@@ -66,11 +66,11 @@ impl Appends {
         if !self.under_way.as_ref().is_some_and(|under_way| under_way.serves(&request)) {
             self.under_way = Some(begin(link.clone(), request, last, self.patience));
         }
-        let under_way = self.under_way.as_mut().expect("begun above, if not before");
+        let under_way = self.under_way.as_mut().expect("an append is in progress or was started above");
         let answer = match (&mut under_way.answer).await {
             Ok(answer) => answer,
             // The task always sends a result unless it panics.
-            Err(_) => Err(Link::broken("an append panicked")),
+            Err(_) => Err(Link::broken("the append task panicked")),
         };
         let sent = under_way.last;
         self.under_way = None;

@@ -84,7 +84,7 @@ impl Batcher {
             }
             match self.decide(&proposals).await {
                 Decided::Answers(answers) => {
-                    assert_eq!(answers.len(), proposals.len(), "every command of a batch has its outcome");
+                    assert_eq!(answers.len(), proposals.len(), "every command in a batch has an outcome");
                     for (proposal, answer) in proposals.into_iter().zip(answers) {
                         // The caller may have stopped waiting.
                         let _ = proposal.answer.send(settled(answer, proposal.attempted));
@@ -153,7 +153,7 @@ impl Batcher {
             Fate::Nothing => Decided::Nothing,
             Fate::Unknown => Decided::Unknown,
             Fate::Failed(reason) => {
-                tracing::error!(reason, commands = proposals.len(), "the consensus refused a batch");
+                tracing::error!(reason, commands = proposals.len(), "Raft rejected a batch of commands");
                 Decided::Answers(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
             }
         }
@@ -182,7 +182,7 @@ impl Batcher {
             }
             Ok(ForwardedReply::Decided(_) | ForwardedReply::NotLeader | ForwardedReply::Unknown) => Decided::Unknown,
             Err(error) if error.may_have_effect() => {
-                tracing::debug!(%error, "what became of a batch is unknown");
+                tracing::debug!(%error, "outcome of a forwarded batch is unknown");
                 Decided::Unknown
             }
             Err(_) => Decided::Nothing,

@@ -123,7 +123,10 @@ impl HeartbeatSender {
             self.env.clock.sleep(PERIOD).await;
             let now = self.env.clock.monotonic();
             if looked + PERIOD + ASLEEP < now && awake_since + AWAKE_MIN <= now {
-                tracing::info!(span = ?(now - looked), "this node was asleep: it waits for the leader anew");
+                tracing::info!(
+                    span = ?(now - looked),
+                    "this node was suspended: restarting the wait for the leader's heartbeat"
+                );
                 awake_since = now;
             }
             looked = now;

@@ -70,13 +70,13 @@ pub(super) async fn log_changes(mut metrics: watch::Receiver<RaftMetrics<u64, Ba
             (metrics.current_leader, metrics.current_term, failure)
         };
         if let Some(failure) = failure {
-            tracing::error!(failure, "the consensus has stopped");
+            tracing::error!(failure, "Raft has stopped");
             return;
         }
         if leader != last {
             match leader {
-                Some(leader) => tracing::info!(leader, term, "a node leads"),
-                None => tracing::warn!(term, "no node leads"),
+                Some(leader) => tracing::info!(leader, term, "leader elected"),
+                None => tracing::warn!(term, "cluster has no leader"),
             }
             last = leader;
         }

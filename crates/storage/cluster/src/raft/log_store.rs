@@ -94,11 +94,14 @@ impl LogStore {
             () = self.env.clock.sleep(INSTALL_WAIT) => {}
         }
         if !is_durable(&self.durable.borrow()) {
-            tracing::warn!(index = id.index, "entries of the log are kept: the state without them is not durable yet");
+            tracing::warn!(
+                index = id.index,
+                "log purge skipped: the state that replaces the entries is not durable yet"
+            );
             return;
         }
         if let Err(error) = self.log.purge(id).await {
-            tracing::debug!(%error, "the log cannot let go of entries");
+            tracing::debug!(%error, "cannot purge log entries");
         }
     }
 
@@ -255,7 +258,7 @@ fn decode(stored: meta_engine::LogEntry, highest: Level) -> StorageResult<Entry>
     match decoded {
         Ok(Some(entry)) => Ok(entry),
         Ok(None) => {
-            let message = format!("log entry of kind {kind}, which this software does not know");
+            let message = format!("log entry of kind {kind} is not supported by this release");
             Err(StorageIOError::new(subject, ErrorVerb::Read, AnyError::error(message)).into())
         }
         Err(error) => Err(invalid(subject, ErrorVerb::Read, &error)),

@@ -108,7 +108,7 @@ impl RaftNetwork<Types> for Connection {
     ) -> RpcResult<AppendEntriesResponse<u64>> {
         match request.entries.last().map(|entry| entry.log_id) {
             Some(last) => self.appends.send(&self.link, request, last).await,
-            None if self.link.network.heartbeats.step_aside() => Err(Link::broken("this leader steps aside")),
+            None if self.link.network.heartbeats.step_aside() => Err(Link::broken("this leader is stepping down")),
             // A heartbeat keeps openraft's short timeout, because a late one is useless.
             None => self.link.ask(Method::RaftAppend, &request, option.hard_ttl()).await,
         }

@@ -97,5 +97,5 @@ pub(crate) async fn append_membership(
 }
 
 fn unreadable(error: postcard::Error) -> Error {
-    Error::Consensus { reason: format!("its log cannot be understood: {error}") }
+    Error::Consensus { reason: format!("cannot decode the Raft log: {error}") }
 }

@@ -29,14 +29,14 @@ pub(crate) async fn restore_from_peers(engine: &MetaEngine, peers: &Arc<Peers>, 
         for node in nodes {
             match restore_from(engine, peers, *node).await {
                 Ok(index) => {
-                    tracing::info!(node = node.0, index, "the metadata was damaged and is whole again");
+                    tracing::info!(node = node.0, index, "corrupt metadata was restored from another node");
                     return;
                 }
-                Err(reason) => tracing::warn!(node = node.0, reason, "cannot take the metadata from another node"),
+                Err(reason) => tracing::warn!(node = node.0, reason, "cannot restore the metadata from another node"),
             }
         }
         if ends <= clock.monotonic() {
-            tracing::error!("no node has the metadata that is damaged here: going on with what can be read");
+            tracing::error!("cannot restore the corrupt metadata from any node: continuing with the readable part");
             return;
         }
         clock.sleep(PAUSE).await;
@@ -48,7 +48,7 @@ async fn restore_from(engine: &MetaEngine, peers: &Arc<Peers>, node: NodeId) -> 
     let answer = peers.call(node, call).await;
     let header =
         answer.and_then(|answer| answer.parse::<Option<SnapshotHeader>>(node)).map_err(|error| error.to_string())?;
-    let header = header.ok_or("it has no state as new as that of this node")?;
+    let header = header.ok_or("the other node has no snapshot as recent as this node's state")?;
     let source = Source { node, peers: peers.clone() };
     engine.restore_from_peer(&header, &source).await.map_err(|error| error.to_string())?;
     Ok(header.applied().index)

@@ -12,7 +12,7 @@ pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft<Types>
     loop {
         let now = *durable.borrow_and_update();
         if let Err(error) = purge(now, &raft).await {
-            tracing::debug!(%error, "no more purging: the consensus has stopped");
+            tracing::debug!(%error, "log purging ended: Raft has stopped");
             return;
         }
         if durable.changed().await.is_err() {

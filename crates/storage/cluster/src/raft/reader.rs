@@ -150,8 +150,8 @@ impl Reader {
                 .and_then(|answer| answer.parse::<Result<AppendEntriesResponse<u64>, RaftError<u64>>>(NodeId(node)));
             match answer {
                 Ok(Ok(AppendEntriesResponse::Success)) => drop(followers.insert(node)),
-                Ok(answer) => tracing::debug!(node, ?answer, "a voter does not follow this node"),
-                Err(error) => tracing::debug!(%error, "a voter did not confirm this leader"),
+                Ok(answer) => tracing::debug!(node, ?answer, "voter rejected this node as leader"),
+                Err(error) => tracing::debug!(%error, "voter did not confirm this node as leader"),
             }
         }
         self.peers.see_out(answers);
@@ -168,7 +168,7 @@ impl Reader {
         match answer.and_then(|answer| answer.parse::<Option<u64>>(leader)) {
             Ok(index) => index,
             Err(error) => {
-                tracing::debug!(%error, "the leader did not say what to read");
+                tracing::debug!(%error, "leader did not return a read index");
                 None
             }
         }

@@ -159,7 +159,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<StateSnapshot>> {
-        let error = AnyError::error("snapshots are sent whole");
+        let error = AnyError::error("chunked snapshot transfer is not supported");
         Err(StorageIOError::new(ErrorSubject::Snapshot(None), ErrorVerb::Write, error).into())
     }
 
@@ -170,7 +170,7 @@ impl RaftStateMachine<Types> for StateMachine {
     ) -> StorageResult<()> {
         let subject = || ErrorSubject::Snapshot(Some(meta.signature()));
         let StateSnapshot::Fetched(fetched) = *snapshot else {
-            let error = AnyError::error("a snapshot is to be installed that was not fetched");
+            let error = AnyError::error("cannot install a snapshot that was not fetched");
             return Err(StorageIOError::new(subject(), ErrorVerb::Write, error).into());
         };
         let index = fetched.header().applied().index;

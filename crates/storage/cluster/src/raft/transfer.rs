@@ -54,7 +54,7 @@ impl TransferHandler {
         let snapshot = match self.state_machine.receive(&transfer.header, &source).await {
             Ok(snapshot) => snapshot,
             Err(error) => {
-                tracing::warn!(%error, node = from.0, "a snapshot could not be fetched: the leader will send another");
+                tracing::warn!(%error, node = from.0, "cannot fetch a Raft snapshot: the leader will send another");
                 return None;
             }
         };
@@ -101,11 +101,11 @@ impl PageSource for Source {
             match pages {
                 Ok(Ok(pages)) => Ok::<Bytes, _>(pages),
                 Ok(Err(reason)) => {
-                    tracing::debug!(reason, node = self.node.0, "a node does not have the pages of its snapshot");
+                    tracing::debug!(reason, node = self.node.0, "node cannot serve the pages of its snapshot");
                     Err(meta::Error::NoQuorum.into())
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "pages could not be fetched");
+                    tracing::debug!(%error, "cannot fetch snapshot pages");
                     Err(meta::Error::NoQuorum.into())
                 }
             }

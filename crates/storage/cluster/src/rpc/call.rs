@@ -200,13 +200,13 @@ pub(crate) enum CallError {
         reason: String,
     },
     /// The call was sent and timed out. It may have taken effect.
-    #[error("node {} did not answer in time", node.0)]
+    #[error("request to node {} timed out", node.0)]
     Expired {
         /// The node.
         node: NodeId,
     },
     /// The call was sent, but the connection broke or the response was invalid. It may have taken effect.
-    #[error("the call to node {} broke off: {reason}", node.0)]
+    #[error("request to node {} failed: {reason}", node.0)]
     Broken {
         /// The node.
         node: NodeId,
@@ -214,13 +214,13 @@ pub(crate) enum CallError {
         reason: String,
     },
     /// The peer rejects this node because it was removed from the cluster. The call had no effect.
-    #[error("node {} takes this node for none of the cluster", node.0)]
+    #[error("node {} does not recognize this node as a cluster member", node.0)]
     Forbidden {
         /// The node.
         node: NodeId,
     },
     /// The node runs an earlier release that does not support the call. Retry after it has been upgraded.
-    #[error("node {} reaches level {highest} only, and does not understand the call", node.0)]
+    #[error("node {} does not support the request: its highest feature level is {highest}", node.0)]
     Behind {
         /// The node.
         node: NodeId,
@@ -280,7 +280,7 @@ impl Answer {
 }
 
 fn encode(head: &impl Serialize) -> Bytes {
-    postcard::to_stdvec(head).expect("heads are plain values, which always encode").into()
+    postcard::to_stdvec(head).expect("message heads are plain values, which always encode").into()
 }
 
 /// The result of a [`Handler`]. `None` rejects the call as malformed.

@@ -194,14 +194,14 @@ impl Peers {
             answer = self.attempt(node, call, progress) => answer,
             () = &mut expired => match progress.sent {
                 true => Err(CallError::Expired { node }),
-                false => Err(CallError::Unreachable { node, reason: "no connection in time".to_owned() }),
+                false => Err(CallError::Unreachable { node, reason: "connection timed out".to_owned() }),
             },
         }
     }
 
     async fn attempt(&self, node: NodeId, call: Call, progress: &mut Progress) -> Result<Answer, CallError> {
         let unreachable = |reason: String| CallError::Unreachable { node, reason };
-        let address = self.address(node).ok_or_else(|| unreachable("it is not a member".to_owned()))?;
+        let address = self.address(node).ok_or_else(|| unreachable("the node is not a cluster member".to_owned()))?;
         let pool = self.pool(node, call.method.class());
         let _permit = pool.permits.acquire().await.map_err(|_| CallError::Overloaded { node })?;
         let mut connection = match pool.take_idle(&address, self.env.clock.monotonic()).await {
@@ -214,7 +214,7 @@ impl Peers {
         let response = tokio::select! {
             biased;
             response = connection.sender.send_request(request) => response.map_err(|error| broken(error.to_string()))?,
-            () = sending.stalled(self.env.clock.as_ref()) => return Err(broken("it takes nothing any more".to_owned())),
+            () = sending.stalled(self.env.clock.as_ref()) => return Err(broken("sending stalled".to_owned())),
         };
         let highest = levels::highest_of(response.headers());
         progress.highest = Some(highest);
@@ -224,11 +224,13 @@ impl Peers {
                 return Err(CallError::Behind { node, highest });
             }
             status @ StatusCode::BAD_REQUEST => {
-                return Err(broken(format!("it answered {status}; if it runs an older release, upgrade it")));
+                return Err(broken(format!(
+                    "the node responded with {status}; if it runs an older release, upgrade it"
+                )));
             }
             StatusCode::SERVICE_UNAVAILABLE => return Err(CallError::Overloaded { node }),
             StatusCode::FORBIDDEN => return Err(CallError::Forbidden { node }),
-            status => return Err(broken(format!("it answered {status}"))),
+            status => return Err(broken(format!("the node responded with {status}"))),
         }
         let answer = wire::read_answer(&self.env, response).await.map_err(broken)?;
         connection.used_at = self.env.clock.monotonic();
@@ -251,13 +253,13 @@ impl Peers {
         let stream = tokio::select! {
             biased;
             stream = connecting => stream.map_err(|error| error.to_string())?,
-            () = self.env.clock.sleep(CONNECT_DEADLINE) => return Err("no connection in time".to_owned()),
+            () = self.env.clock.sleep(CONNECT_DEADLINE) => return Err("connection timed out".to_owned()),
         };
         search.address = None;
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
         let serve = async {
             if let Err(error) = connection.await {
-                tracing::debug!(%error, "a connection to a node broke");
+                tracing::debug!(%error, "connection to a node failed");
             }
         };
         // Ends when the connection is dropped or breaks.
@@ -302,7 +304,7 @@ pub(crate) async fn ask_stranger(
     tokio::select! {
         biased;
         answer = asked => answer,
-        () = &mut expired => Err(DoorFault::Failed("it did not answer in time".to_owned())),
+        () = &mut expired => Err(DoorFault::Failed("the request timed out".to_owned())),
     }
 }
 
@@ -347,7 +349,7 @@ impl Tls {
         tokio::select! {
             biased;
             answer = asked => answer,
-            () = &mut expired => Err(DoorFault::Failed("it did not answer in time".to_owned())),
+            () = &mut expired => Err(DoorFault::Failed("the request timed out".to_owned())),
         }
     }
 }
@@ -368,13 +370,13 @@ async fn exchange<S: env::Stream>(
         match response.status() {
             StatusCode::OK => wire::read_answer(env, response).await.map_err(DoorFault::Failed),
             StatusCode::BAD_REQUEST => Err(DoorFault::NotUnderstood),
-            status => Err(DoorFault::Failed(format!("it answered {status}"))),
+            status => Err(DoorFault::Failed(format!("the node responded with {status}"))),
         }
     };
     tokio::select! {
         biased;
         answer = answered => answer,
-        ended = connection => Err(DoorFault::Failed(format!("the connection ended: {ended:?}"))),
+        ended = connection => Err(DoorFault::Failed(format!("the connection was closed: {ended:?}"))),
     }
 }
 

@@ -77,7 +77,7 @@ impl Resolver {
 }
 
 async fn connect_any(env: &Env, addresses: &[SocketAddr]) -> io::Result<Box<dyn Stream>> {
-    let mut failure = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    let mut failure = io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
     for address in addresses {
         match env.net.connect(address.to_string()).await {
             Ok(stream) => return Ok(stream),

@@ -126,13 +126,13 @@ impl Server {
             let stream = match accepted {
                 Ok((stream, _)) => stream,
                 Err(error) => {
-                    tracing::warn!(%error, "cannot take connections of nodes");
+                    tracing::warn!(%error, "cannot accept connections from other nodes");
                     self.env.clock.sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
             };
             let Ok(permit) = self.connections.clone().try_acquire_owned() else {
-                tracing::warn!("too many connections of nodes: one more was closed");
+                tracing::warn!("too many connections from other nodes: closed a new connection");
                 continue;
             };
             let (server, mut stopped) = (self.clone(), stopping.clone());
@@ -158,7 +158,7 @@ impl Server {
         let (node, stream) = match greeted {
             Ok(greeted) => greeted,
             Err(error) => {
-                tracing::debug!(%error, "a connection was not greeted properly");
+                tracing::debug!(%error, "TLS handshake of an incoming connection failed");
                 return;
             }
         };
@@ -175,9 +175,9 @@ impl Server {
         tokio::select! {
             biased;
             ended = connection => if let Err(error) = ended {
-                tracing::debug!(%error, "a connection of a node broke");
+                tracing::debug!(%error, "connection from a node failed");
             },
-            () = activity.cease(self.env.clock.as_ref()) => tracing::debug!("a node has not called for long"),
+            () = activity.cease(self.env.clock.as_ref()) => tracing::debug!("closing an idle connection from a node"),
         }
     }
 

@@ -218,7 +218,7 @@ impl ServerCertVerifier for ByFingerprint {
         _: &[u8],
         now: UnixTime,
     ) -> std::result::Result<ServerCertVerified, rustls::Error> {
-        let wrong = || rustls::Error::General("the other end's certificate is not valid".to_owned());
+        let wrong = || rustls::Error::General("the peer's certificate is not valid".to_owned());
         let authority = match self.expected {
             Some(expected) => intermediates.iter().find(|certificate| fingerprint(certificate) == expected),
             None => intermediates.last(),

@@ -115,7 +115,7 @@ pub(crate) fn request(host: &str, levels: &Levels, call: Call) -> (Request<Piece
         .header(DEADLINE, deadline)
         .header(levels::HIGHEST, levels.highest())
         .body(pieces)
-        .expect("paths and numbers make a request");
+        .expect("the path and numeric headers are valid");
     (request, sending)
 }
 
@@ -147,7 +147,7 @@ pub(crate) fn refusal(status: StatusCode) -> Response<Pieces> {
 
 /// Reads the head and body of an HTTP response.
 pub(crate) async fn read_answer(env: &Env, response: Response<Incoming>) -> Result<Answer, String> {
-    let head_size = number(response.headers(), &HEAD).ok_or("the answer has no head")?;
+    let head_size = number(response.headers(), &HEAD).ok_or("the response has no message head")?;
     let (head, body) = read_pieces(env.clock.as_ref(), &env.buffers, head_size, response.into_body()).await?;
     Ok(Answer { head, body, is_refusal: false })
 }
@@ -177,7 +177,7 @@ where
             frame = body.frame() => frame,
             () = &mut expired => {
                 if size == size_before {
-                    return Err(format!("nothing came for {PROGRESS_DEADLINE:?}"));
+                    return Err(format!("no data received for {PROGRESS_DEADLINE:?}"));
                 }
                 size_before = size;
                 expired = clock.sleep(PROGRESS_DEADLINE);
@@ -193,7 +193,7 @@ where
         }
     }
     let head_size = usize::try_from(head_size).ok().filter(|head_size| *head_size <= size);
-    let head_size = head_size.ok_or("the head is longer than the message")?;
+    let head_size = head_size.ok_or("the message head is longer than the message")?;
     let mut head = message.finish();
     let rest = head.split_off(head_size);
     Ok((head, if rest.is_empty() { Vec::new() } else { vec![rest] }))
@@ -236,7 +236,7 @@ mod tests {
         let clock = clock();
         let stalls = StreamBody::new(stream::iter(frames(&[5, 5])).chain(stream::pending()));
         let given_up = read_pieces(&clock, &Buffers::default(), 3, stalls).await;
-        assert!(given_up.is_err_and(|reason| reason.contains("nothing came")));
+        assert!(given_up.is_err_and(|reason| reason.contains("no data received")));
         assert!(clock.monotonic() <= 3 * PROGRESS_DEADLINE, "{:?}", clock.monotonic());
     }
 

@@ -105,10 +105,10 @@ impl Authority {
         match bytes.first() {
             Some(&VERSION) => {}
             Some(&found) => return Err(Error::UnknownFormat { what: WHAT, found, known: VERSION }),
-            None => return Err(Error::Damaged { what: WHAT, reason: "is empty" }),
+            None => return Err(Error::Damaged { what: WHAT, reason: "no content" }),
         }
         let stored: Stored =
-            postcard::from_bytes(bytes).map_err(|_| Error::Damaged { what: WHAT, reason: "cannot be decoded" })?;
+            postcard::from_bytes(bytes).map_err(|_| Error::Damaged { what: WHAT, reason: "invalid encoding" })?;
         Ok(Self { key: NodeKey::from_pkcs8(stored.key), certificate: stored.certificate })
     }
 }

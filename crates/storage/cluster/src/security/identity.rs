@@ -59,7 +59,7 @@ impl NodeKey {
 
     /// Returns the public key, for a certificate.
     pub(crate) fn public_key(&self) -> Result<PublicKey> {
-        let wrong = || Error::Certificate { reason: "an Ed25519 key has 32 bytes".to_owned() };
+        let wrong = || Error::Certificate { reason: "an Ed25519 key must have 32 bytes".to_owned() };
         Ok(PublicKey(self.pair()?.public_key_raw().try_into().map_err(|_| wrong())?))
     }
 
@@ -81,7 +81,7 @@ pub(crate) fn node_name(cluster_id: u128, node: NodeId) -> String {
 
 /// Returns the TLS server name that the certificate of `node` must match.
 pub(crate) fn server_name(cluster_id: u128, node: NodeId) -> ServerName<'static> {
-    ServerName::try_from(node_name(cluster_id, node)).expect("hexadecimal digits are a DNS name")
+    ServerName::try_from(node_name(cluster_id, node)).expect("hexadecimal digits form a valid DNS name")
 }
 
 /// Returns the node that a certificate identifies, or `None` if it is not a node of this cluster. The caller must

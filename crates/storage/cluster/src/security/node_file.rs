@@ -88,10 +88,10 @@ fn decode(bytes: &[u8]) -> Result<Option<NodeFile>> {
     let body = match content.strip_prefix(&MAGIC).and_then(<[u8]>::split_first) {
         Some((&VERSION, body)) => body,
         Some((&found, _)) => return Err(Error::UnknownFormat { what: WHAT, found, known: VERSION }),
-        None => return Err(Error::Damaged { what: WHAT, reason: "is not one" }),
+        None => return Err(Error::Damaged { what: WHAT, reason: "invalid file header" }),
     };
     let body: Body =
-        postcard::from_bytes(body).map_err(|_| Error::Damaged { what: WHAT, reason: "cannot be decoded" })?;
+        postcard::from_bytes(body).map_err(|_| Error::Damaged { what: WHAT, reason: "invalid encoding" })?;
     let credentials = NodeCredentials {
         cluster_id: body.cluster_id,
         node: NodeId(body.node),

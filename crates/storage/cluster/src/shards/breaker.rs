@@ -75,7 +75,7 @@ impl Breaker {
 
     /// Records the end of a call. `answered` is whether the node responded, or `None` if the call was cancelled.
     pub(crate) fn end(&mut self, now: Duration, answered: Option<bool>) {
-        self.pending = self.pending.checked_sub(1).expect("the call had begun");
+        self.pending = self.pending.checked_sub(1).expect("the call was counted when it started");
         match answered {
             Some(true) => {
                 self.state = State::Closed;

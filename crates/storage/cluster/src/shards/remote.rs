@@ -105,7 +105,7 @@ impl RemoteDisk {
         let expected: u64 = self.link.outcome(&answer)?;
         let body = answer.body.into_iter().next().unwrap_or_default();
         if body.len() as u64 != size || crc_fast::crc64_nvme(&body) != expected {
-            return Err(self.link.unavailable("the shard was damaged on its way"));
+            return Err(self.link.unavailable("the shard was corrupted in transit"));
         }
         Ok(body)
     }
@@ -119,7 +119,7 @@ impl RemoteDisk {
             let answer = self.link.call_again(Call::new(Method::ShardLookup, &head, DEADLINE), self.admission).await?;
             let found: Vec<Option<Entry>> = self.link.outcome(&answer)?;
             if found.len() != shards.len() {
-                return Err(self.link.unavailable("it answered another question"));
+                return Err(self.link.unavailable("the response does not match the request"));
             }
             entries.extend(found.into_iter().map(|entry| entry.map(ShardEntry::from)));
         }
@@ -178,7 +178,7 @@ impl Link {
             Admission::ByBreaker if self.breaker.lock().begin(now) => {}
             Admission::ByBreaker => {
                 metrics::counter!("stonecrop_node_calls_spared_total").increment(1);
-                return Err(CallError::Unreachable { node, reason: "it has not answered recently".to_owned() });
+                return Err(CallError::Unreachable { node, reason: "the node has not responded recently".to_owned() });
             }
         }
         let mut counted = Counted { link: self, answered: None };

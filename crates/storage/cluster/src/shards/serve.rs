@@ -107,7 +107,7 @@ impl ShardService {
     fn disk(&self, disk: DiskId) -> Outcome<Arc<Disk>> {
         let topology = self.publisher.current();
         let local = topology.disk(disk).and_then(|handle| handle.local()).cloned();
-        local.ok_or_else(|| unavailable("the disk is not in service here"))
+        local.ok_or_else(|| unavailable("the disk is not in service on its node"))
     }
 
     /// Returns the disk and a permit for one call to it, waiting for the permit if necessary.
@@ -117,7 +117,7 @@ impl ShardService {
             let mut gates = self.gates.lock();
             gates.entry(id).or_insert_with(|| Arc::new(Semaphore::new(CALLS_PER_DISK))).clone()
         };
-        let turn = gate.acquire_owned().await.map_err(|_| unavailable("the node is closing"))?;
+        let turn = gate.acquire_owned().await.map_err(|_| unavailable("the node is stopping"))?;
         Ok((disk, turn))
     }
 
@@ -131,8 +131,8 @@ impl ShardService {
         if encode_checksums(framed.checksums()) == *checksums {
             Ok(framed)
         } else {
-            tracing::warn!(shard = %identity, "a shard was damaged before it arrived");
-            Err(unavailable("the shard was damaged on its way"))
+            tracing::warn!(shard = %identity, "shard was corrupted in transit");
+            Err(unavailable("the shard was corrupted in transit"))
         }
     }
 
@@ -155,7 +155,7 @@ impl Handler for ShardService {
             tokio::select! {
                 biased;
                 answered = self.respond(call) => answered,
-                () = self.env.clock.sleep(patience) => Some(answer(Err::<(), _>(unavailable("the disk is too slow")))),
+                () = self.env.clock.sleep(patience) => Some(answer(Err::<(), _>(unavailable("the disk timed out")))),
             }
         }
         .boxed()

@@ -21,7 +21,7 @@ pub(super) fn read(env: &Env, disks: &[PathBuf]) -> Option<(u64, Reading)> {
     let found = disks.iter().filter_map(|disk| match small_file::read(env, disk, NAME) {
         Ok(bytes) => decode(&bytes?),
         Err(error) => {
-            tracing::warn!(disk = %disk.display(), %error, "the last reading of the clock cannot be read");
+            tracing::warn!(disk = %disk.display(), %error, "cannot read the clock file");
             None
         }
     });
@@ -33,7 +33,7 @@ pub(super) fn write(env: &Env, disks: &[PathBuf], content: (u64, Reading)) {
     // A blank directory is skipped, because it could not be formatted with a file in it.
     for disk in disks.iter().filter(|disk| Disk::inspect(env, disk).is_ok()) {
         if let Err(error) = write_one(env, disk, content) {
-            tracing::warn!(disk = %disk.display(), %error, "the reading of the clock is not kept");
+            tracing::warn!(disk = %disk.display(), %error, "cannot write the clock file");
         }
     }
 }

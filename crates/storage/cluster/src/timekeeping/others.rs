@@ -149,7 +149,8 @@ impl ClockReader {
             tracing::warn!(
                 offset_seconds = offset / 1000,
                 unproven_seconds = unproven / 1000,
-                "the clock of this node is off, or nothing confirms it: what is due waits. See 'Time' in the manual"
+                "this node's clock is wrong or unconfirmed: retention and lifecycle expiry are delayed. See \
+                 docs/operate/time.md"
             );
         }
     }
@@ -160,7 +161,7 @@ impl ClockReader {
         let is_wrong = ERROR_MILLIS < offset.unsigned_abs() && self.consensus.timekeeper().hears_all();
         if is_wrong && self.consensus.is_leader() && may_hand_over(self.handed_over_at, now) {
             self.handed_over_at = Some(now);
-            tracing::info!("this node hands leadership over, as its clock is off");
+            tracing::info!("transferring leadership because this node's clock is wrong");
             self.consensus.step_aside().await;
         }
     }

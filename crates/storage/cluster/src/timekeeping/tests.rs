@@ -195,7 +195,7 @@ fn among_several_voters_a_clock_proves_nothing_before_the_others_were_heard() {
     let own = START + 40 * DAY;
     assert_eq!(timekeeper.times(false), times(0, own), "just started");
     assert_eq!(hear(true, 1, true, &[]), times(0, own), "it voted alone until now");
-    assert_eq!(hear(false, 3, true, &[]), times(0, own), "nobody answers");
+    assert_eq!(hear(false, 3, true, &[]), times(0, own), "no node responds");
     assert_eq!(hear(false, 3, true, &[START + HOUR]), times(START + HOUR, own));
     assert!(!timekeeper.hears_all());
     assert_eq!(hear(false, 3, true, &[START + HOUR, START + HOUR]), times(START + HOUR, START + HOUR));

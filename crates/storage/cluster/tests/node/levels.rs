@@ -94,7 +94,7 @@ async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_
     let copied = std::process::Command::new("cp").arg("-a").args([&machines.disk(1), &old]).status().unwrap();
     assert!(copied.success());
     let refused = first.finish_upgrade().await.unwrap_err().to_string();
-    assert!(refused.contains("node 2 does not answer: start it, or remove it"), "{refused}");
+    assert!(refused.contains("node 2 is not responding: start it, or remove it"), "{refused}");
     let second = machines.start(1, HIGHEST, MEMBER).await.unwrap();
     let finished = second.finish_upgrade().await.unwrap();
     assert_eq!(finished.level, HIGHEST);

@@ -1,6 +1,6 @@
 //! Tests a whole node on simulated files: startup, shutdown, crashes, and disks that fail and return.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod consensus;
 mod disks;

@@ -107,11 +107,11 @@ impl Evidence {
         let vacant = slots().filter(|slot| matches!(slot, Slot::Vacant)).count();
         let rebuilt = slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count();
         if known < shards {
-            missing.push(format!("{} there, and stripes want {shards}", are(known, "disk")));
+            missing.push(format!("only {} configured, but the erasure profile needs {shards}", are(known, "disk")));
         } else if 0 < vacant {
-            missing.push(format!("{vacant} slots have no disk"));
+            missing.push("some shards have no disk assigned".to_owned());
         }
-        missing.extend((0 < rebuilt).then(|| format!("{rebuilt} {BEING_REBUILT}")));
+        missing.extend((0 < rebuilt).then(|| BEING_REBUILT.to_owned()));
         missing
     }
 
@@ -121,7 +121,7 @@ impl Evidence {
             return vec![format!("{} down", are(down.len(), "node"))];
         }
         let phrase = |(node, at): (&NodeId, &Duration)| {
-            format!("node {} is down {}", node.0, since(self.now.saturating_sub(*at)))
+            format!("node {} has been down {}", node.0, since(self.now.saturating_sub(*at)))
         };
         down.iter().map(phrase).collect()
     }
@@ -138,7 +138,7 @@ impl Evidence {
             let place = if self.node_count() < 2 { String::new() } else { format!(" of node {}", member.node.0) };
             let state = if member.state().is_wanted() { "absent" } else { "offline" };
             let at = self.noted.silent.get(id).copied().unwrap_or(self.now);
-            format!("disk {}{place} is {state} {}", member.path.display(), since(self.now.saturating_sub(at)))
+            format!("disk {}{place} has been {state} {}", member.path.display(), since(self.now.saturating_sub(at)))
         };
         missing.into_iter().map(phrase).collect()
     }
@@ -158,8 +158,10 @@ impl Evidence {
         let voters = self.live_voters();
         let (live, majority) = (voters.live.len(), voters.count / 2 + 1);
         if live < majority {
-            let voters = count(voters.count, "voting node");
-            return Some(format!("nothing is served: of {voters} {live} can decide, and {majority} must"));
+            let voters = count(voters.count, "voter");
+            return Some(format!(
+                "no requests can be served: no quorum ({live} of {voters} available, {majority} required)"
+            ));
         }
         if tolerance.reads.is_none() && !self.is_incomplete() {
             return Some("some objects cannot be read".to_owned());
@@ -180,15 +182,15 @@ impl Evidence {
         live.retain(|id, _| self.noted.file_systems.contains_key(id));
         let file_systems: BTreeSet<u64> = live.values().map(|disk| disk.device).collect();
         if self.topology.table().profile().parity() == 0 {
-            return vec!["objects have no parity, and more disks do not add any".to_owned()];
+            return vec!["objects have no parity, and adding disks does not add parity".to_owned()];
         }
         if file_systems.len() == live.len() {
             return Vec::new();
         }
         let disks = if file_systems.len() == 1 {
-            "1 file system: they count as one disk".to_owned()
+            "1 file system and count as 1 disk".to_owned()
         } else {
-            format!("{} file systems: those on the same one count as one disk", file_systems.len())
+            format!("{0} file systems and count as {0} disks", file_systems.len())
         };
         vec![format!("{} directories are on {disks}", live.len())]
     }
@@ -197,11 +199,11 @@ impl Evidence {
 /// Returns the message that large objects cannot be written, because only `takers` disks accept shards and `quorum` are
 /// required.
 pub fn too_few(takers: usize, quorum: usize) -> String {
-    format!("objects over 16 KiB cannot be written: {} new data, and {quorum} must", take(takers))
+    format!("objects over 16 KiB cannot be written: {} new data, but the write quorum is {quorum}", take(takers))
 }
 
 fn take(disks: usize) -> String {
-    if disks == 1 { "1 disk takes".to_owned() } else { format!("{disks} disks take") }
+    if disks == 1 { "1 disk accepts".to_owned() } else { format!("{disks} disks accept") }
 }
 
 /// Formats a count with its verb: `1 disk is`, `2 disks are`.

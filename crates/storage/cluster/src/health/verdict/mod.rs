@@ -76,7 +76,7 @@ pub struct Verdict {
     unreadable: String,
     /// Remarks on the configuration that are not faults.
     notes: Vec<String>,
-    /// The further failures that are tolerated, as a phrase.
+    /// The further failures that are tolerated, as complete sentences.
     outlook: String,
 }
 
@@ -102,7 +102,7 @@ impl Verdict {
     #[must_use]
     pub fn with_waiting_stripes(mut self, stripes: u64) -> Self {
         if 0 < stripes {
-            self.missing.push(format!("{stripes} stripes wait for repair"));
+            self.missing.push("some objects are waiting for repair".to_owned());
             self.grade = self.grade.max(Grade::Degraded);
         }
         self
@@ -142,15 +142,15 @@ impl Verdict {
         self.tolerance.reads.is_some() && !self.is_incomplete
     }
 
-    /// Returns the status as a sentence, such as `DEGRADED: node 3 is down since 12 s; one more disk may fail, no
-    /// node`.
+    /// Returns the status as one line, such as `DEGRADED: node 3 has been down for 12 s. Tolerates the loss of 1 more
+    /// disk. Does not tolerate the loss of a node.`
     pub fn sentence(&self) -> String {
         let shortfall = self.shortfall.clone().unwrap_or_default();
         let (missing, warnings) = (self.missing.join(", "), first_of(&self.warnings));
-        let parts =
-            [self.unreadable.clone(), missing, shortfall, warnings, self.outlook.clone(), self.notes.join(", ")];
+        let parts = [self.unreadable.clone(), missing, shortfall, warnings, self.notes.join(", ")];
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-        format!("{}: {}", self.grade.title(), parts.join("; "))
+        let findings = if parts.is_empty() { String::new() } else { format!("{}. ", parts.join("; ")) };
+        format!("{}: {findings}{}", self.grade.title(), self.outlook).trim_end().to_owned()
     }
 }
 

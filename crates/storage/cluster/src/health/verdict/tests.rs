@@ -88,41 +88,48 @@ fn a_verdict_says_what_is_missing_and_what_may_fail_next() {
     let large = || Scene::new((8, 4), 16, 4);
     let small = || Scene::new((2, 2), 4, 4);
     let cases = [
-        (large(), "HEALTHY: any 4 disks or any node may fail"),
+        (large(), "HEALTHY: Tolerates the loss of 4 disks or 1 node."),
         (
             Scene { down: vec![(3, 12)], ..large() },
-            "DEGRADED: node 3 is down since 12 s; one more disk may fail, no node",
+            "DEGRADED: node 3 has been down for 12 s. Tolerates the loss of 1 more disk. Does not tolerate the loss of \
+             a node.",
         ),
         (
             Scene { absent: vec![0], ..large() },
-            "DEGRADED: disk /disk0 of node 1 is absent since 3 min; 3 more disks or one more node may fail",
+            "DEGRADED: disk /disk0 of node 1 has been absent for 3 min. Tolerates the loss of 3 more disks or 1 more \
+             node.",
         ),
         (
             Scene { down: vec![(2, 7300), (3, 5)], ..large() },
-            "UNAVAILABLE: node 2 is down since 2 h, node 3 is down since 5 s; nothing is served: of 3 voting nodes 1 can \
-             decide, and 2 must",
+            "UNAVAILABLE: node 2 has been down for 2 h, node 3 has been down for 5 s; no requests can be served: no \
+             quorum (1 of 3 voters available, 2 required).",
         ),
-        (small(), "HEALTHY: any 2 disks may fail; writes stop with the second disk"),
+        (small(), "HEALTHY: Tolerates the loss of 2 disks. Writes stop after the loss of 2 disks."),
         (
             Scene { absent: vec![0, 1], ..small() },
-            "WRITES FAIL: disk /disk0 is absent since 3 min, disk /disk1 is absent since 3 min; objects over 16 KiB cannot \
-             be written: 2 disks take new data, and 3 must; no further disk may fail",
+            "WRITES FAIL: disk /disk0 has been absent for 3 min, disk /disk1 has been absent for 3 min; objects over \
+             16 KiB cannot be written: 2 disks accept new data, but the write quorum is 3. Does not tolerate the loss \
+             of another disk.",
         ),
         (
             Scene::new((2, 2), 2, 2),
-            "WRITES FAIL: 2 disks are there, and stripes want 4; objects over 16 KiB cannot be written: 2 disks take new \
-             data, and 3 must; no further disk may fail",
+            "WRITES FAIL: only 2 disks are configured, but the erasure profile needs 4; objects over 16 KiB cannot be \
+             written: 2 disks accept new data, but the write quorum is 3. Does not tolerate the loss of another disk.",
         ),
         (
             Scene::new((8, 4), 4, 4),
-            "WRITES FAIL: 4 disks are there, and stripes want 12; objects over 16 KiB cannot be written: 4 disks take new \
-             data, and 10 must",
+            "WRITES FAIL: only 4 disks are configured, but the erasure profile needs 12; objects over 16 KiB cannot be \
+             written: 4 disks accept new data, but the write quorum is 10.",
         ),
         (
             Scene { per_file_system: 6, ..Scene::new((4, 2), 6, 6) },
-            "AT RISK: no disk may fail; 6 directories are on 1 file system: they count as one disk",
+            "AT RISK: 6 directories are on 1 file system and count as 1 disk. Does not tolerate the loss of a disk.",
         ),
-        (Scene::new((1, 0), 1, 1), "AT RISK: no disk may fail; objects have no parity, and more disks do not add any"),
+        (
+            Scene::new((1, 0), 1, 1),
+            "AT RISK: objects have no parity, and adding disks does not add parity. Does not tolerate the loss of a \
+             disk.",
+        ),
     ];
     for (scene, expected) in cases {
         assert_eq!(scene.sentence(), expected);
@@ -134,7 +141,10 @@ fn what_waits_for_repair_is_no_health() {
     let verdict = Verdict::of(&Scene::new((8, 4), 16, 4).evidence());
     assert_eq!(verdict.clone().with_waiting_stripes(0), verdict);
     let waiting = verdict.with_waiting_stripes(7);
-    assert_eq!(waiting.sentence(), "DEGRADED: 7 stripes wait for repair; any 4 disks or any node may fail");
+    assert_eq!(
+        waiting.sentence(),
+        "DEGRADED: some objects are waiting for repair. Tolerates the loss of 4 disks or 1 node."
+    );
 }
 
 #[test]
@@ -153,6 +163,9 @@ fn warnings_end_health_but_not_readiness() {
     let verdict = Verdict::of(&Scene::new((8, 4), 16, 4).evidence());
     assert_eq!(verdict.clone().with_warnings(Vec::new()), verdict);
     let warned = verdict.with_warnings(vec!["a site fails".to_owned(), "a target fails".to_owned()]);
-    assert_eq!(warned.sentence(), "DEGRADED: a site fails, and 1 more warning; any 4 disks or any node may fail");
+    assert_eq!(
+        warned.sentence(),
+        "DEGRADED: a site fails, and 1 more warning. Tolerates the loss of 4 disks or 1 node."
+    );
     assert!(warned.is_ready());
 }

@@ -7,8 +7,8 @@ use placement::{FaultTolerance, Losses};
 /// Maximum number of nodes or disks that are listed individually. Above it, only their number is shown.
 pub(super) const NAMED_MAX: usize = 3;
 
-/// The end of the phrase about slots that wait for their shards.
-pub(super) const BEING_REBUILT: &str = "slots are being rebuilt";
+/// The phrase about slots that wait for their shards.
+pub(super) const BEING_REBUILT: &str = "missing data is being rebuilt";
 
 /// Formats a count: `1 disk`, `2 disks`.
 pub(super) fn count(number: usize, what: &str) -> String {
@@ -24,14 +24,14 @@ pub(super) fn first_of(warnings: &[String]) -> String {
     }
 }
 
-/// Formats a duration: `since 12 s`.
+/// Formats a duration: `for 12 s`.
 pub(super) fn since(span: Duration) -> String {
     let seconds = span.as_secs();
     match seconds {
-        0..120 => format!("since {seconds} s"),
-        120..7200 => format!("since {} min", seconds / 60),
-        7200..172_800 => format!("since {} h", seconds / 3600),
-        _ => format!("since {} d", seconds / 86_400),
+        0..120 => format!("for {seconds} s"),
+        120..7200 => format!("for {} min", seconds / 60),
+        7200..172_800 => format!("for {} h", seconds / 3600),
+        _ => format!("for {} d", seconds / 86_400),
     }
 }
 
@@ -39,28 +39,29 @@ pub(super) fn since(span: Duration) -> String {
 pub(super) fn outlook(tolerance: FaultTolerance, is_degraded: bool, node_count: usize, rack_count: usize) -> String {
     let Some(reads) = tolerance.reads else { return String::new() };
     if reads.disks == 0 {
-        return if is_degraded { "no further disk may fail".to_owned() } else { "no disk may fail".to_owned() };
+        return format!("Does not tolerate the loss of {} disk.", if is_degraded { "another" } else { "a" });
     }
     let kinds = kinds(reads, node_count, rack_count);
-    let borne = kinds.iter().filter(|(_, number)| 0 < *number).map(|(what, number)| match (is_degraded, *number) {
-        (true, 1) => format!("one more {what}"),
-        (true, number) => format!("{number} more {what}s"),
-        (false, 1) => format!("any {what}"),
-        (false, number) => format!("any {number} {what}s"),
-    });
+    let borne = kinds.iter().filter(|(_, number)| 0 < *number).map(|(what, number)| loss(*number, what, is_degraded));
     let borne: Vec<String> = borne.collect();
-    let fatal = kinds.iter().filter(|(_, number)| *number == 0).map(|(what, _)| format!(", no {what}"));
-    let fatal: String = fatal.collect();
-    format!("{} may fail{fatal}{}", borne.join(" or "), end_of_writes(tolerance, node_count, rack_count))
+    let fatal = kinds.iter().filter(|(_, number)| *number == 0).map(|(what, _)| format!("a {what}"));
+    let fatal: Vec<String> = fatal.collect();
+    let fatal = if fatal.is_empty() {
+        String::new()
+    } else {
+        format!(" Does not tolerate the loss of {}.", fatal.join(" or "))
+    };
+    let writes = end_of_writes(tolerance, is_degraded, node_count, rack_count);
+    format!("Tolerates the loss of {}.{fatal}{writes}", borne.join(" or "))
 }
 
 /// Describes the failure that stops writes, if writes stop before reads do.
-fn end_of_writes(tolerance: FaultTolerance, node_count: usize, rack_count: usize) -> String {
+fn end_of_writes(tolerance: FaultTolerance, is_degraded: bool, node_count: usize, rack_count: usize) -> String {
     let (Some(reads), Some(writes)) = (tolerance.reads, tolerance.writes) else { return String::new() };
     let pairs = kinds(reads, node_count, rack_count).into_iter().zip(kinds(writes, node_count, rack_count));
     let last = pairs.filter(|((_, reads), (_, writes))| writes < reads);
-    let last: Vec<String> = last.map(|(_, (what, writes))| format!("the {} {what}", ordinal(writes + 1))).collect();
-    if last.is_empty() { String::new() } else { format!("; writes stop with {}", last.join(" or ")) }
+    let last: Vec<String> = last.map(|(_, (what, writes))| loss(writes + 1, what, is_degraded)).collect();
+    if last.is_empty() { String::new() } else { format!(" Writes stop after the loss of {}.", last.join(" or ")) }
 }
 
 fn kinds(losses: Losses, node_count: usize, rack_count: usize) -> Vec<(&'static str, usize)> {
@@ -68,11 +69,7 @@ fn kinds(losses: Losses, node_count: usize, rack_count: usize) -> Vec<(&'static 
     kinds.into_iter().filter(|(_, _, existing)| 1 < *existing).map(|(what, number, _)| (what, number)).collect()
 }
 
-fn ordinal(number: usize) -> String {
-    match number {
-        1 => "first".to_owned(),
-        2 => "second".to_owned(),
-        3 => "third".to_owned(),
-        number => format!("{number}th"),
-    }
+/// Formats a number of failures: `2 disks`, or `2 more disks` if something has already failed.
+fn loss(number: usize, what: &str, is_degraded: bool) -> String {
+    if is_degraded { count(number, &format!("more {what}")) } else { count(number, what) }
 }

@@ -10,7 +10,7 @@ use super::{Queues, RaftConsensus, decides_alone};
 /// Interval between checks of the metadata mirrors.
 const MIRRORS_PERIOD: Duration = Duration::from_secs(1);
 
-const PANICKED: &str = "a task of the consensus has panicked";
+const PANICKED: &str = "a consensus task panicked";
 
 impl RaftConsensus {
     /// Returns whether the Raft task, or a task that serves a queue, has ended without reporting an error. After a
@@ -38,7 +38,7 @@ impl RaftConsensus {
             },
             reason = self.mirrors_or_task_lost() => Some(reason.to_owned()),
             () = self.pages_lost() => {
-                Some("some of the metadata is damaged in every copy: the next start takes it from another node".to_owned())
+                Some("metadata is corrupt in every local copy: a restart restores it from another node".to_owned())
             }
         };
         match reason {
@@ -71,7 +71,7 @@ impl RaftConsensus {
             }
             self.env.clock.sleep(MIRRORS_PERIOD).await;
         }
-        "no mirror of the metadata works"
+        "no metadata mirror is in service"
     }
 
     /// Waits until a sole voter that can no longer write its metadata could do so again after a restart.

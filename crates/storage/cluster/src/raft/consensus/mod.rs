@@ -194,7 +194,7 @@ impl RaftConsensus {
         }
         self.raft.trigger().elect().await.map_err(stopped)?;
         let wait = self.raft.wait(None);
-        wait.current_leader(self.node.0, "a group of one elects its only voter").await.map_err(refused)?;
+        wait.current_leader(self.node.0, "the only voter elects itself").await.map_err(refused)?;
         // Once this entry of the new term is applied, all earlier entries are applied too.
         let empty = entry::Batch::new(env::UnixMillis(0), Vec::new());
         self.raft.client_write(empty).await.map_err(refused)?;
@@ -202,7 +202,7 @@ impl RaftConsensus {
         if level::FIRST < highest && query::is_blank(self.engine.view().as_ref())? {
             // A new cluster starts at the highest feature level, because it has no earlier release to roll back to.
             let raised = self.propose(Command::RaiseLevel(RaiseLevel { to: highest })).await?;
-            raised.map_err(|refusal| Error::Refused { what: "level", refusal })?;
+            raised.map_err(|refusal| Error::Refused { what: "feature level", refusal })?;
         }
         Ok(())
     }
@@ -216,7 +216,7 @@ impl RaftConsensus {
             engine: self.engine.clone(),
             clock: self.env.clock.clone(),
             heartbeats: self.heartbeats.clone(),
-            reads: reads.expect("asked for while starting"),
+            reads: reads.expect("called during startup"),
         }
     }
 
@@ -256,7 +256,7 @@ impl RaftConsensus {
         tokio::select! {
             biased;
             () = leaders.deposed(self.node) => {}
-            () = self.env.clock.sleep(STEP_ASIDE_MAX) => tracing::info!("no other node was elected: this one goes on leading"),
+            () = self.env.clock.sleep(STEP_ASIDE_MAX) => tracing::info!("no successor elected: still the leader"),
         }
     }
 
@@ -341,7 +341,7 @@ impl RaftConsensus {
     pub(crate) async fn condemn(&self) {
         self.condemned.store(true, Ordering::Release);
         if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "the consensus did not stop cleanly");
+            tracing::warn!(%error, "Raft did not stop cleanly");
         }
     }
 
@@ -366,7 +366,7 @@ impl RaftConsensus {
             return Err(meta::Error::Full);
         }
         let encoded =
-            postcard::to_stdvec(&command).map_err(|_| meta::Error::Inconsistent("a command has no encoding"))?;
+            postcard::to_stdvec(&command).map_err(|_| meta::Error::Inconsistent("a command cannot be encoded"))?;
         if batcher::COMMAND_BYTES_MAX < encoded.len() {
             return Err(meta::Error::Inconsistent("a command is too large for the log"));
         }

@@ -37,7 +37,7 @@ impl RaftConsensus {
         let passes = matches!(error, meta::Error::NoQuorum | meta::Error::Overloaded | meta::Error::Undecided);
         let waits = passes && 0 < self.patient.load(Ordering::Acquire);
         if waits {
-            tracing::warn!(%error, "the start waits for a majority of the nodes that decide");
+            tracing::warn!(%error, "startup is waiting for a quorum of voters");
             self.env.clock.sleep(PAUSE).await;
         }
         waits

@@ -238,7 +238,7 @@ async fn a_leader_whose_mirrors_are_taken_out_of_service_says_that_it_has_failed
     let engine = leader.consensus.engine();
     engine.mirrors().iter().for_each(|mirror| engine.retire_mirror(&mirror.directory));
     let reason = leader.consensus.failed().await;
-    assert!(reason.contains("no mirror of the metadata works"), "{reason}");
+    assert!(reason.contains("no metadata mirror is in service"), "{reason}");
     for node in [leader, follower] {
         node.kill().await;
     }
@@ -254,7 +254,7 @@ async fn a_node_whose_disks_take_no_metadata_says_that_it_has_failed() {
         let alone = leader.consensus.propose(Command::SetDocument(set)).await;
         assert!(matches!(alone, Err(meta::Error::Undecided)), "one of two is no majority: {alone:?}");
     });
-    assert!(reason.contains("no mirror works"), "{reason}");
+    assert!(reason.contains("all metadata mirrors have failed"), "{reason}");
     leader.kill().await;
     // Its Raft has ended already.
     follower.listening.stop().await;
