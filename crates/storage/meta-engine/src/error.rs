@@ -23,7 +23,7 @@ pub enum Error {
         source: io::Error,
     },
     /// Stored bytes are damaged, and no other mirror has a valid copy: restore from a peer or a backup.
-    #[error("{what} in {path:?} is damaged at byte {offset}, and no mirror has a valid copy")]
+    #[error("{what} in {path:?} is corrupt at byte {offset}, and no mirror has a valid copy")]
     Corrupt {
         /// The kind of data that is damaged.
         what: &'static str,
@@ -36,11 +36,11 @@ pub enum Error {
     #[error("the mirror was replaced")]
     MirrorReplaced,
     /// The serving node no longer retains the requested snapshot. Request the newest one.
-    #[error("the snapshot is not kept any more")]
+    #[error("the snapshot is no longer retained")]
     SnapshotGone,
     /// A fetched snapshot does not match the state hash in its header, although every page was verified. Nothing was
     /// installed. Either the serving node has diverged, or this node derives a different state from the same trees.
-    #[error("the snapshot of entry {index} is not what its header says")]
+    #[error("the snapshot at entry {index} does not match the state hash in its header")]
     WrongState {
         /// Index of the entry applied last.
         index: u64,
@@ -49,13 +49,13 @@ pub enum Error {
     #[error("cannot use the metadata trees")]
     Trees(#[from] prolly::Error),
     /// No root record is usable, and the start of the log has been purged. Reattach a missing disk.
-    #[error("no usable root record, and the log begins after entry {purged}")]
+    #[error("no root record is usable, and the log is purged up to entry {purged}")]
     NoRoot {
         /// Index of the last purged entry.
         purged: u64,
     },
     /// A newer release wrote the file. Upgrade this node.
-    #[error("{what} in {path:?} has a format that this software does not know")]
+    #[error("{what} in {path:?} has a format that this release does not support")]
     Unsupported {
         /// The kind of data in the file.
         what: &'static str,
@@ -71,13 +71,13 @@ pub enum Error {
         second: PathBuf,
     },
     /// Every available mirror has missed writes. Reattach a disk with a current mirror.
-    #[error("{directory:?} missed writes, and no mirror that has them is there")]
+    #[error("the metadata mirror {directory:?} missed writes, and no up-to-date mirror is available")]
     StaleMirrors {
         /// One of the stale mirrors.
         directory: PathBuf,
     },
     /// Two mirrors were written independently (split brain). Choose one to keep, and empty the other.
-    #[error("the metadata mirrors {first:?} and {second:?} went separate ways")]
+    #[error("the metadata mirrors {first:?} and {second:?} have diverged")]
     Diverged {
         /// A mirror.
         first: PathBuf,
@@ -85,7 +85,7 @@ pub enum Error {
         second: PathBuf,
     },
     /// A durable log record is missing from every mirror. Reattach a missing disk, or restore from a backup.
-    #[error("record {sequence} of the metadata log was durable, and no mirror has it")]
+    #[error("record {sequence} of the metadata log was durable, but is missing from every mirror")]
     LogHole {
         /// Sequence number of the record.
         sequence: u64,
@@ -99,7 +99,7 @@ pub enum Error {
         expected: u64,
     },
     /// A write to the disk timed out. Its mirror is out of service.
-    #[error("writing to {directory:?} takes too long")]
+    #[error("write to {directory:?} timed out")]
     Stalled {
         /// The mirror.
         directory: PathBuf,

@@ -45,7 +45,7 @@ impl MirroredPacks {
     /// Records that some data is damaged in every copy. Marker files let the next start know without reading the data.
     fn note_damage(&self) {
         if !self.damaged.swap(true, Ordering::AcqRel) {
-            tracing::error!("some of the metadata is damaged in every copy");
+            tracing::error!("some metadata is corrupt in every local copy");
             self.mirrors.in_service().iter().for_each(|mirror| mirror.mark_damaged());
         }
     }
@@ -93,7 +93,7 @@ impl MirroredPacks {
                 if found == Copied::Intact {
                     break;
                 }
-                tracing::error!(pack = %id, source = %source.directory().display(), "damaged pack of metadata");
+                tracing::error!(pack = %id, source = %source.directory().display(), "metadata pack is corrupt");
             }
         }
         // A damaged copy is accepted, because each page has its own checksum and the intact pages remain usable.
@@ -172,7 +172,7 @@ impl PackStorage for MirroredPacks {
         let Damage { pack, offset, intact, .. } = damage;
         let path = path(&mirror, pack);
         let (Some(bytes), true) = (intact, mirror.in_service()) else {
-            tracing::warn!(path = %path.display(), offset, "bad copy of metadata");
+            tracing::warn!(path = %path.display(), offset, "copy of metadata is corrupt or unreadable");
             // An I/O error may be transient, so only readable bytes are recorded as damaged.
             if intact.is_none() && self.read(pack, damage.copy, offset, 1).is_ok() {
                 self.note_damage();
@@ -191,7 +191,7 @@ impl PackStorage for MirroredPacks {
             Ok(true)
         });
         match repaired {
-            Ok(true) => tracing::warn!(path = %path.display(), offset, "repaired a bad copy of metadata"),
+            Ok(true) => tracing::warn!(path = %path.display(), offset, "repaired a corrupt copy of metadata"),
             Ok(false) => {}
             Err(error) => mirror.retire(&error),
         }

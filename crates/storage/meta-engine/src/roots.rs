@@ -162,7 +162,7 @@ pub(crate) fn read_records(mirror: &Mirror, lineage_id: u128, highest: Level) ->
         if let Some(bytes) = mirror.read_whole(&path)? {
             let record = RootRecord::decode(&bytes, lineage_id, highest, &path)?;
             if record.is_none() {
-                tracing::warn!(path = %path.display(), "ignoring a torn or damaged root record");
+                tracing::warn!(path = %path.display(), "ignoring a torn or corrupt root record");
             }
             records.extend(record);
         }

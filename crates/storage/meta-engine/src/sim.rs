@@ -37,7 +37,7 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
 
 /// Returns the multiplier for the number of test cases, from `STONECROP_TEST_CASES`.
 pub(crate) fn case_factor() -> u64 {
-    #[expect(clippy::disallowed_methods, reason = "a longer run is asked for from outside")]
+    #[expect(clippy::disallowed_methods, reason = "the environment selects a longer test run")]
     let factor = std::env::var("STONECROP_TEST_CASES").ok().and_then(|text| text.parse().ok());
     factor.unwrap_or(1)
 }

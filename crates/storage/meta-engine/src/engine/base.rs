@@ -122,7 +122,7 @@ pub(super) fn roots_of(forest: &Tree) -> Result<Vec<(TreeId, RootRef)>> {
     let mut cursor = forest.cursor();
     while let Some(record) = cursor.next()? {
         let id = <[u8; TreeId::ENCODED_SIZE]>::try_from(record.key).ok().and_then(TreeId::decode);
-        let id = id.ok_or(meta::Error::Inconsistent("a key of the forest is no tree id"))?;
+        let id = id.ok_or(meta::Error::Inconsistent("a key in the forest is not a tree ID"))?;
         let root = RootRef::decode(&mut record.value()?.as_ref())?;
         roots.push((id, root));
     }

@@ -37,7 +37,7 @@ pub(super) fn scrub_after(last: &mut PackId, layers: &Layers, mirrors: &Mirrors)
     let lost = report.lost.len() as u64;
     let found = MetaScrub { pack_count: packs.len(), bytes: report.bytes, damaged: report.damaged, lost };
     if 0 < found.lost {
-        tracing::error!(pack = %id, lost, "pages of the metadata are damaged in every copy");
+        tracing::error!(pack = %id, lost, "metadata pages are corrupt in every local copy");
     }
     Ok(Some(found))
 }

@@ -74,7 +74,8 @@ impl Progress {
 
     fn finish(self) -> Result<FetchedSnapshot> {
         let Self { header, trees, walk, writer, base, .. } = self;
-        let roots = walk.roots().ok_or(meta::Error::Inconsistent("a fetch ended before everything was there"))?;
+        let roots =
+            walk.roots().ok_or(meta::Error::Inconsistent("a snapshot fetch ended before all pages had arrived"))?;
         Ok(FetchedSnapshot { header, roots: trees.into_iter().zip(roots).collect(), writer, base })
     }
 }

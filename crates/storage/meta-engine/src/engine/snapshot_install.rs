@@ -55,7 +55,10 @@ impl Worker {
         // A damaged state is also replaced by a snapshot of the same index.
         let oldest = header.applied().index + u64::from(self.core.storage.is_damaged());
         if self.core.current().marks.applied.is_some_and(|applied| oldest <= applied.index) {
-            tracing::info!(index = header.applied().index, "a fetched snapshot came too late to be of use");
+            tracing::info!(
+                index = header.applied().index,
+                "discarding a fetched snapshot: the local state is already as recent"
+            );
             return Ok(Installed::TooLate);
         }
         self.complete_one();
@@ -86,7 +89,11 @@ impl Worker {
         // Overwrite the other slot too, because the log is about to be purged past the state that it references.
         self.write_record(&installed, &marks)?;
         self.retire_base(replaced);
-        tracing::info!(index = header.applied().index, trees = roots.len(), "took over the state of another node");
+        tracing::info!(
+            index = header.applied().index,
+            trees = roots.len(),
+            "installed a metadata snapshot from another node"
+        );
         Ok(Installed::Now)
     }
 

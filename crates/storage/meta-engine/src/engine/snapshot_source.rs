@@ -113,7 +113,7 @@ impl SnapshotHeader {
 
     /// Returns the trees, with their roots as stored on the serving node.
     pub(super) fn trees(&self) -> Result<Vec<OfferedTree>> {
-        let known = |id| TreeId::decode(id).ok_or(meta::Error::Inconsistent("a snapshot has a tree of no known kind"));
+        let known = |id| TreeId::decode(id).ok_or(meta::Error::Inconsistent("a snapshot has a tree of unknown kind"));
         let decode = |(id, root): &([u8; TreeId::ENCODED_SIZE], Vec<u8>)| {
             let mut rest = root.as_slice();
             let (id, root) = (known(*id)?, RootRef::decode(&mut rest)?);

@@ -205,7 +205,7 @@ impl Worker {
     /// Runs one step of garbage collection, if a collection is in progress or due.
     async fn collect_some(&mut self) {
         if let Err(error) = self.collect().await.and_then(|()| self.let_go_of_previous()) {
-            tracing::error!(%error, source = ?error, "cannot collect metadata packs");
+            tracing::error!(%error, source = ?error, "garbage collection of metadata packs failed");
             self.collector.abandon();
         }
     }
@@ -218,7 +218,11 @@ impl Worker {
         let Some(collected) = collected.map(Arc::new) else { return Ok(()) };
         give_way().await;
         self.write_record(&collected, &marks)?;
-        tracing::info!(before = base.stored_bytes(), after = collected.stored_bytes(), "collected packs");
+        tracing::info!(
+            before = base.stored_bytes(),
+            after = collected.stored_bytes(),
+            "garbage collection of metadata packs finished"
+        );
         self.core.replace_base(collected);
         self.retire_base(base);
         Ok(())
@@ -260,7 +264,7 @@ impl Worker {
                 }
                 fill.mirror.confirm(self.core.mirrors.lineage_id())?;
                 fill.mirror.note_packs();
-                tracing::info!(directory = %fill.mirror.directory().display(), "metadata mirror filled");
+                tracing::info!(directory = %fill.mirror.directory().display(), "metadata mirror synchronized");
                 Ok(true)
             }
         }

@@ -79,7 +79,7 @@ impl Index {
     /// Removes the entries from `index` on.
     pub(super) fn truncate(&mut self, index: u64) {
         while self.slots.back().is_some_and(|slot| index <= slot.id.index) {
-            let slot = self.slots.pop_back().expect("checked to have a last one");
+            let slot = self.slots.pop_back().expect("checked non-empty above");
             self.cached_bytes -= slot.payload.map_or(0, |payload| payload.len());
         }
         self.uncached = self.uncached.min(self.slots.len());
@@ -88,7 +88,7 @@ impl Index {
     /// Removes the entries up to and including `last`, which may be past the end of the log.
     pub(super) fn purge(&mut self, last: LogId) {
         while self.slots.front().is_some_and(|slot| slot.id.index <= last.index) {
-            let slot = self.slots.pop_front().expect("checked to have a first one");
+            let slot = self.slots.pop_front().expect("checked non-empty above");
             self.cached_bytes -= slot.payload.map_or(0, |payload| payload.len());
             self.uncached = self.uncached.saturating_sub(1);
         }

@@ -30,7 +30,10 @@ impl Reader {
             match self.read_from(number, place) {
                 Ok(payload) => return Ok(payload),
                 Err(error) => {
-                    tracing::warn!(%error, source = ?error, "bad copy of a log entry: trying the next mirror");
+                    tracing::warn!(
+                        %error, source = ?error,
+                        "cannot read a copy of a log entry: trying the next mirror"
+                    );
                     failure = error;
                 }
             }

@@ -166,7 +166,7 @@ impl Records {
 /// [`Error::Unsupported`] for a variant of a newer version.
 pub(super) fn decode_control(payload: &[u8], path: &Path) -> Result<Control> {
     postcard::from_bytes(payload)
-        .map_err(|_| Error::Unsupported { what: "control record of the log", path: path.to_path_buf() })
+        .map_err(|_| Error::Unsupported { what: "log control record", path: path.to_path_buf() })
 }
 
 /// The header of a segment file.
@@ -204,7 +204,7 @@ impl SegmentHeader {
             return Ok(None);
         }
         if header[8..10] != SEGMENT_VERSION.to_le_bytes() {
-            return Err(Error::Unsupported { what: "segment of the log", path: path.to_path_buf() });
+            return Err(Error::Unsupported { what: "log segment", path: path.to_path_buf() });
         }
         Ok(Some(Self {
             generation: u32::from_le_bytes(std::array::from_fn(|i| header[12 + i])),

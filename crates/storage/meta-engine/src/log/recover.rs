@@ -146,7 +146,7 @@ fn whole_chain(live: Vec<Merged>) -> Result<(Vec<Merged>, Sequence)> {
     let mut next = live.first().map_or(1, |segment| segment.name.first);
     let mut hole = None;
     for mut segment in live {
-        assert_eq!(next, segment.name.first, "each segment ends where the next begins");
+        assert_eq!(next, segment.name.first, "each segment ends where the next starts");
         while segment.records.contains_key(&next) {
             next += 1;
         }
@@ -260,7 +260,7 @@ fn repair(
 /// hold bytes that are marked clean but never reached the device. Returns whether the mirror really holds the segment.
 fn settle(mirror: &Mirror, segment: &Merged, lineage_id: u128) -> Result<bool> {
     let (bytes, scanned) = read_segment(mirror, segment.name, lineage_id)?;
-    let end = usize::try_from(size_of(segment)).expect("a segment fits memory");
+    let end = usize::try_from(size_of(segment)).expect("a segment fits in memory");
     // The bytes seen by the first scan may have been evicted from the page cache since.
     let Some(content) = bytes.get(..end).filter(|_| holds(&scanned, segment)) else { return Ok(false) };
     mirror.attempt("settle", &segment.name.path(&mirror.log_directory()), |files| {
@@ -340,7 +340,7 @@ fn size_of(segment: &Merged) -> u64 {
 /// Assembles the segment's bytes, taking each record from a mirror that has it.
 fn assemble(segment: &Merged, header: SegmentHeader, copies: &[Copy]) -> Result<Vec<u8>> {
     let mut bytes = header.encode().to_vec();
-    bytes.resize(usize::try_from(size_of(segment)).expect("a segment fits memory"), 0);
+    bytes.resize(usize::try_from(size_of(segment)).expect("a segment fits in memory"), 0);
     let mut missing: BTreeMap<Sequence, &Located> = segment.records.iter().map(|(key, value)| (*key, value)).collect();
     for source in copies {
         let Some(scanned) = source.segments.get(&segment.name) else { continue };
@@ -353,7 +353,7 @@ fn assemble(segment: &Merged, header: SegmentHeader, copies: &[Copy]) -> Result<
             }
         };
         for record in &scanned.records {
-            let start = usize::try_from(record.offset).expect("a segment fits memory");
+            let start = usize::try_from(record.offset).expect("a segment fits in memory");
             let range = start..start + super::record::RECORD_HEADER_SIZE + record.header.payload_length;
             if let (Some(found), true) =
                 (content.get(range.clone()), missing.contains_key(&record.header.stamp.sequence))

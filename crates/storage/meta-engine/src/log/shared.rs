@@ -59,7 +59,7 @@ pub(super) struct Tail {
 
 impl Tail {
     pub(super) fn open_segment(&self) -> SegmentName {
-        *self.segments.last().expect("opening the log begins a segment")
+        *self.segments.last().expect("opening the log starts a segment")
     }
 }
 

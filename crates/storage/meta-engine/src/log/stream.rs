@@ -79,7 +79,7 @@ pub(super) struct Stream {
 }
 
 /// Callbacks to run after the lock is released, and their result.
-#[must_use = "the waiters wait for it"]
+#[must_use = "the callbacks must be run, or their waiters block"]
 pub(super) struct Finished {
     pub(super) waiters: Vec<Done>,
     /// Whether the callbacks receive success.
@@ -166,7 +166,10 @@ impl Stream {
 
     /// Registers `done` to be called once all records up to `sequence` are acknowledged.
     pub(super) fn wait_for(&mut self, sequence: Sequence, done: Done) {
-        assert!(self.waiters.back().is_none_or(|(last, _)| *last <= sequence), "waiters come in order");
+        assert!(
+            self.waiters.back().is_none_or(|(last, _)| *last <= sequence),
+            "waiters are registered in sequence order"
+        );
         self.waiters.push_back((sequence, done));
     }
 
@@ -279,7 +282,7 @@ impl Stream {
         self.acknowledged = self.acknowledged.max(durable[wanted - 1]);
         let mut waiters = Vec::new();
         while self.waiters.front().is_some_and(|(sequence, _)| *sequence <= self.acknowledged) {
-            let (_, done) = self.waiters.pop_front().expect("checked to have a first one");
+            let (_, done) = self.waiters.pop_front().expect("checked non-empty above");
             waiters.push(done);
         }
         Finished { waiters, acknowledged: true }

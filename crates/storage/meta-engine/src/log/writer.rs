@@ -207,7 +207,7 @@ impl Writer {
                 durable = Some(*last);
             }
         }
-        let open = self.open.as_mut().expect("a segment begins before it is written to");
+        let open = self.open.as_mut().expect("a segment is opened before it is written to");
         open.has_unsynced = true;
         let path = open.name.path(&self.mirror.log_directory());
         self.mirror.attempt("write", &path, |_| open.file.write_all_at(&buffers, offset))?;

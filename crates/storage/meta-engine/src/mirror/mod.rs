@@ -138,7 +138,10 @@ impl Mirror {
     /// Takes the mirror out of service because of `error`. Only the first call logs.
     pub(crate) fn retire(&self, error: &Error) {
         if self.in_service.swap(false, Ordering::AcqRel) {
-            tracing::error!(directory = %self.directory.display(), %error, source = ?error, "metadata mirror retired");
+            tracing::error!(
+                directory = %self.directory.display(), %error, source = ?error,
+                "metadata mirror taken out of service"
+            );
         }
     }
 
@@ -189,7 +192,7 @@ impl Mirror {
 
     fn is_marked(&self, name: &str) -> Result<bool> {
         let path = self.directory.join(name);
-        self.files.exists(&path).map_err(|source| Error::Io { operation: "look for", path, source })
+        self.files.exists(&path).map_err(|source| Error::Io { operation: "existence check", path, source })
     }
 
     /// Removes the marker of [`Mirror::mark_damaged`].

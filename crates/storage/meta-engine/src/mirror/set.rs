@@ -33,7 +33,7 @@ impl Mirrors {
     ///
     /// [`Error::ForeignMirror`], [`Error::StaleMirrors`], [`Error::Corrupt`], [`Error::Unsupported`], [`Error::Io`].
     pub(crate) fn open(env: &Env, candidates: &[PathBuf], count: usize, lineage_id: Option<u128>) -> Result<Self> {
-        assert!(0 < count, "metadata needs a mirror");
+        assert!(0 < count, "metadata needs at least one mirror");
         let mut found = inspect(env, candidates)?;
         let lineage_id = match (found.lineage_id, found.damaged.take().or(found.unreadable.take())) {
             (Some(lineage_id), _) => lineage_id,
@@ -127,12 +127,12 @@ fn inspect(env: &Env, candidates: &[PathBuf]) -> Result<Found> {
             }
             Ok(None) => found.vacant.push(mirror),
             Err(error @ Error::Corrupt { .. }) => {
-                tracing::warn!(%error, "a mirror's identity is damaged: filling it anew if another mirror is there");
+                tracing::warn!(%error, "mirror identity is corrupt: rebuilding the mirror if another is available");
                 found.damaged = Some(error);
                 found.vacant.push(mirror);
             }
             Err(error @ Error::Io { .. }) => {
-                tracing::warn!(%error, source = ?error, "cannot look for a metadata mirror");
+                tracing::warn!(%error, source = ?error, "cannot check for a metadata mirror");
                 found.unreadable = Some(error);
             }
             Err(error) => return Err(error),
