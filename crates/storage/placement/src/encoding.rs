@@ -44,7 +44,7 @@ impl Table {
     pub fn decode(bytes: &[u8]) -> Result<Self> {
         let mut reader = Reader { bytes };
         reader.version()?;
-        let profile = Profile::new(reader.u8()?, reader.u8()?).ok_or(damaged("no such profile"))?;
+        let profile = Profile::new(reader.u8()?, reader.u8()?).ok_or(damaged("invalid erasure profile"))?;
         let version = Epoch(reader.u32()?);
         let split_count = reader.u8()?;
         let splits = (0..split_count).map(|_| reader.u32().map(Epoch)).collect::<Result<Vec<_>>>()?;
@@ -55,14 +55,14 @@ impl Table {
             && (1 << split_count) <= group_count
             && group_count <= GROUPS_MAX;
         if !plausible {
-            return Err(damaged("impossible number of groups"));
+            return Err(damaged("invalid number of groups"));
         }
         let groups = (0..group_count).map(|_| reader.group(&disks, profile)).collect::<Result<Vec<_>>>()?;
         reader.finish()?;
         let table = Self { version, profile, splits, groups };
         table.check()?;
         if table.disks() != disks {
-            return Err(damaged("lists a disk that no group uses"));
+            return Err(damaged("a listed disk is not used by any group"));
         }
         Ok(table)
     }
@@ -115,7 +115,7 @@ impl Plan {
         let based_on = Epoch(reader.u32()?);
         let splits = reader.u8()?;
         if SPLITS_MAX < splits {
-            return Err(damaged("impossible number of splits"));
+            return Err(damaged("invalid number of splits"));
         }
         let disks = reader.disks()?;
         let move_count = reader.u32()?;
@@ -153,7 +153,7 @@ fn put_slot(bytes: &mut Vec<u8>, disks: &[DiskId], slot: Slot) {
     };
     bytes.push(kind);
     for disk in slot.read_sources() {
-        let position = disks.binary_search(&disk).expect("the list was made of these slots");
+        let position = disks.binary_search(&disk).expect("the disk list was built from these slots");
         put_u32(bytes, u32::try_from(position).expect("fewer disks than slots"));
     }
 }
@@ -165,7 +165,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn take<const SIZE: usize>(&mut self) -> Result<[u8; SIZE]> {
-        let (first, rest) = self.bytes.split_first_chunk::<SIZE>().ok_or(damaged("ends early"))?;
+        let (first, rest) = self.bytes.split_first_chunk::<SIZE>().ok_or(damaged("unexpected end of data"))?;
         self.bytes = rest;
         Ok(*first)
     }
@@ -192,7 +192,7 @@ impl Reader<'_> {
 
     fn disk(&mut self, disks: &[DiskId]) -> Result<DiskId> {
         let position = self.u32()?;
-        disks.get(position as usize).copied().ok_or(damaged("names a disk beyond its list"))
+        disks.get(position as usize).copied().ok_or(damaged("disk index is out of range"))
     }
 
     fn slot(&mut self, disks: &[DiskId]) -> Result<Slot> {
@@ -221,6 +221,6 @@ impl Reader<'_> {
     }
 
     fn finish(self) -> Result<()> {
-        if self.bytes.is_empty() { Ok(()) } else { Err(damaged("has bytes after its end")) }
+        if self.bytes.is_empty() { Ok(()) } else { Err(damaged("unexpected trailing bytes")) }
     }
 }
