@@ -132,7 +132,7 @@ impl Batch {
                     self.add_tombstone(*identity);
                 }
             }
-            Task::Seal { .. } | Task::Close => unreachable!("they have no need of space"),
+            Task::Seal { .. } | Task::Close => unreachable!("seal and close tasks need no space"),
         }
         Ok(())
     }
@@ -154,7 +154,7 @@ impl Batch {
             group: shard.group,
             epoch: shard.epoch,
             intent_epoch: shard.intent_epoch,
-            payload_size: u32::try_from(payload.len()).expect("larger ones were refused at the door"),
+            payload_size: u32::try_from(payload.len()).expect("larger shards were rejected before they were queued"),
         };
         self.changes.push(Change::Put {
             identity: header.identity,

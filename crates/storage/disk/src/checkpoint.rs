@@ -57,7 +57,7 @@ fn write_new(device: &Device, path: &Path) -> io::Result<()> {
         device.extents.all().iter().flat_map(|extent| encode_extent(extent.id, extent.nonce)).collect();
     let mut header = Frame::<HEADER_SIZE>::new(MAGIC);
     header.put(4, &[VERSION]);
-    header.put(8, &u32::try_from(extents.len() / 16).expect("numbers of extents have 32 bits").to_le_bytes());
+    header.put(8, &u32::try_from(extents.len() / 16).expect("extent numbers have 32 bits").to_le_bytes());
     header.put(12, &place.extent.to_le_bytes());
     header.put(16, &place.offset.to_le_bytes());
     header.put(32, &device.identity.disk_id.to_le_bytes());

@@ -102,7 +102,7 @@ impl Writer {
     /// Extends the allocation of the open extent and syncs it, before any record is written to the new space.
     fn grow(&mut self, end: u64, purpose: Purpose) -> Result<()> {
         let device = self.device.clone();
-        let active = self.active.as_mut().expect("the caller found it too small");
+        let active = self.active.as_mut().expect("the caller checked that an extent is open");
         let generous = end.next_multiple_of(device.sizes.step).min(device.sizes.extent);
         device.admit(generous - active.allocated, purpose)?;
         let allocated = match extent::allocate(&*active.file, generous) {
@@ -169,7 +169,7 @@ impl Writer {
         self.device.extent_log.lock().append(event).map_err(|error| self.device.lost_extent_log(&error))?;
         self.device.extents.set_sealed(extent);
         if let Err(error) = active.file.set_size(end) {
-            tracing::debug!(%error, extent, "cannot give unused space back");
+            tracing::debug!(%error, extent, "cannot release unused space");
         }
         active.file.drop_cache();
         self.wakeup.now();
@@ -212,14 +212,14 @@ impl Writer {
             Ok(false) => {}
             Err(error) => {
                 let disk = self.device.path.display();
-                tracing::warn!(%disk, %error, "the index stays in memory, which it outgrows");
+                tracing::warn!(%disk, %error, "cannot spill the index to disk: it exceeds its memory limit");
             }
         }
     }
 
     /// Builds a batch from the leading jobs that fit both the open extent and the batch size limit.
     fn assemble(&mut self, waiting: &mut VecDeque<Job>) -> Batch {
-        let active = self.active.as_ref().expect("the caller made space");
+        let active = self.active.as_ref().expect("the caller opened an extent");
         let mut batch = Batch::new(active.next, active.extent);
         while let Some((size, purpose)) = waiting.front().and_then(|job| job.task.need()) {
             let fits = batch.end + size + self.margin(purpose) <= active.allocated;
@@ -239,7 +239,7 @@ impl Writer {
     /// Writes and syncs the batch, then applies it to the index.
     fn write(&mut self, batch: &Batch) -> Result<()> {
         let device = self.device.clone();
-        let active = self.active.as_mut().expect("the batch was assembled for it");
+        let active = self.active.as_mut().expect("the batch was assembled for the open extent");
         let buffers: Vec<&[u8]> = batch.buffers.iter().map(|buffer| &buffer[..]).collect();
         let written = active.file.write_all_at(&buffers, batch.start).and_then(|()| {
             device.counters.syncs.add(1);
@@ -257,7 +257,9 @@ impl Writer {
         device.extents.set_end(active.extent.id, batch.end);
         let applied = device.index.apply(&batch.changes, Position { extent: active.extent.id, offset: active.next });
         // On failure the records are durable but not indexed. Recovery replays them when the disk is reopened.
-        device.indexed(applied).map_err(|error| device.health.fail(&format!("its index cannot be read: {error}")))?;
+        device
+            .indexed(applied)
+            .map_err(|error| device.health.fail(&format!("the shard index cannot be read: {error}")))?;
         device.health.clear();
         Ok(())
     }
@@ -302,7 +304,7 @@ impl Device {
     /// Takes the disk out of service, because durability cannot be guaranteed without the extent log.
     pub(crate) fn lost_extent_log(&self, error: &Error) -> Error {
         self.counters.io_errors.add(1);
-        self.health.fail(&format!("the log of extents cannot be written: {error}"))
+        self.health.fail(&format!("the extent log cannot be written: {error}"))
     }
 }
 

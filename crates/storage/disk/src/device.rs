@@ -57,7 +57,7 @@ impl Device {
                 Ok(true) => {}
                 Ok(false) => return Err(self.disappeared()),
                 Err(error) => {
-                    return Err(self.health.fail(&format!("{} cannot be reached: {error}", witness.display())));
+                    return Err(self.health.fail(&format!("{} is not accessible: {error}", witness.display())));
                 }
             }
         }
@@ -66,7 +66,7 @@ impl Device {
 
     /// Takes the disk out of service because its files are gone.
     pub(crate) fn disappeared(&self) -> Error {
-        self.health.fail("its directory has disappeared")
+        self.health.fail("the storage directory has disappeared")
     }
 
     /// Passes on the result of an index operation. A corrupt index takes the disk out of service, because the disk's
@@ -77,7 +77,7 @@ impl Device {
             match self.check() {
                 Ok(()) if is_damage(&error) => {
                     self.index.abandon();
-                    self.health.fail("its index is damaged, and will be made again from the extents")
+                    self.health.fail("the shard index is corrupt and will be rebuilt from the extents")
                 }
                 Ok(()) => error,
                 Err(failed) => failed,
@@ -97,7 +97,7 @@ impl Device {
         if is_new {
             self.counters.corrupt_blocks.add(1);
             let extent = self.extents.path(position.extent);
-            tracing::warn!(shard = %identity, extent = %extent.display(), offset = position.offset, "shard is damaged");
+            tracing::warn!(shard = %identity, extent = %extent.display(), offset = position.offset, "shard is corrupt");
         }
         is_new
     }
@@ -129,7 +129,7 @@ impl Device {
 
     pub(crate) fn set_full(&self, is_full: bool) {
         if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
-            tracing::warn!(disk = %self.path.display(), is_full, "space for new shards");
+            tracing::warn!(disk = %self.path.display(), is_full, "disk full state changed");
         }
     }
 }

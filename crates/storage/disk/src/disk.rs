@@ -244,7 +244,7 @@ impl Disk {
     fn stopped(&self) -> Error {
         match self.device.health.require_service() {
             Err(error) => error,
-            Ok(()) => self.device.health.fail("one of its workers has stopped"),
+            Ok(()) => self.device.health.fail("a disk worker has stopped"),
         }
     }
 

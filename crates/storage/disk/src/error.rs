@@ -10,25 +10,25 @@ use erasure::ShardIdentity;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The directory does not exist. Create it or mount the device, then restart.
-    #[error("{path:?} does not exist: create the directory, or mount the disk that belongs there")]
+    #[error("{path:?} does not exist: create the directory, or mount its disk")]
     Missing {
         /// The storage directory.
         path: PathBuf,
     },
     /// The path is not a directory.
-    #[error("{path:?} is not a directory: name a directory")]
+    #[error("{path:?} is not a directory: specify a directory")]
     NotADirectory {
         /// The path that was given.
         path: PathBuf,
     },
     /// The directory has no superblock. Format it, if it is the intended directory.
-    #[error("{path:?} holds no storage: it was never formatted, or the disk that belongs there is not mounted")]
+    #[error("{path:?} contains no Stonecrop data: it was never formatted, or its disk is not mounted")]
     NotFormatted {
         /// The storage directory.
         path: PathBuf,
     },
     /// The directory contains unrelated files. Choose another one.
-    #[error("{path:?} is not empty and not ours (it holds {name:?}): choose an empty directory")]
+    #[error("{path:?} is not empty and is not a storage directory (it contains {name:?}): choose an empty directory")]
     NotEmpty {
         /// The directory.
         path: PathBuf,
@@ -36,7 +36,7 @@ pub enum Error {
         name: String,
     },
     /// The directory already holds a disk. Open it instead of formatting it.
-    #[error("{path:?} holds storage already: remove its contents by hand if they are no longer wanted")]
+    #[error("{path:?} already contains Stonecrop data: remove its contents manually if they are no longer needed")]
     AlreadyFormatted {
         /// The storage directory.
         path: PathBuf,
@@ -52,7 +52,10 @@ pub enum Error {
         expected: u128,
     },
     /// The format version is unsupported. Run the release that wrote the directory, or a newer one.
-    #[error("{path:?} has format version {found}, this program reads {supported}: run the version that wrote it")]
+    #[error(
+        "{path:?} has format version {found}, but this release supports version {supported}: run the release that \
+         wrote it"
+    )]
     UnknownVersion {
         /// The file that carries the version.
         path: PathBuf,
@@ -68,7 +71,7 @@ pub enum Error {
         path: PathBuf,
     },
     /// Both superblock copies are damaged. Replace the disk with an empty one, which repair then fills.
-    #[error("both superblocks of {path:?} are damaged: empty the directory and let repair fill it again")]
+    #[error("both superblocks of {path:?} are corrupt: empty the directory so that its data can be rebuilt")]
     DamagedSuperblock {
         /// The storage directory.
         path: PathBuf,
@@ -80,13 +83,13 @@ pub enum Error {
         identity: ShardIdentity,
     },
     /// The shard is damaged. Read other shards of the stripe, and rewrite this one.
-    #[error("shard {identity} is damaged on this disk")]
+    #[error("shard {identity} is corrupt on this disk")]
     Corrupt {
         /// The shard.
         identity: ShardIdentity,
     },
     /// The requested range is invalid or extends beyond the shard. This is a bug in the caller.
-    #[error("bytes up to {end} of shard {identity} were asked for, which has {size}")]
+    #[error("invalid range: requested bytes up to {end} of shard {identity}, which has {size} bytes")]
     OutOfRange {
         /// The shard.
         identity: ShardIdentity,
@@ -96,7 +99,7 @@ pub enum Error {
         size: u64,
     },
     /// The shard exceeds the maximum record size. This is a bug in the caller.
-    #[error("a shard of {size} bytes is larger than a record may be")]
+    #[error("a shard of {size} bytes exceeds the maximum record size")]
     TooLarge {
         /// Size of the shard, in bytes.
         size: u64,

@@ -163,7 +163,7 @@ impl ExtentLog {
         }
         let file = files.open(&path, OpenMode::ReadWrite).map_err(|error| Error::io("open", &path, error))?;
         let size = file.size().map_err(|error| Error::io("stat", &path, error))?;
-        let mut bytes = vec![0; usize::try_from(size).expect("a log of extents fits memory")];
+        let mut bytes = vec![0; usize::try_from(size).expect("the extent log fits in memory")];
         file.read_exact_at(&mut bytes, 0).map_err(|error| Error::io("read", &path, error))?;
 
         let mut history = History { first_free: 1, ..History::default() };
@@ -222,7 +222,7 @@ impl ExtentLog {
     pub(crate) fn repair(&mut self, files: &dyn Files, extents: &[Extent]) -> Result<Vec<u32>> {
         let file = files.open(&self.path, OpenMode::Read).map_err(|error| Error::io("open", &self.path, error))?;
         file.drop_cache();
-        let mut bytes = vec![0; usize::try_from(self.used).expect("a log of extents fits memory") * ENTRY_SIZE];
+        let mut bytes = vec![0; usize::try_from(self.used).expect("the extent log fits in memory") * ENTRY_SIZE];
         file.read_exact_at(&mut bytes, 0).map_err(|error| Error::io("read", &self.path, error))?;
         let mut history = History::default();
         for entry in bytes.chunks_exact(ENTRY_SIZE) {
@@ -247,7 +247,7 @@ impl ExtentLog {
     /// Appends an event. Durable on return. After a failed write or sync, all appends fail until the log is reopened.
     pub(crate) fn append(&mut self, event: Event) -> Result<()> {
         if self.poisoned {
-            let error = std::io::Error::other("an earlier write to it failed");
+            let error = std::io::Error::other("an earlier write to the extent log failed");
             return Err(Error::io("append", &self.path, error));
         }
         self.grow_ahead()?;

@@ -54,6 +54,6 @@ impl<const SIZE: usize> Frame<SIZE> {
     }
 
     pub(crate) fn array<const LENGTH: usize>(&self, offset: usize) -> [u8; LENGTH] {
-        *self.bytes[offset..].first_chunk().expect("fields lie inside the frame")
+        *self.bytes[offset..].first_chunk().expect("fields are inside the frame")
     }
 }

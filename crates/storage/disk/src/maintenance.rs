@@ -95,7 +95,7 @@ impl Maintainer {
             return;
         }
         if let Err(error) = self.tidy().await {
-            tracing::warn!(%disk, %error, "compaction stopped");
+            tracing::warn!(%disk, %error, "compaction failed");
         }
         let written = self.device.counters.records.value();
         let entries = self.device.index.total().records;
@@ -105,7 +105,7 @@ impl Maintainer {
         }
         match self.keep_index() {
             Ok(()) => self.checkpointed = written,
-            Err(error) => tracing::warn!(%disk, %error, "no checkpoint written"),
+            Err(error) => tracing::warn!(%disk, %error, "cannot write a checkpoint"),
         }
     }
 

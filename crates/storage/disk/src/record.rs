@@ -12,7 +12,7 @@ pub(crate) const RECORD_ALIGNMENT: u8 = 8;
 pub(crate) const BATCH_ALIGNMENT: u64 = BATCH_UNIT as u64;
 /// `BATCH_ALIGNMENT` as a `usize`.
 pub(crate) const BATCH_UNIT: usize = 4096;
-const _: () = assert!(BATCH_UNIT.is_multiple_of(env::DIRECT_ALIGNMENT), "batches are written directly");
+const _: () = assert!(BATCH_UNIT.is_multiple_of(env::DIRECT_ALIGNMENT), "batches are aligned for direct I/O");
 /// Largest payload of a record, in bytes.
 pub(crate) const PAYLOAD_SIZE_MAX: usize = 1 << 26;
 

@@ -39,7 +39,10 @@ pub(crate) struct Recovered {
 pub(crate) fn recover(run_directory: &RunDirectory, limits: Limits, open_files_max: usize) -> Result<Recovered> {
     match recover_once(run_directory, limits, open_files_max) {
         Err(error) if is_damage(&error) => {
-            tracing::warn!(directory = %run_directory.directory.display(), %error, "the index is damaged: reading all extents");
+            tracing::warn!(
+                directory = %run_directory.directory.display(), %error,
+                "index is corrupt: reading all extents"
+            );
             Index::new(run_directory.clone(), limits).abandon();
             recover_once(run_directory, limits, open_files_max)
         }
@@ -129,7 +132,10 @@ impl Recoverer<'_> {
             self.cover(place, &extents);
             return Ok(true);
         }
-        tracing::warn!(directory = %self.directory.display(), "the runs of the index are those of other extents");
+        tracing::warn!(
+            directory = %self.directory.display(),
+            "index runs do not match the extents: discarding the runs"
+        );
         self.index.reset();
         Ok(false)
     }
@@ -172,7 +178,10 @@ impl Recoverer<'_> {
             Ok(())
         });
         if let Err(error) = tended {
-            tracing::warn!(directory = %self.directory.display(), %error, "the index stays in memory, which it outgrows");
+            tracing::warn!(
+                directory = %self.directory.display(), %error,
+                "cannot spill the index to disk: it exceeds its memory limit"
+            );
         }
     }
 
@@ -221,7 +230,7 @@ impl Recoverer<'_> {
         if !has_records {
             return self.remove(id);
         }
-        tracing::warn!(extent = %self.extents.path(id).display(), "leaving a file alone that is no extent");
+        tracing::warn!(extent = %self.extents.path(id).display(), "ignoring a file that is not a valid extent");
         self.find(None, Position { extent: id, offset: 0 }, Damage::Corrupt);
         Ok(())
     }
@@ -309,7 +318,7 @@ impl Recoverer<'_> {
         file.sync_data().map_err(|error| Error::io("sync", self.extents.path(id), error))?;
         self.extent_log.append(Event::Sealed { extent: id, nonce, end })?;
         if let Err(error) = file.set_size(end) {
-            tracing::debug!(%error, extent = id, "cannot give unused space back");
+            tracing::debug!(%error, extent = id, "cannot release unused space");
         }
         self.extents.insert(Extent { id, nonce, end, is_sealed: true });
         self.report.open_extents += 1;
@@ -348,7 +357,7 @@ impl Recoverer<'_> {
 
     fn find(&mut self, header: Option<Header>, position: Position, damage: Damage) {
         let identity = header.map(|header| header.identity);
-        tracing::warn!(extent = position.extent, offset = position.offset, ?damage, ?identity, "damage found");
+        tracing::warn!(extent = position.extent, offset = position.offset, ?damage, ?identity, "corruption found");
         let Position { extent, offset } = position;
         self.report.findings.push(Finding { identity, extent, offset, damage });
     }

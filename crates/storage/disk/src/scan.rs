@@ -163,7 +163,7 @@ impl Window {
     /// Returns `length` bytes at `offset`. The range must be within the file.
     fn bytes(&mut self, offset: u64, length: usize) -> io::Result<&[u8]> {
         let end = offset + length as u64;
-        assert!(end <= self.size, "bytes up to {end} of {}", self.size);
+        assert!(end <= self.size, "range end {end} exceeds the file size {}", self.size);
         let is_inside = self.start <= offset && end <= self.start + self.buffer.len() as u64;
         if !is_inside {
             let space = usize::try_from(self.size - offset).unwrap_or(usize::MAX);

@@ -194,7 +194,7 @@ pub(crate) fn repair(files: &dyn Files, path: &Path, superblock: &Superblock) ->
         let bytes = read_copy(files, &path.join(name))?;
         let intact = bytes.is_some_and(|bytes| bytes == superblock.encode());
         if !intact {
-            tracing::warn!(path = %path.join(name).display(), "writing a damaged superblock copy again");
+            tracing::warn!(path = %path.join(name).display(), "rewriting a missing or corrupt superblock copy");
             write(files, path, name, superblock)?;
         }
     }
@@ -208,7 +208,7 @@ pub(crate) fn settle(files: &dyn Files, path: &Path, superblock: &Superblock) ->
         return Ok(());
     }
     if !is_mount_point {
-        tracing::warn!(path = %path.display(), "a disk that was mounted is served from a plain directory");
+        tracing::warn!(path = %path.display(), "storage directory was a mount point and is now a plain directory");
     }
     let settled = Superblock { generation: superblock.generation + 1, is_mount_point, ..*superblock };
     COPIES.iter().try_for_each(|name| write(files, path, name, &settled))
@@ -218,7 +218,7 @@ pub(crate) fn settle(files: &dyn Files, path: &Path, superblock: &Superblock) ->
 pub(crate) fn require_extents(files: &dyn Files, path: &Path) -> Result<PathBuf> {
     let extents = path.join(EXTENTS);
     if !files.exists(&extents).map_err(|error| Error::io("stat", &extents, error))? {
-        tracing::error!(path = %extents.display(), "the extents are gone; starting empty");
+        tracing::error!(path = %extents.display(), "extent directory is missing: starting with an empty disk");
         create_durably(files, &extents)?;
     }
     Ok(extents)

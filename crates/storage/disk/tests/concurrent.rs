@@ -1,6 +1,6 @@
 //! Tests with many concurrent callers, while compaction, checkpoints and scrubbing run in the background.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 

@@ -3,7 +3,7 @@
 //! A mixed workload runs on a simulated disk, once for each of its calls. The machine stops at that call, or the call
 //! fails, and then the power is cut. Acknowledged shards must be intact (I12), and deleted shards must stay deleted.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 

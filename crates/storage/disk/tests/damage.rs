@@ -1,7 +1,7 @@
 //! Damages arbitrary files in arbitrary ways. The disk must never panic or return wrong bytes, and must still store new
 //! shards.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 

@@ -1,6 +1,6 @@
 //! Tests of bit rot, and of failing, full and disappearing devices.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 

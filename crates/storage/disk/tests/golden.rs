@@ -1,6 +1,6 @@
 //! Golden disks of every released format. The current code must open each, and must write the newest byte for byte.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 

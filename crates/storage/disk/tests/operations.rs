@@ -1,6 +1,6 @@
 //! Tests of normal operation on a healthy disk.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 

@@ -1,6 +1,6 @@
 //! Tests of directories that must be rejected, such as missing, foreign or locked ones.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 
@@ -113,7 +113,7 @@ fn another_version_is_refused() {
     }
     let error = open_error(&files);
     assert!(matches!(error, Error::UnknownVersion { found: 2, supported: 1, .. }));
-    assert_helps(&error, "run the version that wrote it");
+    assert_helps(&error, "run the release that wrote it");
     assert!(matches!(format(&files).unwrap_err(), Error::AlreadyFormatted { .. }));
 }
 
@@ -163,7 +163,7 @@ fn one_damaged_superblock_is_healed_and_two_are_refused() {
     files.flip_bits(&path().join("superblock-1"), 3, 2);
     let error = open_error(&files);
     assert!(matches!(error, Error::DamagedSuperblock { .. }));
-    assert_helps(&error, "let repair fill it");
+    assert_helps(&error, "so that its data can be rebuilt");
 }
 
 #[test]

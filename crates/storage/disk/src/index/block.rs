@@ -51,7 +51,7 @@ pub(super) fn is_intact(block: &[u8], address: Address) -> bool {
 pub(super) fn entries(block: &[u8]) -> impl Iterator<Item = (Key, Packed)> + '_ {
     let count = usize::from(u16::from_le_bytes(*block[COUNT..].first_chunk().expect("inside the block")));
     block[..COUNT].chunks_exact(ENTRY_SIZE).take(count).map(|entry| {
-        let key = *entry.first_chunk().expect("an entry begins with its key");
+        let key = *entry.first_chunk().expect("an entry starts with its key");
         (key, Packed::from_run(*entry.last_chunk().expect("an entry ends with its value")))
     })
 }

@@ -77,21 +77,21 @@ pub(super) fn read(run_directory: &RunDirectory) -> Option<List> {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
         Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "cannot read the list of the index's runs");
+            tracing::warn!(path = %path.display(), %error, "cannot read the index run list");
             return None;
         }
     };
     let (first, second) = bytes.split_at(bytes.len() / 2);
     let list = decode(first, run_directory.disk_id).or_else(|| decode(second, run_directory.disk_id));
     if list.is_none() {
-        tracing::warn!(path = %path.display(), "the list of the index's runs is damaged");
+        tracing::warn!(path = %path.display(), "index run list is corrupt");
     }
     list
 }
 
 fn encode(list: &List, disk_id: u128) -> Vec<u8> {
     let count = |count: usize| u32::try_from(count).expect("runs and extents are counted in 32 bits").to_le_bytes();
-    let small = |number: u64| u32::try_from(number).expect("an extent has fewer records").to_le_bytes();
+    let small = |number: u64| u32::try_from(number).expect("an extent has fewer than 2^32 records").to_le_bytes();
     let mut body = Vec::with_capacity(list.extents.len() * EXTENT_SIZE);
     for (id, (nonce, tally)) in &list.extents {
         body.extend(id.to_le_bytes());

@@ -37,7 +37,7 @@ impl Index {
             entries = Vec::new();
             let imported = self.import(checkpoint, count, |packed| is_ours(packed));
             let Err(error) = imported else { return true };
-            tracing::warn!(%error, "the index stays in memory, which it outgrows");
+            tracing::warn!(%error, "cannot spill the index to disk: it exceeds its memory limit");
             checkpoint.read(|key, packed| entries.extend(is_ours(&packed).then_some((key, packed))));
         }
         self.map.write().entries = entries.into_iter().collect();
@@ -68,7 +68,10 @@ impl Index {
         let mut young = match opened {
             Ok(opened) => opened,
             Err(error) => {
-                tracing::warn!(directory = %self.run_directory.directory.display(), %error, "cannot use the runs of the index");
+                tracing::warn!(
+                    directory = %self.run_directory.directory.display(), %error,
+                    "cannot open the index runs"
+                );
                 return None;
             }
         };

@@ -57,9 +57,7 @@ impl Index {
                 let entries = sources.iter().map(|run| run.descriptor.entries as usize).sum();
                 if entries < self.limits.fresh_max() * self.limits.runs_max / 2 {
                     let merged = self.merge_young(&sources, entries);
-                    merged.map_err(|error| {
-                        crate::Error::io("merge the index in", &self.run_directory.directory, error)
-                    })?;
+                    merged.map_err(|error| crate::Error::io("index merge", &self.run_directory.directory, error))?;
                     merging.runs_min = 0;
                     return Ok(true);
                 }
@@ -69,7 +67,7 @@ impl Index {
         let range = self.next_range(&current);
         let made = self.merge_range(&current, &range);
         let finished = made.and_then(|made| self.replace(&current, &range, made));
-        finished.map_err(|error| crate::Error::io("merge the index in", &self.run_directory.directory, error))?;
+        finished.map_err(|error| crate::Error::io("index merge", &self.run_directory.directory, error))?;
         merging.runs_min = 0;
         merging.pass = range.end.map(|from| Pass { from, ..current });
         Ok(true)
@@ -168,7 +166,7 @@ impl<'a> Output<'a> {
             let run_index = RunIndex::new(self.entries_max, self.filter_bits);
             self.writer = Some(self.index.create_run(&mut self.index.spilled.lock(), run_index)?);
         }
-        let writer = self.writer.as_mut().expect("just made");
+        let writer = self.writer.as_mut().expect("created above");
         writer.add(key, packed)?;
         if writer.len() == self.entries_max { self.end_run() } else { Ok(()) }
     }

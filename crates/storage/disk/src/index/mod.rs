@@ -337,7 +337,7 @@ impl Index {
     }
 
     fn read_error(&self, error: io::Error) -> Error {
-        Error::io("read the index in", &self.run_directory.directory, error)
+        Error::io("index read", &self.run_directory.directory, error)
     }
 }
 

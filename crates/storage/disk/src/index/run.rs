@@ -71,7 +71,7 @@ impl Run {
         let open = || self.files.open(&self.path, OpenMode::Read);
         // Retries once, in case the error is transient.
         open().or_else(|_| open()).map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => damage(format!("{} is gone", self.path.display())),
+            io::ErrorKind::NotFound => damage(format!("{} is missing", self.path.display())),
             _ => error,
         })
     }
@@ -86,7 +86,7 @@ impl Run {
         {
             return Ok(Self { run_index, ..run });
         }
-        tracing::warn!(run = descriptor.number, "the index of a run is damaged: making it again from its entries");
+        tracing::warn!(run = descriptor.number, "run index is corrupt: rebuilding it from the run's entries");
         let bits_per_entry = descriptor.run_index.filter as usize * 8 / (descriptor.entries as usize).max(1);
         let mut run_index = RunIndex::new(descriptor.entries as usize, bits_per_entry);
         let mut cursor = Cursor { window: WINDOW_BLOCKS, ..Cursor::at_block(Arc::new(run), 0)? };
@@ -137,13 +137,13 @@ impl Run {
             repaired.iter_mut().zip(&other).for_each(|(sum, byte)| *sum ^= byte);
         }
         if error.is_none() && block::is_intact(&repaired, self.descriptor.address(number)) {
-            tracing::warn!(run = self.descriptor.number, block = number, "a damaged block of the index was made again");
+            tracing::warn!(run = self.descriptor.number, block = number, "corrupt index block was reconstructed");
             return Ok(repaired);
         }
         match error {
             // Every read failed, which indicates a failed device rather than a bad sector.
             Some(error) if !any_was_read && error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
-            _ => Err(damage(format!("block {number} of {} is damaged", self.path.display()))),
+            _ => Err(damage(format!("block {number} of {} is corrupt", self.path.display()))),
         }
     }
 }

@@ -31,7 +31,7 @@ impl RunDirectory {
     pub(super) fn remove_run(&self, number: u32) {
         let path = self.run_path(number);
         if let Err(error) = self.files.remove(&path) {
-            tracing::debug!(path = %path.display(), %error, "cannot remove a run");
+            tracing::debug!(path = %path.display(), %error, "cannot remove an index run");
         }
     }
 }

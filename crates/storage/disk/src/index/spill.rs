@@ -105,7 +105,7 @@ impl Index {
                 drop(frozen);
                 map.thaw(Arc::unwrap_or_clone(written));
                 map.spill_from = map.entries.len() + self.limits.fresh_max();
-                Err(crate::Error::io("write the index in", &self.run_directory.directory, error))
+                Err(crate::Error::io("index write", &self.run_directory.directory, error))
             }
         }
     }
@@ -151,7 +151,7 @@ impl Index {
     ) -> io::Result<()> {
         if spilled.is_abandoned {
             // A new list would make the next open load the damaged run again.
-            return Err(io::Error::other("the runs are damaged"));
+            return Err(io::Error::other("the index runs are corrupt"));
         }
         let descriptors = |runs: &[Arc<Run>]| runs.iter().map(|run| run.descriptor).collect();
         let list = List { place, extents, young: descriptors(&runs.young), base: descriptors(&runs.base) };
@@ -172,7 +172,10 @@ impl Index {
     /// Deletes the run list, which invalidates the runs on the disk.
     pub(super) fn remove_list(&self) {
         if let Err(error) = list::remove(&self.run_directory) {
-            tracing::warn!(directory = %self.run_directory.directory.display(), %error, "cannot remove the list of the index's runs");
+            tracing::warn!(
+                directory = %self.run_directory.directory.display(), %error,
+                "cannot remove the index run list"
+            );
         }
     }
 }
