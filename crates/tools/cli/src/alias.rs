@@ -88,7 +88,7 @@ impl Shell {
         }
         match self.services.alias_file().read()?.remove(name).and_then(|alias| alias.keys) {
             Some(Keys { session_token: None, .. }) => {
-                Err(Error::Usage("this alias has lasting keys: choose another with --alias"))
+                Err(Error::Usage("this alias has permanent credentials: choose another name with --alias"))
             }
             _ => Ok(()),
         }
@@ -153,7 +153,7 @@ pub(crate) fn ask(what: &str) -> Result<String> {
         read()
     };
     let line = line.map_err(Error::Pipe)?;
-    let missing = Error::Usage("an alias needs an access key and a secret key, or --no-sign-request");
+    let missing = Error::Usage("an alias requires an access key and a secret key, or --no-sign-request");
     Some(line.trim().to_owned()).filter(|line| !line.is_empty()).ok_or(missing)
 }
 

@@ -24,7 +24,7 @@ use crate::{Error, Mode, Result, Shell};
 /// The maximum number of identities that an error message lists.
 const IDENTITIES_NAMED_MAX: usize = 10;
 const NONCURRENT_FILES: &str =
-    "if the bucket of the repository has versioning, the data of pruned points stays there in noncurrent versions";
+    "if the repository's bucket is versioned, the data of pruned restore points remains there as noncurrent versions";
 
 /// The commands for one repository.
 pub struct Backups<'a> {
@@ -66,7 +66,7 @@ impl Shell {
     }
 }
 
-#[expect(clippy::missing_errors_doc, reason = "all fail alike: as the key, the repository or the cluster does")]
+#[expect(clippy::missing_errors_doc, reason = "all methods fail on key, repository or cluster errors")]
 impl Backups<'_> {
     /// Creates the repository. Also creates the key file if it does not exist.
     pub async fn init(&self) -> Result<()> {
@@ -81,7 +81,8 @@ impl Backups<'_> {
         create.await.map_err(self.failed())?;
         self.shell.output.tell(&json!({ "status": "success", "repository": self.place, "newKey": is_new }), || {
             format!(
-                "made the repository {}\nkeep a copy of {:?} elsewhere: nothing can be restored without it",
+                "created the repository {}\nkeep a copy of {:?} in another location: nothing can be restored without \
+                 it",
                 self.place, self.key_file
             )
         })
@@ -129,7 +130,7 @@ impl Backups<'_> {
         let repository = self.open().await?;
         let (points, mut search, mut found) = (self.points(&repository).await?, repository.search(key), 0);
         if !points.iter().any(|point| point.buckets.contains_key(bucket)) {
-            let message = format!("no restore point has a bucket named {}", printable(bucket));
+            let message = format!("no restore point contains a bucket named {}", printable(bucket));
             return Err(Error::Refused { place: self.place.to_owned(), message });
         }
         for point in &points {
@@ -184,7 +185,7 @@ impl Backups<'_> {
         self.shell.output.tell(&event, || match noncurrent {
             0 => format!("{verb} {removed} and {}; {kept} kept", size(freed)),
             _ => format!(
-                "{verb} {removed}; {kept} kept\nthe bucket of the repository has versioning, so {} stay there until \
+                "{verb} {removed}; {kept} kept\nthe repository's bucket is versioned, so {} will remain in use until \
                  you or a lifecycle rule delete the noncurrent versions",
                 size(noncurrent)
             ),
@@ -194,21 +195,22 @@ impl Backups<'_> {
     /// Restores the selected buckets, or the whole content of a restore point.
     pub async fn restore(&self, options: &RecoveryOptions) -> Result<()> {
         if options.into.is_some() && options.buckets.len() != 1 {
-            return Err(Error::Usage("--into takes one bucket"));
+            return Err(Error::Usage("--into requires exactly one bucket"));
         }
         let (repository, service) = (self.open().await?, self.shell.services.main()?);
         let point = self.choose(self.points(&repository).await?, options)?;
         if options.identities == IdentityChoice::Always && !point.has_identities() {
-            let message = format!("point {} has no identities: only `backup run --all` saves them", point.number);
+            let message =
+                format!("restore point {} contains no identities: only `backup run --all` saves them", point.number);
             return Err(Error::Refused { place: self.place.to_owned(), message });
         }
         if options.buckets.is_empty() && options.identities == IdentityChoice::IfSafe {
             refuse_revival(&repository.revived_identities(&point, &service).await.map_err(self.failed())?)?;
         }
         let (number, taken) = (point.number, moment(UnixMillis(point.taken)));
-        self.shell.output.notice(&format!("restoring point {number} of {taken} to {}", service.endpoint()));
+        self.shell.output.notice(&format!("restoring point {number}, taken {taken}, to {}", service.endpoint()));
         if 0 < point.failed {
-            self.fail(self.place, "the run that made this point could not read everything");
+            self.fail(self.place, "the backup run that created this restore point could not read all data");
         }
         if options.buckets.is_empty() && point.has_identities() && options.identities != IdentityChoice::Never {
             let event = json!({ "status": "success", "identities": true });
@@ -250,8 +252,8 @@ impl Backups<'_> {
         }
         if let Some(key) = missing_key {
             let message = format!(
-                "the bucket refuses new objects, because its default encryption names the key {}, which this cluster \
-                 cannot use. Add the key, or change the default encryption",
+                "the bucket rejects new objects, because its default encryption uses the key {}, which is unavailable \
+                 on this cluster. Add the key, or change the default encryption",
                 printable(&key)
             );
             self.fail(name, &message);
@@ -267,7 +269,7 @@ impl Backups<'_> {
         } else if let Some(at) = at {
             let time = read_time(at).or_else(|| read_time(&format!("{at} 23:59:59")));
             let time = time.ok_or(Error::Usage(
-                "--at takes the number of a point, a day, or a time such as \"2026-12-18 14:55\"",
+                "--at requires a restore point number, a date, or a time such as \"2026-12-18 14:55\"",
             ))?;
             points.retain(|point| point.taken / 1000 <= time.0 / 1000);
         }
@@ -275,10 +277,14 @@ impl Backups<'_> {
         let filled = points.iter().rfind(|point| !point.buckets.is_empty()).map(|point| point.number);
         let newest = points.into_iter().max_by_key(|point| buckets.is_empty() && point.selection.is_empty());
         let message = match (newest, filled) {
-            (None, _) => "there is no such restore point: `stonecrop backup list` shows them".to_owned(),
+            (None, _) => "no such restore point: run `stonecrop backup list` to list the restore points".to_owned(),
             // The point may be a backup of an empty replacement cluster.
             (Some(point), Some(filled)) if point.buckets.is_empty() => {
-                format!("point {} has no buckets, but point {filled} has: choose one with --at", point.number)
+                format!(
+                    "restore point {} contains no buckets, but restore point {filled} does: select a restore point \
+                     with --at",
+                    point.number
+                )
             }
             (Some(point), _) => return Ok(point),
         };
@@ -304,7 +310,7 @@ impl Backups<'_> {
                 self.tell_failures(&format!("{bucket}/"), &unreadable);
                 let (repaired, left) = (count(repaired, "version"), count(unreadable.count, "version"));
                 let differs = if is_same { "" } else { "; its changes since the backup were kept" };
-                self.fail(bucket, &format!("repaired {repaired}, and {left} cannot be read{differs}"));
+                self.fail(bucket, &format!("repaired {repaired}; {left} cannot be read{differs}"));
                 return Ok(());
             }
             Restored::Incomplete(failures, settings) => {
@@ -312,15 +318,22 @@ impl Backups<'_> {
                 if !settings.is_empty() {
                     self.fail(bucket, &format!("these settings are not restored yet: {}", settings.join(", ")));
                 }
-                let advice = format!("restore again with --at {number}, or `stonecrop replicate promote` it");
-                self.fail(bucket, &format!("it is incomplete, and read-only: {advice}"));
+                let advice = format!(
+                    "run the restore again with --at {number}, or accept the partial restore with `stonecrop \
+                     replicate promote`"
+                );
+                self.fail(bucket, &format!("the bucket is incomplete and read-only: {advice}"));
                 return Ok(());
             }
         };
         let mut event = json!({ "status": status, "bucket": bucket, "digest": digest.digest });
         (event["proven"], event["repaired"]) = (is_proven.into(), repaired.into());
         let what = if 0 < repaired { format!("{} of ", count(repaired, "version")) } else { String::new() };
-        let claim = if is_proven { "proven" } else { "but this older cluster cannot report unreadable versions" };
+        let claim = if is_proven {
+            "proven"
+        } else {
+            "but the cluster runs an older release, which cannot report unreadable versions"
+        };
         self.shell.output.tell(&event, || {
             format!("{verb} {what}{bucket}: {}, digest {:.16}, {claim}", contents(digest), digest.digest)
         })
@@ -329,7 +342,7 @@ impl Backups<'_> {
     fn tell_failures(&self, prefix: &str, Failures { count, named }: &Failures) {
         named.iter().for_each(|(key, reason)| self.fail(&format!("{prefix}{key}"), reason));
         if let more @ 1.. = count - named.len() as u64 {
-            self.fail(self.place, &format!("{more} more have failed"));
+            self.fail(self.place, &format!("{more} more failed"));
         }
     }
 
@@ -347,7 +360,7 @@ impl Backups<'_> {
     fn storage(&self) -> Result<Storage> {
         match Place::parse(&self.shell.services, self.place)? {
             Place::Local(_) if self.place.is_empty() || self.place.contains("://") => {
-                Err(Error::Usage("a repository is a directory, s3://BUCKET/FOLDER or ALIAS/BUCKET/FOLDER"))
+                Err(Error::Usage("a repository must be a directory, s3://BUCKET/FOLDER or ALIAS/BUCKET/FOLDER"))
             }
             Place::Local(path) => Ok(Storage::Directory(self.shell.env.clone(), path)),
             Place::Remote(remote) => {
@@ -377,8 +390,9 @@ fn refuse_revival(identities: &[String]) -> Result<()> {
     let (named, others) = identities.split_at(identities.len().min(IDENTITIES_NAMED_MAX));
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     let message = format!(
-        "nothing was restored, because the backup has identities that may have been removed on purpose: {}{more}. \
-         --with-identities restores them with their saved access keys; --without-identities restores only the buckets",
+        "nothing was restored, because the backup contains identities that may have been removed on purpose: \
+         {}{more}. Pass --with-identities to restore them with their saved access keys, or --without-identities to \
+         restore only the buckets",
         printable(&named.join(", "))
     );
     Err(Error::Refused { place: "the cluster".to_owned(), message })

@@ -63,7 +63,7 @@ impl Shell {
                 enable_versions(&target).await?;
             }
             let event = Event { status: "success", action: "make", bucket: &target.bucket };
-            self.output.tell(&event, || format!("made {}", target.shown()))?;
+            self.output.tell(&event, || format!("created {}", target.shown()))?;
         }
         Ok(())
     }
@@ -77,7 +77,7 @@ impl Shell {
         for target in self.whole_buckets(targets)? {
             enable_versions(&target).await?;
             let event = Event { status: "success", action: "enable", bucket: &target.bucket };
-            self.output.tell(&event, || format!("{} keeps versions", target.shown()))?;
+            self.output.tell(&event, || format!("versioning is enabled for {}", target.shown()))?;
         }
         Ok(())
     }
@@ -101,7 +101,7 @@ impl Shell {
                 warn_of_pinned(&self.output, &target.with_bucket(bucket), &[snapshot]).await;
             }
             if is_snapshot && mode == Mode::Act {
-                consent.confirm(&format!("Delete the snapshot {} for good?", target.shown()))?;
+                consent.confirm(&format!("Permanently delete the snapshot {}?", target.shown()))?;
             }
             let is_removed = remains == Remains::Delete && mode == Mode::Act && remove_if_empty(&target).await?;
             if remains == Remains::Delete && !is_removed {
@@ -135,7 +135,7 @@ impl Shell {
         if self.failures() == failures {
             return Ok(());
         }
-        let message = format!("{deleted} deleted, but the bucket remains because the others cannot be deleted");
+        let message = format!("{deleted} deleted, but the bucket remains because its other versions cannot be deleted");
         Err(Error::Refused { place: bucket.shown(), message })
     }
 
@@ -152,10 +152,13 @@ impl Shell {
             for version in page.objects.iter().filter(|version| !version.is_marker()).map(|it| bucket.at_version(it)) {
                 let message = match version.service.is_locked(version.name()).await {
                     Ok(false) => continue,
-                    Ok(true) => "the version is locked, so nothing is deleted from the bucket".to_owned(),
+                    Ok(true) => "the version is locked, so nothing was deleted from the bucket".to_owned(),
                     Err(error) => {
                         let reason = error.refusal().map_or_else(|| error.to_string(), |refusal| refusal.code);
-                        format!("its lock cannot be read ({reason}): delete it with `rm --versions` first")
+                        format!(
+                            "the object lock of the version cannot be read ({reason}): delete the version with `rm \
+                             --versions` first"
+                        )
                     }
                 };
                 return Err(Error::Refused { place: version.shown(), message });
@@ -175,7 +178,7 @@ impl Shell {
             if is_whole {
                 Ok(bucket.at(""))
             } else {
-                Err(Error::Usage("a bucket is named without a key, as in s3://BUCKET"))
+                Err(Error::Usage("expected a bucket without a key, as in s3://BUCKET"))
             }
         };
         targets.iter().map(parse).collect()

@@ -121,7 +121,7 @@ impl Copying<'_> {
             return self.copy_one(source).await;
         }
         if !self.options.is_recursive {
-            return Err(Error::Usage("a folder is copied with --recursive"));
+            return Err(Error::Usage("copying a folder requires --recursive"));
         }
         let target = if keeps_name { own_folder(self.target, source)? } else { self.target.clone() };
         match (self.copy_tree(source, &target).await, source) {

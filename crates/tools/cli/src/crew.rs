@@ -25,7 +25,7 @@ impl Crew {
 
     /// Waits for a free slot, then spawns `work`.
     pub(crate) async fn begin(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let place = self.places.clone().acquire_owned().await.expect("nobody closes it");
+        let place = self.places.clone().acquire_owned().await.expect("the semaphore is never closed");
         self.begun.fetch_add(1, Ordering::Relaxed);
         let ended = self.ended.clone();
         let task = async move {
@@ -42,7 +42,7 @@ impl Crew {
     ///
     /// Panics if a task has panicked.
     pub(crate) async fn finish(&self) {
-        let _all = self.places.acquire_many(SIZE).await.expect("nobody closes it");
-        assert_eq!(self.ended.load(Ordering::Relaxed), self.begun.load(Ordering::Relaxed), "some work has panicked");
+        let _all = self.places.acquire_many(SIZE).await.expect("the semaphore is never closed");
+        assert_eq!(self.ended.load(Ordering::Relaxed), self.begun.load(Ordering::Relaxed), "a task has panicked");
     }
 }

@@ -12,13 +12,16 @@ pub enum Error {
     #[error("{0}")]
     Usage(&'static str),
     /// The name is a local path where a bucket is required. Create the alias, or correct its name.
-    #[error("{} is in no service: write s3://BUCKET/KEY, or an alias before the bucket (`stonecrop alias`)", printable(.name))]
+    #[error(
+        "{} is not a remote location: use s3://BUCKET/KEY or ALIAS/BUCKET/KEY (see `stonecrop alias`)",
+        printable(.name)
+    )]
     NoPlace {
         /// The given name.
         name: String,
     },
     /// The alias does not exist. See `stonecrop alias list`.
-    #[error("there is no alias {} in {path:?}", printable(.name))]
+    #[error("alias {} not found in {path:?}", printable(.name))]
     NoAlias {
         /// The given name.
         name: String,
@@ -26,27 +29,30 @@ pub enum Error {
         path: PathBuf,
     },
     /// No key has this prefix. Check the name with `ls`.
-    #[error("nothing begins with {}", printable(.name))]
+    #[error("no objects found at {}", printable(.name))]
     Nothing {
         /// The given name.
         name: String,
     },
     /// The bucket policy cannot be parsed. Edit it with another tool.
-    #[error("the policy of {} is not understood", printable(.name))]
+    #[error("the bucket policy of {} cannot be parsed", printable(.name))]
     Policy {
         /// The bucket or prefix.
         name: String,
     },
     /// The alias name is invalid. Choose another.
-    #[error("{} cannot be the name of an alias: it takes letters, digits, - and _, and begins with a letter", printable(.name))]
+    #[error(
+        "invalid alias name {}: a name must start with a letter and contain only letters, digits, - and _",
+        printable(.name)
+    )]
     AliasName {
         /// The given name.
         name: String,
     },
     /// No credentials were found. Configure some, or send anonymous requests.
     #[error(
-        "there are no credentials for {endpoint}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, name a --profile of \
-         ~/.aws/credentials, or make an alias. --no-sign-request asks for what is public"
+        "no credentials found for {endpoint}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile in \
+         ~/.aws/credentials with --profile, or create an alias. For anonymous access, pass --no-sign-request"
     )]
     NoCredentials {
         /// The endpoint that has no credentials.
@@ -71,7 +77,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The key is not a safe local path. Copy the object separately, under another name.
-    #[error("{} cannot be a file below the folder: {reason}", printable(.key))]
+    #[error("{} cannot be stored as a file in the target folder: {reason}", printable(.key))]
     Unnameable {
         /// The key.
         key: String,
@@ -79,14 +85,18 @@ pub enum Error {
         reason: &'static str,
     },
     /// The source was modified during the copy. Retry.
-    #[error("{} has changed while it was copied", printable(.name))]
+    #[error("{} was modified during the copy", printable(.name))]
     Changed {
         /// The modified file or object.
         name: String,
     },
     /// The received data does not match its checksum. Retry. Repeated failures indicate a faulty disk, memory or
     /// network.
-    #[error("{} did not arrive as it was stored: its checksum differs. If the ETags of its service are not MD5 digests, pass --opaque-etags", printable(.name))]
+    #[error(
+        "checksum mismatch for {}: the received data differs from the stored data. If the ETags of the service are \
+         not MD5 digests, pass --opaque-etags",
+        printable(.name)
+    )]
     Damaged {
         /// The object.
         name: String,
@@ -100,19 +110,19 @@ pub enum Error {
         message: String,
     },
     /// The bucket already exists. Use it, or choose another name.
-    #[error("{} is there already", printable(.name))]
+    #[error("{} already exists", printable(.name))]
     BucketExists {
         /// The bucket.
         name: String,
     },
     /// The target exists and differs. Pass `--overwrite` to replace it.
-    #[error("{} is there already and differs: --overwrite replaces it", printable(.name))]
+    #[error("{} already exists and differs: pass --overwrite to replace it", printable(.name))]
     Exists {
         /// The existing file or object.
         name: String,
     },
     /// The copy would overwrite a source or another copy. Copy the file separately, to another name.
-    #[error("{} is not copied: {} {reason}", printable(.name), printable(.target))]
+    #[error("{} was not copied: {} {reason}", printable(.name), printable(.target))]
     Collision {
         /// The file or object that was not copied.
         name: String,
@@ -124,7 +134,8 @@ pub enum Error {
     /// The source and the target may overlap, and the check was denied. Grant the permission, or copy and delete in two
     /// steps.
     #[error(
-        "{} and {} may be in the same bucket, so nothing is changed: the check needs s3:ListMultipartUploadParts on the source",
+        "{} and {} may be in the same bucket, so nothing was changed: the overlap check requires \
+         s3:ListMultipartUploadParts on the source",
         printable(.name),
         printable(.target)
     )]
@@ -136,7 +147,8 @@ pub enum Error {
     },
     /// The source is empty, so the deletions were skipped. Correct the name, or mount the disk.
     #[error(
-        "{} has no files, so nothing is deleted from the target: check the name, or pass --allow-empty-source to delete {}",
+        "{} contains no files, so nothing was deleted from the target: check the name, or pass --allow-empty-source \
+         to delete {}",
         printable(.name),
         count(*.files, "file")
     )]
@@ -147,7 +159,7 @@ pub enum Error {
         files: u64,
     },
     /// The deletions exceed `--max-delete`. Review them with `--dry-run`.
-    #[error("nothing is deleted: {} to delete exceed --max-delete {limit}", count(*.files, "file"))]
+    #[error("nothing was deleted: deleting {} would exceed --max-delete {limit}", count(*.files, "file"))]
     TooManyDeletions {
         /// The number of files that would be deleted.
         files: u64,
@@ -155,7 +167,7 @@ pub enum Error {
         limit: u64,
     },
     /// Anonymous access remains. Change the policy or the ACL.
-    #[error("{} is still public, by {reason}", printable(.name))]
+    #[error("{} is still public because of {reason}", printable(.name))]
     StillPublic {
         /// The bucket or prefix.
         name: String,
@@ -163,7 +175,11 @@ pub enum Error {
         reason: String,
     },
     /// The service's listing is not sorted. Copy without comparing.
-    #[error("{} is out of order: the service does not list names as UTF-8 sorts them, and cannot be compared", printable(.name))]
+    #[error(
+        "{} is listed out of order: the service does not sort keys in UTF-8 byte order, so its listing cannot be \
+         compared",
+        printable(.name)
+    )]
     Disorder {
         /// The first name that is out of order.
         name: String,
@@ -185,7 +201,7 @@ pub enum Error {
         message: String,
     },
     /// The service does not support snapshots. Use a Stonecrop release that does.
-    #[error("{}: this service has no snapshots and forks", printable(.place))]
+    #[error("{}: this service does not support snapshots and forks", printable(.place))]
     NoPast {
         /// The subject of the request.
         place: String,
@@ -199,13 +215,16 @@ pub enum Error {
         wanted: String,
     },
     /// A merge has conflicts. Choose the winning side with `--conflicts`.
-    #[error("both sides have changed {}, so nothing was merged: --conflicts says which side wins", count(*.keys, "key"))]
+    #[error(
+        "both sides have changed {}, so nothing was merged: choose the winning side with --conflicts",
+        count(*.keys, "key")
+    )]
     Conflicts {
         /// The number of conflicting keys.
         keys: u64,
     },
     /// Some keys were skipped because of concurrent writes. Retry.
-    #[error("left alone, as somebody wrote meanwhile: {}", count(*.keys, "key"))]
+    #[error("skipped {} because of concurrent writes", count(*.keys, "key"))]
     Skipped {
         /// The number of skipped keys.
         keys: u64,
@@ -214,7 +233,7 @@ pub enum Error {
     #[error("nothing was changed")]
     Declined,
     /// Standard input or output is closed or broken.
-    #[error("cannot read or write: {0}")]
+    #[error("I/O error on standard input or output: {0}")]
     Pipe(io::Error),
 }
 
@@ -245,26 +264,29 @@ fn explain(place: &str, error: &s3_client::Error) -> String {
     let Some(Refusal { code, message }) = error.refusal() else {
         let s3_client::Error::Connect { authority, source } = error else { return format!("{place}: {error}") };
         let advice = if error.is_untrusted() {
-            ". If its certificate is of an authority of your own, name that with --ca-bundle"
+            ". If a private certificate authority signed the server's certificate, pass the CA certificate with \
+             --ca-bundle"
         } else if source.kind() == io::ErrorKind::ConnectionRefused {
-            ". Is the server started, and the address right? --endpoint or AWS_ENDPOINT_URL say it"
+            ". Check that the server is running and that the address is correct (--endpoint or AWS_ENDPOINT_URL)"
         } else {
             ""
         };
         return format!("cannot connect to {authority}: {source}{advice}");
     };
     match code.as_str() {
-        "NoSuchBucket" => format!("{place}: there is no such bucket"),
-        "NoSuchKey" | "NotFound" | "NoSuchVersion" => format!("{place}: there is no such object"),
-        "InvalidAccessKeyId" => format!("{place}: the server does not know this access key. Is it one of this server?"),
-        "SignatureDoesNotMatch" => format!("{place}: the secret key does not belong to the access key"),
+        "NoSuchBucket" => format!("{place}: no such bucket"),
+        "NoSuchKey" | "NotFound" | "NoSuchVersion" => format!("{place}: no such object"),
+        "InvalidAccessKeyId" => format!("{place}: unknown access key: check that the key belongs to this server"),
+        "SignatureDoesNotMatch" => format!("{place}: the secret key does not match the access key"),
         "RequestTimeTooSkewed" => {
-            format!("{place}: the clocks of this machine and of the server differ by more than 15 minutes: set them")
+            format!(
+                "{place}: the clocks of this machine and the server differ by more than 15 minutes: synchronize them"
+            )
         }
-        "AccessDenied" | "Forbidden" => format!("{place}: access is denied to this user"),
-        "BucketAlreadyOwnedByYou" => format!("{place}: the bucket is there already"),
+        "AccessDenied" | "Forbidden" => format!("{place}: access denied"),
+        "BucketAlreadyOwnedByYou" => format!("{place}: the bucket already exists"),
         "BucketNotEmpty" if !message.contains("snapshots") => {
-            format!("{place}: the bucket is not empty: --force deletes what is in it")
+            format!("{place}: the bucket is not empty: pass --force to delete its contents")
         }
         _ => format!("{place}: {} ({})", printable(message.trim_end_matches('.')), printable(&code)),
     }

@@ -17,16 +17,19 @@ pub(crate) fn relative(key: &str) -> Result<PathBuf> {
     let refuse = |reason| Err(Error::Unnameable { key: key.to_owned(), reason });
     for part in key.split('/') {
         match part {
-            "" => return refuse("it begins or ends with a slash, or has two together"),
-            "." | ".." => return refuse("`.` and `..` lead elsewhere"),
-            _ if part.contains('\0') => return refuse("no file name has a NUL in it"),
-            _ if part.starts_with(PARTIAL) => return refuse("files that are being written are called so"),
+            "" => return refuse("the key starts or ends with a slash, or contains consecutive slashes"),
+            "." | ".." => return refuse("the key has a `.` or `..` component"),
+            _ if part.contains('\0') => return refuse("the key contains a NUL character"),
+            _ if part.starts_with(PARTIAL) => return refuse("the name is reserved for partial downloads"),
             _ => {}
         }
     }
     let path = PathBuf::from(key);
     // This is a second defence against path traversal, in case the loop misses a case.
-    assert!(path.components().all(|part| matches!(part, Component::Normal(_))), "only names are left in {key:?}");
+    assert!(
+        path.components().all(|part| matches!(part, Component::Normal(_))),
+        "{key:?} has only normal path components"
+    );
     Ok(path)
 }
 

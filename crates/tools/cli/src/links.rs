@@ -36,7 +36,7 @@ impl Shell {
     /// Fails if a name or the lifetime is invalid, or a request fails.
     pub async fn share(&self, targets: &[String], access: Access, valid: Duration) -> Result<()> {
         if valid.is_zero() || VALID_MAX < valid {
-            return Err(Error::Usage("links hold for one second to seven days"));
+            return Err(Error::Usage("the lifetime of a presigned URL must be between 1 second and 7 days"));
         }
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;

@@ -95,12 +95,13 @@ impl Shell {
             let event = json!({ "kind": "external-copy", "bucket": bucket, "searched": false });
             self.output.tell(&event, || {
                 format!(
-                    "a backup or a replication has copied {bucket}: search repositories with `stonecrop backup locate`"
+                    "{bucket} has been backed up or replicated: search the repositories with `stonecrop backup \
+                     locate`"
                 )
             })?;
         }
         let summary = json!({ "status": "summary", "places": places });
-        self.output.tell(&summary, || format!("found in {} of this service", count(places, "place")))
+        self.output.tell(&summary, || format!("found in {} in this service", count(places, "place")))
     }
 
     /// Prints a hint if the name matches no key but has data as a folder.
@@ -109,7 +110,8 @@ impl Shell {
         let results = family.search(Selection::Folder(&folder.key, &everything));
         if results.any(|result| std::future::ready(matches!(result, Ok(Some(_))))).await {
             let name = folder.shown();
-            self.output.notice(&format!("a folder of this name has data: run `stonecrop locate {}`", printable(&name)));
+            self.output
+                .notice(&format!("a folder with this name contains data: run `stonecrop locate {}`", printable(&name)));
         }
     }
 
@@ -118,7 +120,7 @@ impl Shell {
     pub(crate) async fn warn_of_remains(&self, bucket: &Remote, selection: Selection<'_>) {
         let Ok(family) = Family::of(bucket).await else { return };
         let (mut results, mut doubt) = (std::pin::pin!(family.search(selection)), None);
-        let advice = format!("`stonecrop locate {}` lists all places", printable(&bucket.shown()));
+        let advice = format!("Run `stonecrop locate {}` to list all locations", printable(&bucket.shown()));
         while let Some(result) = results.next().await {
             match result {
                 Ok(Some(found)) => return self.output.notice(&format!("data remains in {}. {advice}", found.text())),
@@ -144,7 +146,7 @@ impl Family {
             named => named,
         };
         let related = target.service.related_buckets(&target.bucket).await.unwrap_or_else(|error| {
-            let message = format!("its forks cannot be listed: {error}");
+            let message = format!("the forks of the bucket cannot be listed: {error}");
             family.gaps.push(Error::Refused { place: target.shown_key(""), message });
             Vec::new()
         });

@@ -57,7 +57,7 @@ impl Output {
         let line = match self.form {
             Form::Text => text(),
             Form::Json => {
-                let document = serde_json::to_string(event).expect("events are plain values, which always encode");
+                let document = serde_json::to_string(event).expect("events are plain values, which always serialize");
                 printable_json(&document).into_owned()
             }
         };

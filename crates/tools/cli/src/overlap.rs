@@ -11,7 +11,7 @@ use crate::run::{Job, Target};
 use crate::{Error, Result};
 
 /// The error for a source and a target that overlap.
-pub(crate) const NESTED: Error = Error::Usage("source and target are the same, or one is in the other");
+pub(crate) const NESTED: Error = Error::Usage("the source and the target are the same, or one contains the other");
 
 /// Returns whether the bucket names are equal and one key is the other or lies below it. The services may differ.
 pub(crate) fn have_nested_names(source: &Remote, target: &Remote) -> bool {

@@ -88,7 +88,7 @@ mod tests {
             assert_eq!(is_match(pattern, name), expected, "{pattern} {name}");
         }
         let long = "a".repeat(10_000);
-        assert!(!is_match("*a*a*a*a*a*a*b", &long), "and soon");
+        assert!(!is_match("*a*a*a*a*a*a*b", &long), "matching does not backtrack exponentially");
         let filter =
             Filter { include: vec!["*.jpg".to_owned()], exclude: vec!["old/*".to_owned()], ..Filter::default() };
         assert_eq!(["a.jpg", "a.png", "old/a.jpg"].map(|name| filter.has(name)), [true, false, false]);

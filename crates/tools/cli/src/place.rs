@@ -40,7 +40,7 @@ impl Place {
             return Ok(Self::Remote(Remote::new(services.main()?, "s3://".to_owned(), rest)));
         }
         if text.starts_with("s3:/") && UserFiles.stat(Path::new("s3:")).is_err() {
-            return Err(Error::Usage("s3:// has two slashes; a local folder of this name is written ./s3:/"));
+            return Err(Error::Usage("s3:// requires two slashes; for a local folder with this name, use ./s3:/"));
         }
         let (name, rest) = text.split_once('/').unwrap_or((text, ""));
         let service = match services.named(name) {
@@ -117,7 +117,11 @@ impl Remote {
     ///
     /// [`Error::Usage`] for a whole service.
     pub(crate) fn in_bucket(self) -> Result<Self> {
-        if self.bucket.is_empty() { Err(Error::Usage("name a bucket, too, as in s3://BUCKET")) } else { Ok(self) }
+        if self.bucket.is_empty() {
+            Err(Error::Usage("a bucket name is required, as in s3://BUCKET"))
+        } else {
+            Ok(self)
+        }
     }
 
     /// Returns `self` if it includes a key.
@@ -126,7 +130,11 @@ impl Remote {
     ///
     /// [`Error::Usage`] for a bucket.
     pub(crate) fn in_object(self) -> Result<Self> {
-        if self.key.is_empty() { Err(Error::Usage("name an object, too, as in s3://BUCKET/KEY")) } else { Ok(self) }
+        if self.key.is_empty() {
+            Err(Error::Usage("an object key is required, as in s3://BUCKET/KEY"))
+        } else {
+            Ok(self)
+        }
     }
 
     /// Returns whether this names a whole bucket, or a prefix that ends in a slash.
@@ -148,7 +156,7 @@ impl Remote {
 
 /// Returns the last component of a path or key, which is the name of its copy in a folder.
 pub(crate) fn last_part(place: &Place) -> Result<String> {
-    let no_name = Error::Usage("what is copied into a folder needs a name");
+    let no_name = Error::Usage("a source that is copied into a folder must have a name");
     match place {
         Place::Local(path) => {
             let name = path.file_name().ok_or(no_name)?;
@@ -164,6 +172,6 @@ pub(crate) fn last_part(place: &Place) -> Result<String> {
 
 /// Returns the error for a file whose name is not UTF-8 and therefore cannot be a key.
 pub(crate) fn not_utf8(path: &Path) -> Error {
-    let reason = std::io::Error::other("its name is not UTF-8, which keys are");
+    let reason = std::io::Error::other("the file name is not valid UTF-8, which object keys require");
     Error::file("copy", path)(reason)
 }

@@ -67,12 +67,12 @@ impl Progress {
         let (moved, skipped) = self.bytes();
         let (done, planned) = (moved + skipped, self.planned_bytes.load(Relaxed));
         let files = self.done_files.load(Relaxed);
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "for people to read")]
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the value is only displayed")]
         let rate_text = format!("{}/s", size(rate as u64));
         if !self.is_planned.load(Relaxed) {
             return format!("{}, {}, {rate_text}", count(files, "file"), size(done));
         }
-        #[expect(clippy::cast_precision_loss, reason = "for people to read")]
+        #[expect(clippy::cast_precision_loss, reason = "the value is only displayed")]
         let left = planned.saturating_sub(done) as f64 / rate;
         let left = if left.is_finite() {
             format!(", {} left", span(Duration::from_secs_f64(left.min(1e9))))
@@ -91,7 +91,7 @@ impl Progress {
             loop {
                 clock.sleep(INTERVAL).await;
                 let (moved, now) = (self.bytes().0, clock.monotonic());
-                #[expect(clippy::cast_precision_loss, reason = "for people to read")]
+                #[expect(clippy::cast_precision_loss, reason = "the value is only displayed")]
                 let newest = (moved - before) as f64 / (now - drawn).as_secs_f64().max(0.001);
                 rate = if rate == 0.0 { newest } else { rate + (newest - rate) * NEWEST_SHARE };
                 (before, drawn) = (moved, now);

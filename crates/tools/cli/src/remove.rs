@@ -124,18 +124,18 @@ impl Shell {
     /// command continues.
     pub async fn remove(&self, targets: &[String], options: &RemoveOptions) -> Result<()> {
         if !options.is_recursive && !options.filter.is_empty() {
-            return Err(Error::Usage("--include and --exclude need --recursive"));
+            return Err(Error::Usage("--include and --exclude require --recursive"));
         }
         let parse = |text: &String| Remote::parse(&self.services, text)?.in_bucket();
         let targets = targets.iter().map(parse).collect::<Result<Vec<_>>>()?;
         for target in &targets {
             let is_folder = target.is_folder();
             if is_folder && !options.is_recursive {
-                return Err(Error::Usage("all that is below a name is deleted with --recursive"));
+                return Err(Error::Usage("deleting a folder or the contents of a bucket requires --recursive"));
             }
             if target.key.is_empty() && !options.is_forced && options.mode == Mode::Act {
                 return Err(Error::Usage(
-                    "this deletes everything in the bucket: say --force, or look at it with --dry-run",
+                    "this deletes all objects in the bucket: pass --force to confirm, or --dry-run to preview",
                 ));
             }
         }
@@ -180,7 +180,7 @@ impl Shell {
         let failures = self.failures();
         let deleted = self.remove_all(target, options).await?;
         if !options.is_recursive && deleted == 0 && self.failures() == failures {
-            let message = "there is no such object; a folder is deleted with --recursive".to_owned();
+            let message = "no such object; deleting a folder requires --recursive".to_owned();
             self.fail(&Error::Refused { place: target.shown(), message });
         }
         if options.mode == Mode::Act && options.is_recursive {

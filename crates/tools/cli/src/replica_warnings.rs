@@ -9,7 +9,8 @@ use s3_wire::past::{Snapshot, SnapshotList};
 use crate::past::{ask, shown_time};
 use crate::place::Remote;
 
-const NO_ROUND: &str = "the bucket has no snapshot of a complete round, so it may lack objects of its source";
+const NO_ROUND: &str =
+    "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
 
 /// Returns one line for each warning. A failed check also becomes a warning, because it must not prevent a failover.
 pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Binding) -> Vec<String> {
@@ -18,7 +19,7 @@ pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Bind
         Ok(Verdict::Inspecting) => Some("the bucket is still checking that it can read all versions".to_owned()),
         Ok(Verdict::Unreadable { failures, .. }) => failures.named.first().map(|(key, reason)| {
             let versions = count(failures.count, "version");
-            format!("at least {versions} cannot be read, and a promotion ends the repair; the first is {key}: {reason}")
+            format!("at least {versions} cannot be read, and promotion stops the repair; the first is {key}: {reason}")
         }),
         Err(error) => Some(format!("the bucket could not be checked for unreadable versions: {error}")),
     });
@@ -28,12 +29,14 @@ pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Bind
             lines.extend((!has_base).then(|| NO_ROUND.to_owned()));
             lines.extend(snapshots.iter().filter_map(takeover_line));
         }
-        Err(error) => lines.push(format!("the bucket could not be checked for a complete round: {error}")),
+        Err(error) => lines.push(format!("the bucket could not be checked for a complete replication round: {error}")),
     }
     lines
 }
 
 fn takeover_line(Snapshot { name, expires, .. }: &Snapshot) -> Option<String> {
     let end = shown_time(expires.as_ref().filter(|_| name.starts_with("before-replication-"))?);
-    Some(format!("any versions that a takeover has removed are only in the snapshot {name}, which expires at {end}"))
+    Some(format!(
+        "any versions that `replicate --overwrite` removed exist only in the snapshot {name}, which expires at {end}"
+    ))
 }

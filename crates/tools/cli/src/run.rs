@@ -245,9 +245,9 @@ impl Run {
             let needed = self.tally.needed_folders.lock();
             unwanted.retain(|place| matches!(place, Place::Local(path) if needed.contains(path)));
             self.shell.output.notice(if unwanted.is_empty() {
-                "nothing is deleted, as not all files could be copied"
+                "nothing is deleted, because some files could not be copied"
             } else {
-                "only files in the place of folders are deleted: run the command again"
+                "some files could not be copied, so only files that block a folder are deleted: run the command again"
             });
         }
         let deleted = self.shell.delete_places(unwanted, self.mode).await?;
@@ -293,7 +293,7 @@ impl Summary {
             }
         }
         if 0 < *resumed {
-            text.push_str(&format!(", {} were there from an earlier run", size(*resumed)));
+            text.push_str(&format!(", {} resumed from an earlier run", size(*resumed)));
         }
         text
     }

@@ -11,10 +11,13 @@ use crate::sites::contents;
 const DIVERGED_SHOWN_MAX: usize = 10;
 
 pub(crate) fn status_text(bucket: &str, ReplicationStatus { replica, paired, targets }: &ReplicationStatus) -> String {
-    let mut lines =
-        Vec::from_iter(replica.then(|| format!("{bucket} is a read-only replica; its source knows how it stands")));
+    let mut lines = Vec::from_iter(
+        replica.then(|| format!("{bucket} is a read-only replica; query its source for the replication status")),
+    );
     if *paired && targets.iter().all(|target| target.two_way.is_none()) {
-        lines.push(format!("{bucket} is replicated both ways by another site, which knows how it stands"));
+        lines.push(format!(
+            "{bucket} is in a two-way replication that another site runs; query that site for the status"
+        ));
     }
     lines.extend((targets.is_empty() && lines.is_empty()).then(|| format!("{bucket} is not replicated")));
     lines.extend(targets.iter().flat_map(|target| target_lines(bucket, target)));
@@ -24,20 +27,20 @@ pub(crate) fn status_text(bucket: &str, ReplicationStatus { replica, paired, tar
 fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
     let TargetStatus { site, bucket: to, pending, .. } = target;
     let state = match target.state {
-        TargetState::Proven if target.exact => "the same, proven",
-        TargetState::Proven => "has all that the rules select, proven",
+        TargetState::Proven if target.exact => "identical, proven",
+        TargetState::Proven => "has all versions that the rules select, proven",
         TargetState::Compared if !target.notes.is_empty() => "has the records of all versions, compared",
         TargetState::Compared => "has acknowledged all current objects, compared",
-        TargetState::Incomplete if !target.diverged.is_empty() => "serves other current versions than the source",
+        TargetState::Incomplete if !target.diverged.is_empty() => "serves current versions that differ from the source",
         TargetState::Incomplete if target.notes.iter().any(|note| note.ends_with(DENIALS_MISSING)) => {
             "lacks Deny statements of the source"
         }
         TargetState::Incomplete
             if target.two_way.is_none() && target.last.as_ref().is_some_and(|it| it.skipped == 0) =>
         {
-            "may serve other current versions than the source"
+            "may serve current versions that differ from the source"
         }
-        TargetState::Incomplete => "has all but the versions under customers' keys",
+        TargetState::Incomplete => "has all versions except SSE-C versions",
         TargetState::Behind => "behind",
         TargetState::Failing => "failing",
         TargetState::Disabled => "disabled",
@@ -49,20 +52,23 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
     if 0 < pending.versions {
         let (more, versions) = (if pending.more { "more than " } else { "" }, count(pending.versions, "version"));
         lines.push(format!(
-            "  to send or prove: {more}{versions}, {}; held for it: {}",
+            "  to send or verify: {more}{versions}, {}; kept by the pinned snapshot: {}",
             size(pending.bytes),
             size(pending.held)
         ));
     }
     if let Some(two_way) = &target.two_way {
-        lines.extend(two_way.site_has_changes.then(|| format!("  {site} may have changes that have not arrived")));
+        lines
+            .extend(two_way.site_has_changes.then(|| format!("  {site} may have changes that are not yet replicated")));
         let conflicts = count(two_way.conflicts, "conflict");
         lines.extend((0 < two_way.conflicts).then(|| format!("  {conflicts}: stonecrop replicate conflicts {bucket}")));
     }
     lines.extend(target.notes.iter().map(|note| format!("  {note}")));
     if !target.diverged.is_empty() {
-        lines
-            .push("  the target has kept a newer version of these keys; write them again here to end that:".to_owned());
+        lines.push(
+            "  the target has kept a newer version of these keys; to resolve this, write them again at the source:"
+                .to_owned(),
+        );
         lines.extend(target.diverged.iter().take(DIVERGED_SHOWN_MAX).map(|key| format!("    {key}")));
         lines.extend((DIVERGED_SHOWN_MAX < target.diverged.len()).then(|| "    and others".to_owned()));
     }
@@ -74,7 +80,7 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
 
 fn arrived_line(side: &str, Arrived { taken, checked, digest, versions, bytes, skipped }: &Arrived) -> String {
     let all = contents(&Digest { digest: digest.clone(), versions: *versions, bytes: *bytes, skipped: *skipped });
-    format!("  {side} at {}: {all}, digest {digest:.16}; arrived {}", shown_time(taken), shown_time(checked))
+    format!("  {side} at {}: {all}, digest {digest:.16}; replicated {}", shown_time(taken), shown_time(checked))
 }
 
 /// Formats one setting that differs at a promotion. `verb` describes the state of a pending setting.

@@ -48,23 +48,25 @@ impl Shell {
     }
 }
 
-#[expect(clippy::missing_errors_doc, reason = "all fail alike: as a name is wrong, or the service refuses")]
+#[expect(clippy::missing_errors_doc, reason = "all methods fail on an invalid name or a rejected request")]
 impl Replication<'_> {
     /// Adds a site. Its address may be an alias. Missing credentials are read from the terminal or standard input.
     pub async fn add_site(&self, name: String, mut options: SiteOptions, access_key: Option<String>) -> Result<()> {
         let mut keys = None;
         if !options.url.contains("://") {
-            let usage = Error::Usage("a site is http(s)://HOST:PORT, or an alias");
+            let usage = Error::Usage("a site address must be http(s)://HOST:PORT or an alias");
             let (alias, _) = self.0.services.aliases()?.remove(&options.url).ok_or(usage)?;
             (options.url, options.region) = (alias.url, alias.region.unwrap_or(options.region));
             keys = alias.keys.filter(|keys| access_key.is_none() && keys.session_token.is_none());
         }
-        let read = |what| alias::ask(what).map_err(|_| Error::Usage("the keys of a site are read from standard input"));
+        let read =
+            |what| alias::ask(what).map_err(|_| Error::Usage("expected the credentials of the site on standard input"));
         let (access_key, secret_key) = match keys {
             Some(keys) => (keys.access_key, keys.secret_key),
             None => (access_key.map_or_else(|| read("Access key of the site"), Ok)?, read("Secret key of the site")?),
         };
-        let body = serde_json::to_vec(&NewSite { name, access_key, secret_key, options }).expect("plain values encode");
+        let body = serde_json::to_vec(&NewSite { name, access_key, secret_key, options })
+            .expect("plain values always serialize");
         self.tell_site(&self.ask_sites(Method::POST, "", body).await?)
     }
 
@@ -78,7 +80,8 @@ impl Replication<'_> {
         self.ask_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
         self.0.output.tell(&json!({ "status": "success", "site": name }), || {
             format!(
-                "removed the site {name}. It keeps its buckets and any identities that it has received, with their keys"
+                "removed the site {name}. The site keeps its buckets and any replicated identities, including their \
+                 access keys"
             )
         })
     }
@@ -98,7 +101,7 @@ impl Replication<'_> {
         if let Some(consent) = options.overwrite {
             parameters.push(("overwrite", String::new()));
             kept = ask(&bucket, Method::GET, "replication", &parameters).await.unwrap_or_else(|error| {
-                vec![format!("the settings of {site}/{to} could not be compared, and may stay: {error}")]
+                vec![format!("the settings of {site}/{to} could not be compared, and may remain unchanged: {error}")]
             });
             kept.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
             consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
@@ -116,7 +119,7 @@ impl Replication<'_> {
         let bucket = self.0.past().bucket_named(bucket)?;
         ask::<()>(&bucket, Method::POST, "replication", &[("site", site.to_owned()), ("stop", String::new())]).await?;
         self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
-            format!("{} is no longer replicated to {site}, which keeps what it has", bucket.bucket)
+            format!("{} is no longer replicated to {site}, which keeps its data", bucket.bucket)
         })
     }
 
@@ -139,12 +142,13 @@ impl Replication<'_> {
             for difference in planned.iter().flat_map(|it| &it.differences).filter(|_| consent != Consent::Given) {
                 self.0.output.notice(&difference_line(difference, "will be applied"));
             }
-            consent.confirm(&format!("Make {} writable, and take no more from its source?", bucket.shown()))?;
+            consent.confirm(&format!("Make {} writable and stop replication from its source?", bucket.shown()))?;
             if planned.is_some() {
                 differences = peer.promote_with_settings().await.map_err(refused(&bucket))?.differences;
             } else {
                 peer.order(&Receive::Promote).await.map_err(refused(&bucket))?;
-                let note = "this older release does not receive those of a source".to_owned();
+                let note =
+                    "the cluster runs an older release, which does not receive the settings of a source".to_owned();
                 differences.push(Difference { setting: "all settings".to_owned(), is_pending: false, note });
             }
         }
@@ -154,7 +158,7 @@ impl Replication<'_> {
             json!({ "status": "success", "bucket": bucket.bucket, "settings": settings, "warnings": warnings });
         self.0.output.tell(&result, || {
             let lines = differences.iter().map(|difference| format!("\n  {}", difference_line(difference, "applied")));
-            format!("{} is an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
+            format!("{} is now an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
         })
     }
 
@@ -213,7 +217,7 @@ impl Replication<'_> {
         let answer = answer.map_err(service.error())?;
         serde_json::from_slice(if answer.is_empty() { b"null" } else { &answer }).map_err(|_| Error::Refused {
             place: service.service.endpoint().to_string(),
-            message: "this service has no sites".to_owned(),
+            message: "this service does not support site replication".to_owned(),
         })
     }
 
@@ -252,8 +256,9 @@ pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: 
     let replication = if pairing.is_some() { "the two-way replication" } else { "any two-way replication" };
     for name in snapshots.iter().filter(|name| is_base(name)) {
         output.notice(&format!(
-            "warning: {replication} of {} compares with the snapshot {name}. Without it, objects that only one site \
-             has deleted so far come back. Stop writing and wait for `stonecrop replicate status` to succeed first",
+            "warning: {replication} of {} uses the snapshot {name} to detect changes. Without it, objects that only \
+             one site has deleted so far will reappear. Stop writing and wait for `stonecrop replicate status` to \
+             succeed first",
             bucket.shown()
         ));
     }
@@ -261,7 +266,7 @@ pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: 
 
 /// Formats the numbers of versions and bytes that a digest covers.
 pub(crate) fn contents(Digest { versions, bytes, skipped, .. }: &Digest) -> String {
-    let without = (0 < *skipped).then(|| format!(", without {} under customers' keys", count(*skipped, "version")));
+    let without = (0 < *skipped).then(|| format!(", excluding {} encrypted with SSE-C", count(*skipped, "version")));
     format!("{}, {}{}", count(*versions, "version"), size(*bytes), without.unwrap_or_default())
 }
 

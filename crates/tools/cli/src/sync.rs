@@ -168,7 +168,7 @@ impl Shell {
         }
         if !is_complete {
             // An unreadable source file would look like a deleted one.
-            self.output.notice("nothing is deleted, as not all of the source could be read");
+            self.output.notice("nothing is deleted, because part of the source could not be read");
         } else if is_source_empty && !unwanted.is_empty() && !limits.allows_empty_source {
             self.output.fail(&Error::EmptySource { name: source.shown(), files: unwanted.len() as u64 });
         } else {

@@ -151,7 +151,7 @@ impl Walk {
         };
         match kind {
             FileKind::Directory if above.contains(&identity) => {
-                let reason = std::io::Error::other("the link leads back to a folder that it is in");
+                let reason = std::io::Error::other("the symbolic link points to one of its parent folders");
                 self.send(Err(Error::file("follow", path)(reason)))
             }
             FileKind::Directory => {
@@ -213,6 +213,10 @@ mod tests {
         sorted.sort_unstable();
         assert_eq!(names, sorted);
         assert_eq!(names, ["a-b", "a.b", "a/b", "a/c/d", "b"]);
-        assert!(found.iter().any(|leaf| leaf.as_ref().is_err_and(|error| error.contains("leads back"))));
+        assert!(
+            found
+                .iter()
+                .any(|leaf| leaf.as_ref().is_err_and(|error| error.contains("points to one of its parent folders")))
+        );
     }
 }

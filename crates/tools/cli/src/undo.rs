@@ -63,7 +63,8 @@ impl Shell {
             versioning.is_some_and(|versioning| versioning.child_text("Status").ok() == Some(Some("Enabled")));
         if !is_kept {
             return Err(Error::Usage(
-                "the bucket keeps no versions, so nothing can be undone: see mb --with-versioning",
+                "versioning is not enabled on the bucket, so nothing can be undone: see `stonecrop mb \
+                 --with-versioning`",
             ));
         }
         let start = if options.is_recursive { target.as_folder() } else { target };
@@ -114,15 +115,17 @@ impl Shell {
         }
         let (action, version_id, text) = match remedy {
             Remedy::Nothing => return Ok(()),
-            Remedy::Delete => ("delete", None, "deleted, as it was not there before".to_owned()),
-            Remedy::Unmark(_) => ("restore", None, "back from its deletion".to_owned()),
-            Remedy::Copy(object) => {
-                ("restore", Some(version(object).0), format!("as it was written at {}", moment(object.modified)))
-            }
+            Remedy::Delete => ("delete", None, "deleted, because it did not exist before".to_owned()),
+            Remedy::Unmark(_) => ("restore", None, "undeleted".to_owned()),
+            Remedy::Copy(object) => (
+                "restore",
+                Some(version(object).0),
+                format!("restored to the version from {}", moment(object.modified)),
+            ),
         };
         let status = if options.mode == Mode::Act { "success" } else { "would" };
         let event = Event { status, action, key: &newest.key, version_id };
-        let would = if options.mode == Mode::Act { "" } else { "would be: " };
+        let would = if options.mode == Mode::Act { "" } else { "would be " };
         self.output.tell(&event, || format!("{}: {would}{text}", printable(&target.shown())))
     }
 }

@@ -21,7 +21,7 @@ use super::report::Kind;
 use crate::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
-const NO_ADMIN: &str = "--admin-endpoint has to name the admin address of the new store";
+const NO_ADMIN: &str = "--admin-endpoint must specify the admin address of the target store";
 
 /// The exports of the migration source, if there are any.
 pub(super) struct Exports {
@@ -58,7 +58,7 @@ impl Exports {
             None => None,
         };
         let identities =
-            iam.map(|iam| Identities::read(&iam, asker)).transpose().map_err(unusable("the export of IAM"))?;
+            iam.map(|iam| Identities::read(&iam, asker)).transpose().map_err(unusable("the IAM export"))?;
         let admin = shell.services.admin(options.admin_url.as_deref())?.map(|admin| Service::new(&shell.env, admin));
         Ok(Self {
             is_minio: is_minio || identities.is_some() || buckets.is_some(),
@@ -81,7 +81,9 @@ impl Import {
         match self.source.service.administer(Method::GET, &format!("/minio/admin/v3/{export}"), Vec::new()).await {
             Ok(bytes) => Archive::unpack(&bytes).map(Some).map_err(unusable(export)),
             Err(s3_client::Error::Refused { status, .. }) => {
-                let text = format!("MinIO answers {status} to {export}: ask as its root user, or name an export");
+                let text = format!(
+                    "MinIO returned {status} for {export}: use its root credentials, or specify an export file"
+                );
                 self.report.row(Kind::Missing, subject, &text).map(|()| None)
             }
             Err(error) => Err(self.source.error()(error)),
@@ -99,7 +101,7 @@ impl Import {
             // Two entries may have the same name. Neither then satisfies a dependency, unless they are identical.
             let is_repeated = present.remove(&subject);
             if let Some(lacking) = needs.iter().find(|needed| !present.contains(*needed)) {
-                self.report.row(Kind::Missing, &subject, &format!("left out for want of {lacking}"))?;
+                self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is missing"))?;
                 continue;
             }
             let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run: !self.acts() };
@@ -112,7 +114,7 @@ impl Import {
                     self.report.identities.fetch_add(u64::from(!is_repeated), Relaxed);
                     present.insert(subject);
                 }
-                Ok(_) => self.report.row(Kind::Differs, &subject, "it stays as it is here")?,
+                Ok(_) => self.report.row(Kind::Differs, &subject, "the target's identity is left unchanged")?,
                 Err(reason) => self.report.row(Kind::Missing, &subject, &reason)?,
             }
         }
@@ -131,7 +133,7 @@ impl Import {
                 return self.report.row(
                     Kind::Differs,
                     "identities",
-                    &format!("this store answers {status} to ListUsers"),
+                    &format!("the target returned {status} for ListUsers"),
                 );
             }
             users => users.map_err(self.target.error())?,
@@ -142,7 +144,11 @@ impl Import {
                 continue;
             }
             for subject in keys.iter().map(|key| format!("key {key}")).filter(|key| !exported.contains(key)) {
-                self.report.row(Kind::Extra, &subject, &format!("of the user {user}: it stays active here"))?;
+                self.report.row(
+                    Kind::Extra,
+                    &subject,
+                    &format!("belongs to the user {user} and stays active in the target"),
+                )?;
             }
         }
         Ok(())
@@ -151,7 +157,7 @@ impl Import {
     pub(super) async fn import_quota(&self, pair: &Pair, exports: &Exports) -> Result<()> {
         let (bucket, subject) = (&pair.target.bucket, format!("{}?quota", pair.target.shown()));
         let bytes = exports.buckets.as_ref().map_or(Ok(None), |archive| archive.quota(bucket));
-        let bytes @ Some(_) = bytes.map_err(unusable("the export of buckets"))? else { return Ok(()) };
+        let bytes @ Some(_) = bytes.map_err(unusable("the bucket export"))? else { return Ok(()) };
         let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, &subject, NO_ADMIN) };
         let path = format!("buckets/{bucket}/quota");
         let mut found = ask::<BucketQuota>(admin, Method::GET, &path, None::<&()>).await?;
@@ -163,7 +169,7 @@ impl Import {
         }
         match found.map(|found| found.quota.bytes) {
             Ok(found) if found == bytes => Ok(()),
-            Ok(Some(_)) => self.report.row(Kind::Differs, &subject, "it stays as it is here"),
+            Ok(Some(_)) => self.report.row(Kind::Differs, &subject, "the target's quota is left unchanged"),
             Ok(None) | Err(_) => self.report.row(Kind::Missing, &subject, "the setting"),
         }
     }
@@ -191,7 +197,7 @@ async fn ask<T: DeserializeOwned>(
     path: &str,
     body: Option<&impl Serialize>,
 ) -> Result<std::result::Result<T, String>> {
-    let body = body.map(|body| serde_json::to_vec(body).expect("requests are plain values, which always encode"));
+    let body = body.map(|body| serde_json::to_vec(body).expect("requests are plain values, which always serialize"));
     let place = admin.endpoint().to_string();
     let understood = match admin.administer(method, &format!("/admin/v2/{path}"), body.unwrap_or_default()).await {
         Ok(answer) => serde_json::from_slice(&answer).map(Ok),

@@ -79,7 +79,9 @@ impl Shell {
         let service = Service::new(&self.env, self.services.endpoint(&Alias { url: url.clone(), keys, region })?);
         let (source, target) = (Remote::new(service, format!("{url}/"), ""), Remote::parse(&self.services, "s3://")?);
         if url == target.service.endpoint().to_string() {
-            return Err(Error::Usage("this is the store that is imported into: --endpoint names another one"));
+            return Err(Error::Usage(
+                "the migration source and the target are the same store: specify the target with --endpoint",
+            ));
         }
         let progress = Arc::new(Progress::default());
         let mover = Mover::new(&self.env, progress.clone(), self.services.upload_records()).limited(options.rate);

@@ -144,7 +144,8 @@ impl Import {
         self.report.same.fetch_add(plan.same.len() as u64, Relaxed);
         for (kind, versions) in [(Kind::Missing, &plan.missing.iter().collect()), (Kind::Extra, &plan.extra)] {
             let Some(newest) = Vec::as_slice(versions).last() else { continue };
-            let text = format!("{}, up to {}", count(versions.len() as u64, "version"), moment(newest.modified));
+            let text =
+                format!("{}, the newest from {}", count(versions.len() as u64, "version"), moment(newest.modified));
             self.report.row(kind, subject, &text)?;
         }
         Ok(())

@@ -67,7 +67,10 @@ mod tests {
                 assert!(ours.iter().chain(plan.missing).is_sorted_by(|older, newer| older.modified < newer.modified));
             }
             if theirs.starts_with(&ours) {
-                assert!(plan.extra.is_empty() && (plan.is_empty() || plan.can_append()), "a killed run goes on");
+                assert!(
+                    plan.extra.is_empty() && (plan.is_empty() || plan.can_append()),
+                    "an interrupted import can resume"
+                );
             }
         }
     }

@@ -79,7 +79,7 @@ impl Report {
         let mut rows = self.rows.lock();
         *rows += 1;
         self.shell.output.tell(&Row { status: "difference", kind, subject, detail }, || {
-            let title = if *rows == 1 { line("DIFFERENCE", "WHAT", "DETAIL") + "\n" } else { String::new() };
+            let title = if *rows == 1 { line("DIFFERENCE", "ITEM", "DETAIL") + "\n" } else { String::new() };
             title + &line(kind, subject, detail)
         })
     }
@@ -137,7 +137,7 @@ impl Summary {
         let others = [
             (self.deleted, "deleted"),
             (self.failed, "failed"),
-            (self.unverified, "not verified for lack of a digest"),
+            (self.unverified, "not verified because no digest is available"),
         ];
         let others = others.into_iter().filter(|(count, _)| 0 < *count);
         text.extend(others.map(|(count, what)| format!(", {} {what}", number(count))));

@@ -80,7 +80,7 @@ impl Import {
             self.import_settings(&pair, exports, Stage::BeforeObjects).await?;
             // Without versioning, each version would replace the previous one.
             if is_versioned && !pair.target.service.versioning_and_lock(name).await.map_err(pair.target.error())?.0 {
-                let message = "it needs versioning as the old bucket has it: enable that".to_owned();
+                let message = "the source bucket is versioned: enable versioning on this bucket".to_owned();
                 return Err(Error::Refused { place: pair.target.shown(), message });
             }
         }
@@ -96,7 +96,7 @@ impl Import {
         let imported = BTreeSet::from_iter(pairs.iter().map(|pair| &pair.target.bucket));
         let buckets = match self.target.service.buckets().await {
             Err(s3_client::Error::Refused { status, .. }) => {
-                self.shell.output.notice(&format!("extra buckets are unknown: ListBuckets is answered with {status}"));
+                self.shell.output.notice(&format!("cannot check for extra buckets: ListBuckets returned {status}"));
                 return Ok(());
             }
             buckets => buckets.map_err(self.target.error())?,
@@ -104,9 +104,11 @@ impl Import {
         for bucket in buckets.iter().filter(|bucket| !imported.contains(&bucket.name)) {
             let subject = self.target.with_bucket(&bucket.name).shown();
             if self.options.is_exact {
-                self.report.row(Kind::Extra, &subject, "the bucket: it stays here")?;
+                self.report.row(Kind::Extra, &subject, "the bucket is kept in the target")?;
             } else {
-                self.shell.output.notice(&format!("{subject} is not in the old store, and stays here"));
+                self.shell
+                    .output
+                    .notice(&format!("{subject} does not exist in the migration source, and is kept in the target"));
             }
         }
         Ok(())
@@ -118,7 +120,7 @@ impl Import {
         for setting in if is_late { &SETTINGS[..] } else { &SETTINGS[..EARLY_COUNT] } {
             let difference = match self.import_setting(pair, exports, setting).await {
                 Err(Error::Service { place, source }) if let Some(refusal) = source.refusal() => {
-                    Some((Kind::Missing, format!("{place} says: {}", refusal.message)))
+                    Some((Kind::Missing, format!("{place} returned an error: {}", refusal.message)))
                 }
                 difference => difference?,
             };
@@ -164,10 +166,10 @@ impl Import {
         Ok(match wanted.iter().find(|value| !found.contains(value)) {
             Some(_) if found.is_empty() => Some((Kind::Missing, "the setting".to_owned())),
             Some(_) if is_implied => Some((Kind::Differs, "set IgnorePublicAcls: MinIO ignores ACLs".to_owned())),
-            Some(value) => Some((Kind::Differs, format!("only the old store has {value}"))),
+            Some(value) => Some((Kind::Differs, format!("only the migration source has {value}"))),
             // Other documents may gain default values, such as rule IDs.
             None if setting.name == "policy" && found != wanted => {
-                Some((Kind::Differs, "it says more here".to_owned()))
+                Some((Kind::Differs, "the target's policy has additional statements".to_owned()))
             }
             None => None,
         })
@@ -182,10 +184,14 @@ impl Import {
         };
         let subject = format!("{}?policy", pair.target.shown());
         for unknown in left_out {
-            self.report.row(Kind::Differs, &subject, &format!("allows less: {unknown} is not taken over"))?;
+            self.report.row(Kind::Differs, &subject, &format!("allows less: {unknown} is not imported"))?;
         }
         if denies {
-            self.report.row(Kind::Differs, &subject, "allows less: its Deny also applies to signed requests here")?;
+            self.report.row(
+                Kind::Differs,
+                &subject,
+                "allows less: in the target, its Deny also applies to signed requests",
+            )?;
         }
         Ok(document.map(Bytes::from))
     }
@@ -202,7 +208,7 @@ impl Setting {
                 Value::Array(statements) => values.extend(statements.iter().map(Value::to_string)),
                 statement => values.push(statement.to_string()),
             },
-            _ => values.push("a document that is not understood".to_owned()),
+            _ => values.push("a document that cannot be parsed".to_owned()),
         }
         values.sort();
         values

@@ -39,7 +39,7 @@ impl Import {
                 }
             }
             if !differing.is_empty() {
-                let text = format!("{} of the version of {}", differing.join(", "), moment(there.modified));
+                let text = format!("{} of the version from {}", differing.join(", "), moment(there.modified));
                 self.report.row(Kind::Differs, &target.shown(), &text)?;
             }
         }

@@ -39,7 +39,7 @@ impl BucketPolicy {
             if allows(original) {
                 left_out.append(&mut unknown);
             } else if let Some(first) = unknown.first() {
-                left_out.insert(format!("each Allow beside a Deny with {first}"));
+                left_out.insert(format!("every Allow that accompanies a Deny with {first}"));
                 keeps_allows = false;
             }
         }

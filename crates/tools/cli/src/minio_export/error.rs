@@ -4,22 +4,22 @@
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// The archive is not a valid ZIP file.
-    #[error("it is no intact ZIP archive ({0})")]
+    #[error("not a valid ZIP archive ({0})")]
     Zip(#[from] rawzip::Error),
     /// A file in the archive cannot be unpacked.
-    #[error("{file:?} is damaged or encrypted, or the archive unpacks to more than 256 MiB")]
+    #[error("{file:?} is corrupt or encrypted, or the archive unpacks to more than 256 MiB")]
     Unreadable {
         /// The file in the archive.
         file: String,
     },
     /// A required file is missing, so this is probably another kind of export.
-    #[error("it has no {file}")]
+    #[error("the archive does not contain {file}")]
     Missing {
         /// The file in the archive.
         file: String,
     },
     /// A file cannot be parsed. The parser's message is omitted, because it may quote a secret.
-    #[error("{file:?} is not as MinIO writes it, at line {line}, column {column}")]
+    #[error("{file:?} is not in MinIO's export format: error at line {line}, column {column}")]
     Malformed {
         /// The file in the archive.
         file: String,

@@ -106,12 +106,12 @@ impl Identities {
         }
         for (name, account) in asset(archive, "svcaccts")? {
             if let Err(text) = own.add_service_account(&export, &name, account, asker) {
-                own.remark("key", &name, format!("left out: {text}"));
+                own.remark("key", &name, format!("skipped: {text}"));
             }
         }
         let foreign: Option<BTreeMap<String, Value>> = archive.json("iam-assets/stsuser_mappings.json")?;
         for name in foreign.iter().flat_map(BTreeMap::keys).filter(|name| !export.users.contains_key(*name)) {
-            own.remark("user", name, "left out: it belongs to another identity provider".to_owned());
+            own.remark("user", name, "skipped: the user belongs to another identity provider".to_owned());
         }
         Ok(own)
     }
@@ -125,10 +125,10 @@ impl Identities {
             Ok(Translated { document, left_out }) => {
                 self.entries.push((name.to_owned(), Identity::Policy { document }));
                 for unknown in left_out {
-                    self.remark("policy", name, format!("allows less: {unknown} is not taken over"));
+                    self.remark("policy", name, format!("allows less: {unknown} is not imported"));
                 }
             }
-            Err(reason) => self.remark("policy", name, format!("left out: {reason}")),
+            Err(reason) => self.remark("policy", name, format!("skipped: {reason}")),
         }
     }
 
@@ -142,11 +142,12 @@ impl Identities {
         let ServiceAccount { parent, secret_key, status, session_policy, expiration } = account;
         let owner = export.users.get(&parent);
         if owner.is_none() && root != Some(&parent) {
-            return Err("its parent is neither a user of the export nor the root user that asks");
+            return Err("its parent is neither a user in the export nor the root user who runs the import");
         }
         // Both dates mean that the key never expires.
         let expiration = expiration.filter(|date| !date.starts_with("0001-") && !date.starts_with("1970-01-01"));
-        let expires = expiration.map(|date| timestamp::parse_rfc_3339(&date).ok_or("its expiration is no date"));
+        let expires =
+            expiration.map(|date| timestamp::parse_rfc_3339(&date).ok_or("its expiration is not a valid date"));
         let expires = expires.transpose()?.map(|expires| expires.0);
         let is_limited = !policy::list(&session_policy["Statement"]).is_empty()
             || session_policy["Version"].as_str().is_some_and(|version| !version.is_empty());
@@ -172,7 +173,7 @@ impl Identities {
     ) -> std::result::Result<(), &'static str> {
         let mut add = |name: String, policy: &Value| {
             if export.policies.contains_key(&name) {
-                return Err("the name for its policy is taken");
+                return Err("the name for its policy is already in use");
             }
             self.add_policy(&name, policy);
             Ok(name)
@@ -228,7 +229,7 @@ fn for_user(policy: &Value, user: &str) -> std::result::Result<Value, &'static s
         text = text.replace("${aws:username}", user);
     }
     let personal = serde_json::from_str(&text).ok().filter(|_| !text.to_lowercase().contains("aws:username"));
-    personal.ok_or("it has a policy of its own, and a condition on the name of its parent")
+    personal.ok_or("it has its own policy and a condition on its parent's name")
 }
 
 /// Reads one file of the IAM export. A missing file is an error, because it might contain denials.

@@ -54,11 +54,11 @@ pub(super) fn translate(policy: &Value) -> Result<Translated, String> {
     let (mut statements, mut left_out) = (Vec::new(), BTreeSet::new());
     let all = list(&policy["Statement"]);
     for statement in all {
-        let statement = statement.as_object().ok_or("a statement is no object")?;
+        let statement = statement.as_object().ok_or("a statement is not a JSON object")?;
         let mut unknown = BTreeSet::new();
         statements.extend(translate_statement(statement.clone(), &actions_beside(statement, all), &mut unknown));
         if let Some(first) = unknown.first().filter(|_| !allows(statement)) {
-            return Err(format!("it denies by {first}, which is unknown here"));
+            return Err(format!("a Deny statement uses {first}, which is not supported"));
         }
         left_out.append(&mut unknown);
     }

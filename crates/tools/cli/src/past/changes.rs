@@ -154,7 +154,7 @@ impl Past {
     pub(super) fn folders_named(&self, first: &str, second: &str) -> Result<(Remote, Remote)> {
         let (first, second) = (self.keys_named(first)?.as_folder(), self.keys_named(second)?.as_folder());
         if !first.service.is_same(&second.service) || first.key != second.key {
-            return Err(Error::Usage("--changes compares the same folder of two buckets in one service"));
+            return Err(Error::Usage("--changes requires the same folder in two buckets of the same service"));
         }
         Ok((first, second))
     }

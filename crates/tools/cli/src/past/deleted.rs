@@ -19,7 +19,7 @@ impl Past {
         };
         let deleted = deleted_as(&former).await?;
         if deleted.is_empty() {
-            self.output.notice("no such bucket has left snapshots");
+            self.output.notice("no deleted bucket with this name has snapshots");
         }
         for bucket in deleted {
             if !self.output.is_json() {

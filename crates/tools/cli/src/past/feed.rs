@@ -43,7 +43,7 @@ impl Past {
             }
             match self.tell_page(&keys, Some(page.cursor.clone())).await {
                 Err(Error::Service { source, .. }) if is_outage(&source) => {
-                    self.output.notice("the service does not answer: asking again");
+                    self.output.notice("the service is unavailable: retrying");
                     self.env.clock.sleep(RETRY_PAUSE).await;
                 }
                 next => page = next?,
@@ -55,7 +55,8 @@ impl Past {
         let after = after.map(|after| ("after", after));
         let page: FeedPage = ask(keys, Method::GET, "changes", after.as_slice()).await?;
         if page.begun {
-            self.output.notice(&format!("changes of {} are recorded from now on, after {}", keys.bucket, page.cursor));
+            self.output
+                .notice(&format!("started recording the changes of {} after cursor {}", keys.bucket, page.cursor));
         }
         for change in page.changes.iter().filter(|change| change.key.starts_with(&keys.key)) {
             let FeedChange { cursor, time, event, key, .. } = change;

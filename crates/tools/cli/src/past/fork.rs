@@ -35,7 +35,7 @@ impl Past {
         }
         ask::<()>(&source, Method::POST, "fork", &[("to", fork.bucket.clone())]).await?;
         let event = json!({ "status": "success", "action": "fork", "source": source.bucket, "bucket": fork.bucket });
-        self.output.tell(&event, || format!("made {} as a fork of {}", fork.shown(), source.shown()))
+        self.output.tell(&event, || format!("created {} as a fork of {}", fork.shown(), source.shown()))
     }
 
     /// Prints the usage like `du`, but only of the current objects that each fork has not inherited.
@@ -73,7 +73,9 @@ impl Past {
             None | Some("source" | "target" | "newest") => conflicts,
             Some(name) if name == fork.bucket => Some("source".to_owned()),
             Some(name) if name == target.bucket => Some("target".to_owned()),
-            Some(_) => return Err(Error::Usage("--conflicts takes source, target, newest, or one of the two buckets")),
+            Some(_) => {
+                return Err(Error::Usage("--conflicts must be source, target, newest, or the name of either bucket"));
+            }
         };
         let pages = |last| {
             let rule = conflicts.clone().map(|rule| ("conflicts", rule));
@@ -120,7 +122,7 @@ impl Past {
     pub async fn remove_with_objects(&self, buckets: &[String], consent: Consent) -> Result<()> {
         let buckets: Result<Vec<_>> = buckets.iter().map(|bucket| self.bucket_named(bucket)).collect();
         for bucket in buckets? {
-            consent.confirm(&format!("Delete {} and all its objects for good?", bucket.shown()))?;
+            consent.confirm(&format!("Permanently delete {} and all its objects?", bucket.shown()))?;
             ask::<()>(&bucket, Method::POST, "remove", &[]).await?;
             let event = json!({ "status": "success", "action": "remove", "bucket": bucket.bucket });
             self.output.tell(&event, || format!("removed {}", bucket.shown()))?;

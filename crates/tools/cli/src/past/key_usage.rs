@@ -21,8 +21,8 @@ impl Past {
         // `master` also selects `(master)`.
         rows.retain(|row| name.is_none_or(|name| name == row.key || name == row.key.trim_matches(['(', ')'])));
         if rows.is_empty() {
-            let wanted = name.map_or("a key".to_owned(), |name| format!("a key called {}", printable(name)));
-            self.output.notice(&format!("no bucket, fork or snapshot needs {wanted}"));
+            let wanted = name.map_or("a key".to_owned(), |name| format!("a key named {}", printable(name)));
+            self.output.notice(&format!("no bucket, fork or snapshot uses {wanted}"));
         }
         let width = rows.iter().map(|row| row.key.len()).max().unwrap_or_default();
         rows.iter().try_for_each(|row| self.output.tell(row, || line(row, width)))
@@ -34,7 +34,7 @@ async fn page(service: &Remote, after: String) -> Result<KeyUsagePage> {
     let answer = service.service.administer(Method::GET, &path, Vec::new()).await;
     serde_json::from_slice(&answer.map_err(|error| refused(service, error))?).map_err(|_| Error::Refused {
         place: service.service.endpoint().to_string(),
-        message: "this service cannot list the use of encryption keys".to_owned(),
+        message: "this service cannot report the usage of encryption keys".to_owned(),
     })
 }
 

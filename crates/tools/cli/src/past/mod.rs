@@ -71,7 +71,7 @@ impl Past {
         if bucket.key.is_empty() {
             Ok(bucket)
         } else {
-            Err(Error::Usage("a bucket is named without a key, as in s3://BUCKET"))
+            Err(Error::Usage("expected a bucket without a key, as in s3://BUCKET"))
         }
     }
 
@@ -102,7 +102,7 @@ impl Consent {
             return Ok(());
         }
         if !stdin().is_terminal() {
-            return Err(Error::Usage("there is no terminal on which to ask whether you are sure: say --yes"));
+            return Err(Error::Usage("cannot prompt for confirmation without a terminal: pass --yes"));
         }
         write!(stderr(), "{} [y/N] ", printable(question)).map_err(Error::Pipe)?;
         let mut answer = String::new();

@@ -58,7 +58,7 @@ impl Past {
             let removed = match self.check_restore(&target, parameters).await {
                 // A user who may only list versions can still see what a restore would change.
                 Err(Error::Refused { message, .. }) => {
-                    self.output.notice(&format!("the restore would be refused: {}", printable(&message)));
+                    self.output.notice(&format!("the restore would be rejected: {}", printable(&message)));
                     None
                 }
                 checked => checked?,
@@ -93,7 +93,7 @@ impl Past {
                 }
                 Ok(SnapshotList { snapshots, undo, .. }) => return choose(target, snapshots, undo.as_deref()),
                 Err(error) if is_unknown_parameter(&error) => {
-                    self.output.notice("the server cannot tell which keys its last restore or merge has changed");
+                    self.output.notice("the server cannot report which keys the last restore or merge changed");
                 }
                 Err(error) => return Err(error),
             }
@@ -122,7 +122,7 @@ impl Past {
             // Only this command knows the undo name, so the request succeeded and was retried after its response was
             // lost.
             Err(error) if error.refusal().is_some_and(|refusal| refusal.code == "BucketAlreadyOwnedByYou") => {
-                self.output.notice("the answer was lost: look whether lifecycle rules were disabled");
+                self.output.notice("the response was lost: check whether the lifecycle rules were disabled");
                 ChangePage { atomic: true, ..ChangePage::default() }
             }
             answer => decode(target, answer)?,
@@ -138,16 +138,18 @@ impl Past {
             "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally), "warning": warning,
         });
         self.output.tell(&event, || {
-            let how = if atomic { "objects have their old dates again".to_owned() } else { tally.text() };
+            let how = if atomic { "objects have their original modification times".to_owned() } else { tally.text() };
             let mut text = format!("restored {what}: {how}");
             if lifecycle_disabled {
-                text.push_str("\nits lifecycle rules are disabled now, as they would expire old objects again");
+                text.push_str(
+                    "\nthe bucket's lifecycle rules are now disabled, because they would expire old objects again",
+                );
             }
             text.extend(warning.iter().map(|warning| format!("\nwarning: {}", printable(warning))));
             if let Some(undo) = &undo {
                 text.push_str(&undo_advice(target, undo));
             } else if selection(target).is_some_and(|(name, _)| name == "key") {
-                text.push_str("\nfor all keys below a name, end it with a slash");
+                text.push_str("\nto restore all keys under a prefix, end the prefix with a slash");
             }
             text
         })?;

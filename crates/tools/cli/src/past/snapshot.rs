@@ -13,7 +13,8 @@ use crate::place::Remote;
 use crate::sites::warn_of_pinned;
 use crate::{Error, Mode, Result};
 
-const LOCK_QUESTION: &str = "Nobody can delete a locked snapshot or free its space before the lock ends. Lock?";
+const LOCK_QUESTION: &str =
+    "A locked snapshot cannot be deleted, and its space cannot be freed, until the lock expires. Lock?";
 
 impl Past {
     /// Takes a snapshot. Its name defaults to its timestamp.
@@ -91,8 +92,10 @@ impl Past {
         let bucket = self.bucket_named(bucket)?;
         if span.is_some() {
             warn_of_pinned(&self.output, &bucket, &[&name]).await;
-            consent
-                .confirm(&format!("The snapshot {name} of {} will then be deleted for good. Go on?", bucket.shown()))?;
+            consent.confirm(&format!(
+                "The snapshot {name} of {} will be permanently deleted when it expires. Continue?",
+                bucket.shown()
+            ))?;
         }
         let parameters = [("name", name), ("seconds", span.map_or("never".to_owned(), seconds))];
         self.tell_snapshot(&ask(&bucket, Method::POST, "expiry", &parameters).await?)
@@ -108,7 +111,7 @@ impl Past {
         let SnapshotList { snapshots, mut schedule, .. } = snapshots_of(&bucket).await?;
         if !rules.is_empty() && schedule.as_ref() != Some(&rules) {
             if rules != "off" && snapshots.iter().any(|snapshot| snapshot.kind == "scheduled") {
-                consent.confirm("Scheduled snapshots that the new rules do not keep will be deleted. Go on?")?;
+                consent.confirm("Scheduled snapshots that the new rules do not keep will be deleted. Continue?")?;
             }
             if rules.contains("lock:") {
                 consent.confirm(LOCK_QUESTION)?;
@@ -149,10 +152,10 @@ impl Past {
         snapshots.retain(|snapshot| names.contains(&snapshot.name) || is_old(snapshot));
         warn_of_pinned(&self.output, &bucket, &Vec::from_iter(snapshots.iter().map(|it| it.name.as_str()))).await;
         if snapshots.is_empty() {
-            self.output.notice("no snapshot is that old and not locked");
+            self.output.notice("no unlocked snapshot is that old");
         } else if mode == Mode::Act {
             consent.confirm(&format!(
-                "Delete {} of {} for good?",
+                "Permanently delete {} of {}?",
                 count(snapshots.len() as u64, "snapshot"),
                 bucket.shown()
             ))?;
@@ -181,8 +184,9 @@ impl Past {
         };
         if let Some(bytes @ 1..) = frees.filter(|_| !self.output.is_json()) {
             let will = if mode == Mode::Act { "will" } else { "would" };
-            let when = "within minutes, on a large cluster within a day; `stonecrop reclaim` begins at once";
-            self.output.write(format!("up to {} {will} be free {when}\n", size(bytes)).as_bytes())?;
+            let when = "within minutes, or within a day on a large cluster; run `stonecrop reclaim` to start garbage \
+                 collection now";
+            self.output.write(format!("up to {} {will} be freed {when}\n", size(bytes)).as_bytes())?;
         }
         Ok(())
     }
@@ -202,7 +206,7 @@ fn term(snapshot: &Snapshot) -> String {
     let kept = match (&snapshot.expires, snapshot.kind.as_str()) {
         (Some(expires), _) => format!("until {}", shown_time(expires)),
         (None, "scheduled") => "by the schedule".to_owned(),
-        (None, "fork-base") => "as long as the fork".to_owned(),
+        (None, "fork-base") => "as long as the fork exists".to_owned(),
         (None, _) => "until it is deleted".to_owned(),
     };
     match &snapshot.locked_until {

@@ -40,11 +40,12 @@ pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Resu
         Ok::<_, s3_client::Error>(true)
     };
     match set.await {
-        Ok(true) => output.notice("public ACLs of the bucket and its objects are ignored now (IgnorePublicAcls)"),
+        Ok(true) => output.notice("public ACLs of the bucket and its objects are now ignored (IgnorePublicAcls)"),
         Ok(false) => {}
         Err(error) if error.has_code(&["AccessDenied"]) => {
             if !has_no_acls(target).await? {
-                let message = "its ACLs or those of its objects may be public: this user may not set IgnorePublicAcls";
+                let message = "the ACLs of the bucket or its objects may be public: this user is not allowed to set \
+                     IgnorePublicAcls";
                 return Err(Error::Refused { place: target.shown(), message: message.to_owned() });
             }
         }

@@ -93,10 +93,12 @@ impl Shell {
         let mut grants = Vec::from_iter(for_anybody.map(granted));
         let block = closing::Block::of(target).await?;
         if block.restricts_policy && !grants.is_empty() {
-            self.output.notice("RestrictPublicBuckets is set: a public policy gives anonymous users nothing");
+            self.output.notice("RestrictPublicBuckets is set: a public policy grants no access to anonymous users");
         }
         if block.admits_acls {
-            self.output.notice("objects with a public ACL are not shown; `none` on the whole bucket disables them");
+            self.output.notice(
+                "objects with a public ACL are not shown; set `none` on the whole bucket to disable public ACLs",
+            );
         }
         if !by_acl.is_empty() {
             grants.push((by_acl, vec![arn]));
@@ -105,7 +107,7 @@ impl Shell {
         }
         let is_private = grants.is_empty();
         for (actions, resources) in grants {
-            let text = format!("anybody: {} on {}", actions.join(", "), resources.join(", "));
+            let text = format!("anonymous: {} on {}", actions.join(", "), resources.join(", "));
             let grant = Grant { status: "success", bucket: &target.bucket, actions, resources };
             self.output.tell(&grant, || printable(&text).into_owned())?;
         }

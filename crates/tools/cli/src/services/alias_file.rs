@@ -60,7 +60,7 @@ impl AliasFile {
             (name, Entry { url, access_key, secret_key, session_token, region })
         };
         let entries: BTreeMap<String, Entry> = aliases.into_iter().map(entry).collect();
-        let text = toml::to_string(&entries).expect("tables of strings are TOML");
+        let text = toml::to_string(&entries).expect("tables of strings always serialize as TOML");
         let (files, fresh) = (&env.files, self.path.with_extension("new"));
         let written = (|| {
             let folder = self.path.parent().unwrap_or(Path::new("."));

@@ -39,7 +39,10 @@ pub(super) fn read(around: &Surroundings, name: Option<&str>) -> Result<Profile>
         }
     }
     if found.is_none() && name.is_some() {
-        return Err(settings_error(&credentials, &format!("it has no profile {wanted:?}, and neither has {config:?}")));
+        return Err(settings_error(
+            &credentials,
+            &format!("there is no profile {wanted:?} in this file or in {config:?}"),
+        ));
     }
     let mut settings = found.unwrap_or_default();
     let mut take = |name: &str| settings.remove(name).filter(|value| !value.is_empty());

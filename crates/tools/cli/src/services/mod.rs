@@ -111,7 +111,8 @@ impl Services {
     ///
     /// Fails if credentials are missing or a configuration file is invalid.
     pub(crate) fn main(&self) -> Result<Service> {
-        self.open("", || self.main_alias().map(Some))?.ok_or(Error::Usage("s3:// is always there"))
+        self.open("", || self.main_alias().map(Some))?
+            .ok_or(Error::Usage("the default service (s3://) is not configured"))
     }
 
     /// Returns the service with the alias `name`, if there is one.
@@ -240,7 +241,7 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>> {
     let mut bytes = Vec::new();
     file.take(FILE_SIZE_MAX + 1).read_to_end(&mut bytes).map_err(Error::file("read", path))?;
     if FILE_SIZE_MAX < bytes.len() as u64 {
-        return Err(settings_error(path, &"it is too large for what it should be"));
+        return Err(settings_error(path, &"the file is too large for a configuration file"));
     }
     Ok(Some(bytes))
 }
@@ -248,7 +249,7 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>> {
 /// Reads a small text file and detects its encoding. Returns `None` if it does not exist.
 fn read_text(path: &Path) -> Result<Option<String>> {
     let Some(bytes) = read(path)? else { return Ok(None) };
-    let text = s3_wire::read_text(&bytes).ok_or_else(|| settings_error(path, &"it is not text"))?;
+    let text = s3_wire::read_text(&bytes).ok_or_else(|| settings_error(path, &"the file is not a text file"))?;
     Ok(Some(text.into_owned()))
 }
 

@@ -27,8 +27,8 @@ impl Shell {
     pub fn old_store(&self, text: &str) -> Result<OldStore> {
         if text.contains('@') {
             return Err(Error::Usage(
-                "others can read an address: put its keys into an alias, or into STONECROP_SOURCE_ACCESS_KEY and \
-                 STONECROP_SOURCE_SECRET_KEY",
+                "the address must not contain credentials, because other users can read it: put them in an alias, or \
+                 in STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY",
             ));
         }
         let text = text.trim_end_matches('/');
@@ -40,7 +40,9 @@ impl Shell {
             _ => Some(self.services.at_address(name)?),
         };
         let alias = alias.filter(|_| bucket.as_ref().is_none_or(|bucket| !bucket.contains('/')));
-        let usage = Error::Usage("the old store is http(s)://HOST:PORT or an alias, perhaps with /BUCKET behind it");
+        let usage = Error::Usage(
+            "the migration source must be http(s)://HOST:PORT or an alias, optionally followed by /BUCKET",
+        );
         let Alias { url, keys, region } = alias.ok_or(usage)?;
         Ok(OldStore { url: url.trim_end_matches('/').to_owned(), bucket, keys, region })
     }
@@ -49,8 +51,9 @@ impl Shell {
 impl Services {
     fn at_address(&self, url: &str) -> Result<Alias> {
         let variable = |name| self.surroundings.variable(&format!("STONECROP_SOURCE_{name}")).map(str::to_owned);
-        let keys = Keys::pair(variable("ACCESS_KEY"), variable("SECRET_KEY"), None)
-            .map_err(|_| Error::Usage("STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY go together"))?;
+        let keys = Keys::pair(variable("ACCESS_KEY"), variable("SECRET_KEY"), None).map_err(|_| {
+            Error::Usage("STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY must be set together")
+        })?;
         let own = Alias { url: url.to_owned(), keys, region: variable("REGION") };
         if own.keys.is_some() {
             return Ok(own);

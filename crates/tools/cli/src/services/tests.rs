@@ -94,11 +94,11 @@ fn aliases_of_mc_are_understood() {
     assert_eq!(new.url, "https://new.example:1");
     let found = new.keys.as_ref().unwrap();
     assert_eq!((found.secret_key.as_str(), found.session_token.as_deref()), ("N-sec/r@t", Some("tok")));
-    assert_eq!(aliases["open"].0.url, "https://other.example", "a variable counts before a file");
+    assert_eq!(aliases["open"].0.url, "https://other.example", "a variable takes precedence over a file");
     assert!(services.named("nobody").unwrap().is_none());
     services.named("old").unwrap().unwrap();
     for path in ["", ".", "old.txt"] {
-        assert!(services.named(path).unwrap().is_none(), "{path:?} begins a path");
+        assert!(services.named(path).unwrap().is_none(), "{path:?} is the start of a path");
     }
 }
 

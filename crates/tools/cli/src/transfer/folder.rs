@@ -45,21 +45,21 @@ impl Folder {
         let refuse = |reason| Error::Unnameable { key: key.to_owned(), reason };
         self.make(path.parent().unwrap_or(Path::new(""))).map_err(|error| match error.kind() {
             io::ErrorKind::PermissionDenied if error.raw_os_error().is_none() => {
-                refuse("a link leads out of the folder")
+                refuse("a symbolic link points outside the folder")
             }
             io::ErrorKind::NotADirectory | io::ErrorKind::AlreadyExists => {
-                refuse("a folder in its name is a file here")
+                refuse("a parent folder in its path already exists as a file")
             }
-            _ => Error::file("make a folder for", self.root.join(&path))(error),
+            _ => Error::file("create a folder for", self.root.join(&path))(error),
         })?;
         let target = self.root.join(&path);
         if self.env.files.exists(&target).unwrap_or(false) {
             if UserFiles.stat(&target).is_ok_and(|found| found.kind == env::FileKind::Directory) {
-                return Err(refuse("there is a folder of this name"));
+                return Err(refuse("a folder with this name exists"));
             }
             if self.is_blind_to_case() && !has_exactly(&target) {
                 return Err(refuse(
-                    "this file system takes it for another file, which differs in upper and lower case",
+                    "the file system is case-insensitive, and the name of another file differs only in case",
                 ));
             }
         }
@@ -122,6 +122,6 @@ mod tests {
         for key in ["out/a", "out/deep/a", "../a", "file/a", "real"] {
             assert!(matches!(folder.place(key), Err(Error::Unnameable { .. })), "{key}");
         }
-        assert!(files.list(outside.path()).unwrap().is_empty(), "no folder was made there either");
+        assert!(files.list(outside.path()).unwrap().is_empty(), "no folder was created outside the target either");
     }
 }

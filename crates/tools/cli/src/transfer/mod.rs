@@ -78,7 +78,7 @@ impl Mover {
     /// Reserves `size` bytes of the memory budget, and waits if necessary.
     async fn reserve(&self, size: u64) -> OwnedSemaphorePermit {
         let units = u32::try_from(size.div_ceil(MEMORY_UNIT)).unwrap_or(u32::MAX).clamp(1, MEMORY_MAX);
-        self.memory.clone().acquire_many_owned(units).await.expect("nobody closes it")
+        self.memory.clone().acquire_many_owned(units).await.expect("the semaphore is never closed")
     }
 }
 
@@ -97,7 +97,9 @@ fn ranges(size: u64, part_size: u64) -> impl Iterator<Item = std::ops::Range<u64
 pub(crate) fn needs_service(source: &Place, target: &Place) -> Result<()> {
     let is_here = |place: &Place| matches!(place, Place::Local(_));
     if is_here(source) && is_here(target) {
-        return Err(Error::Usage("both are on this machine: one of them has to be s3://BUCKET or an alias"));
+        return Err(Error::Usage(
+            "the source and the target are both local: either must be s3://BUCKET or start with an alias",
+        ));
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ impl Partial {
     pub(super) fn open(target: &Path) -> io::Result<Self> {
         let existing = UserFiles.stat(target).ok();
         if existing.is_some_and(|found| found.kind != FileKind::File) {
-            return Err(io::Error::other("it is not a regular file; `cat` writes to pipes and devices"));
+            return Err(io::Error::other("not a regular file; use `cat` to write to pipes and devices"));
         }
         let name = target.file_name().unwrap_or_default();
         let path = target.with_file_name(format!("{PARTIAL}{}", hex_md5(name.as_encoded_bytes())));
@@ -46,7 +46,7 @@ impl Partial {
             match file.try_lock() {
                 Ok(()) => {}
                 Err(TryLockError::WouldBlock) => {
-                    let busy = "another process writes it at the moment";
+                    let busy = "another process is writing this file";
                     return Err(io::Error::new(io::ErrorKind::ResourceBusy, busy));
                 }
                 // Some network file systems have no locks.
@@ -154,7 +154,7 @@ mod tests {
         assert_eq!(partial.resume("etag", 6, 2).unwrap(), [true, false]);
         assert_eq!(partial.read(&(0..3)).unwrap(), b"abc");
         partial.write(&part("def"), 3).and_then(|()| partial.note_part(1, 6)).unwrap();
-        assert!(!env.files.exists(&target).unwrap(), "no name before the end");
+        assert!(!env.files.exists(&target).unwrap(), "the target does not exist before the download completes");
         partial.finish(&env, 6, UnixMillis(1_000_000)).unwrap();
         let found = UserFiles.stat(&target).unwrap();
         assert_eq!((found.size, found.modified), (6, UnixMillis(1_000_000)));

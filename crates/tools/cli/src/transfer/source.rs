@@ -107,7 +107,7 @@ impl Source {
 
     /// Reads a byte range, and returns it with its checksum.
     pub(super) async fn read(&self, env: &Env, range: Range<u64>) -> Result<(Bytes, Checksum)> {
-        let size = usize::try_from(range.end - range.start).expect("a part fits the memory");
+        let size = usize::try_from(range.end - range.start).expect("a part fits in memory");
         let body = match self {
             Self::Whole { body, .. } => body.clone(),
             Self::File { file, path, .. } => {
