@@ -140,7 +140,8 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
                 }
                 entries.extend(saved.map(|saved| (name.clone(), saved)));
                 let is_kept = self.open.contains_key(&name) || entries.contains_key(&name);
-                let outcome = if is_kept { "its previous backup is kept" } else { "it is missing from this point" };
+                let outcome =
+                    if is_kept { "its previous backup is kept" } else { "it is missing from this restore point" };
                 self.failures.add(&name.key, &format!("cannot be read, so {outcome}: {reason}"));
             }
             for (name, entry) in entries {

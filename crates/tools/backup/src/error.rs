@@ -7,33 +7,33 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No repository exists at this location. The location is wrong, or the repository must be created first.
-    #[error("there is no repository: `stonecrop backup init` makes one")]
+    #[error("no repository exists at this location: create it with `stonecrop backup init`")]
     NoRepository,
     /// The location for a new repository already contains files.
-    #[error("a repository needs an empty place, and this one has files")]
+    #[error("the location is not empty: a new repository requires an empty location")]
     NotEmpty,
     /// The key file does not contain a valid key.
-    #[error("a key file has 64 hexadecimal digits")]
+    #[error("invalid key file: expected 64 hexadecimal digits")]
     NoKey,
     /// The key does not belong to this repository.
-    #[error("the key does not open this repository")]
+    #[error("the key does not belong to this repository")]
     WrongKey,
     /// A file is missing or corrupt. `stonecrop backup run --full` creates a point that needs no older file.
-    #[error("{name} is missing or damaged")]
+    #[error("{name} is missing or corrupt")]
     Damaged {
         /// The affected file, or the affected item within a file.
         name: String,
     },
     /// A concurrent run has added a restore point first. This run can be repeated.
-    #[error("another run has ended meanwhile, so this one adds no restore point")]
+    #[error("a concurrent backup run finished first, so this run added no restore point")]
     Overtaken,
     /// The repository was unmounted or replaced during the command. It must be mounted again before a retry.
-    #[error("the repository has disappeared or was exchanged while the command was running")]
+    #[error("the repository was removed or replaced while the command was running")]
     Exchanged,
     /// The cluster appears to be an unrestored replacement. The operator must restore it, or accept the loss.
     #[error(
-        "nothing was saved, because the cluster has none of the buckets that were saved last, and lacks the data of \
-         {bucket}. Restore it first. If the data was deleted on purpose, run once with --allow-missing"
+        "nothing was saved, because the cluster has none of the buckets of the last backup and lacks the data of \
+         {bucket}. Restore the backup first. If the data was deleted on purpose, run once with --allow-missing"
     )]
     Replaced {
         /// The first bucket whose data is missing.
@@ -44,8 +44,8 @@ pub enum Error {
     BeingRestored,
     /// A point that pruning would keep is damaged. The operator must replace the damaged files, or delete the point.
     #[error(
-        "nothing was deleted, because a point that would stay cannot be restored: {problem}. \
-         `stonecrop backup verify` lists all damaged points"
+        "nothing was deleted, because a restore point that would be kept cannot be restored: {problem}. Run \
+         `stonecrop backup verify` to list all corrupt restore points"
     )]
     KeptPointDamaged {
         /// The first problem that the verification has found.
@@ -53,15 +53,18 @@ pub enum Error {
     },
     /// The target bucket may be public. The operator must make it private, or restore into another bucket.
     #[error(
-        "nothing was restored, because the bucket has a policy or an ACL of its own that may make the objects public. \
-         Remove it (`stonecrop public s3://BUCKET none`), or name a new bucket with --into"
+        "nothing was restored, because the bucket has its own policy or ACL that may make the objects public. Remove \
+         it (`stonecrop public s3://BUCKET none`), or specify a new bucket with --into"
     )]
     Public,
     /// The target bucket holds other objects. The backup can be restored under another name.
-    #[error("the bucket is there and has other objects, which a restore never replaces: --into names another")]
+    #[error(
+        "the bucket exists and contains other objects, which a restore never replaces: specify another bucket with \
+         --into"
+    )]
     Occupied,
     /// A local file operation failed, for example because of permissions or a full disk.
-    #[error("cannot use {path:?}: {source}")]
+    #[error("cannot access {path:?}: {source}")]
     File {
         /// The file or directory.
         path: PathBuf,
@@ -69,7 +72,7 @@ pub enum Error {
         source: io::Error,
     },
     /// A request to the S3 service that stores the repository failed.
-    #[error("the repository: {0}")]
+    #[error("repository request failed: {0}")]
     Storage(replication_client::Error),
     /// A request to the cluster failed.
     #[error(transparent)]

@@ -57,7 +57,7 @@ impl Key {
         file.extend_from_slice(plain);
         let (nonce, place) = (Nonce::assume_unique_for_key(nonce), Aad::from((offset as u64).to_be_bytes()));
         let tag = self.of_file(name).seal_in_place_separate_tag(nonce, place, &mut file[offset + NONCE_LEN..]);
-        file.extend_from_slice(tag.expect("far shorter than AES-GCM can seal").as_ref());
+        file.extend_from_slice(tag.expect("the plaintext is far below the size limit of AES-GCM").as_ref());
     }
 
     /// Decrypts and authenticates the bytes that were read at `offset` of the file `name`.
@@ -72,6 +72,8 @@ impl Key {
 
     fn of_file(&self, name: &str) -> LessSafeKey {
         let derived = blake3::keyed_hash(&self.0, name.as_bytes());
-        LessSafeKey::new(UnboundKey::new(&AES_256_GCM, derived.as_bytes()).expect("a hash is as long as a key"))
+        LessSafeKey::new(
+            UnboundKey::new(&AES_256_GCM, derived.as_bytes()).expect("a hash has the length of an AES-256 key"),
+        )
     }
 }

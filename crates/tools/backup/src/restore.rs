@@ -302,9 +302,10 @@ impl Source for Saved<'_> {
             match read {
                 Ok(read) => entries.extend(read.into_iter().map(|entry| (entry.record.name.clone(), entry))),
                 Err(error @ Error::Damaged { .. }) => {
-                    self.lost
-                        .lock()
-                        .insert(page.last.key.clone(), format!("with up to 127 versions before it: {error}"));
+                    self.lost.lock().insert(
+                        page.last.key.clone(),
+                        format!("this version and up to 127 preceding versions cannot be restored: {error}"),
+                    );
                 }
                 Err(error) => return Err(replication_client::Error::of_source(error)),
             }
