@@ -15,10 +15,10 @@ pub enum Error {
     #[error("{}", explain(.0))]
     Request(#[from] s3_client::Error),
     /// The response is not a valid replication message. The address may be wrong.
-    #[error("the answer is not that of a Stonecrop with sites and backup")]
+    #[error("the response is not from a Stonecrop server that supports replication and backup")]
     Answer(#[from] Malformed),
     /// The target no longer has the expected binding: it was promoted, or another source has claimed it.
-    #[error("the bucket was promoted, or has another source now")]
+    #[error("the bucket was promoted, or now has another source")]
     Unbound,
     /// Reading from the source failed.
     #[error(transparent)]
@@ -75,7 +75,10 @@ impl Failures {
 fn explain(error: &s3_client::Error) -> String {
     let reason = match error.refusal() {
         Some(refusal) if refusal.code == "MethodNotAllowed" => {
-            format!("{} Is it a bucket of a Stonecrop that has sites and backup?", refusal.message)
+            format!(
+                "{} Check that the bucket is on a Stonecrop server that supports replication and backup.",
+                refusal.message
+            )
         }
         Some(refusal) => format!("{} ({})", refusal.message, refusal.code),
         None => {

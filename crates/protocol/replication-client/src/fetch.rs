@@ -46,7 +46,9 @@ impl Peer {
         let peer = self.clone();
         let read = move |range: Excerpt| {
             let peer = peer.clone();
-            async move { readable(peer.read(hold, &[range]).await?.pop().expect("an answer for each excerpt")) }
+            async move {
+                readable(peer.read(hold, &[range]).await?.pop().expect("the response has one entry for each excerpt"))
+            }
         };
         stream::iter(ranges).map(read).buffered(RANGES_AT_ONCE).boxed()
     }

@@ -25,7 +25,7 @@ pub struct Peer {
     pub bucket: String,
 }
 
-#[expect(clippy::missing_errors_doc, reason = "all fail alike: as the peer refuses, or the link fails")]
+#[expect(clippy::missing_errors_doc, reason = "all methods fail on a rejected request or a network error")]
 impl Peer {
     /// Returns the current description of the bucket.
     pub async fn describe(&self) -> Result<Description> {

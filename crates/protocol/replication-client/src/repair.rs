@@ -14,8 +14,8 @@ use crate::send::{Failed, Sender};
 
 /// Maximum number of requests with which one round advances an incomplete inspection.
 const REQUESTS_PER_ROUND_MAX: usize = 16;
-const NO_GOOD_COPY: &str = "there is no good copy of this version";
-const COMPLIANCE: &str = "a retention in compliance mode forbids replacing it";
+const NO_GOOD_COPY: &str = "no intact copy of this version exists";
+const COMPLIANCE: &str = "a retention in compliance mode prevents replacing the version";
 
 /// Whether the versions of a bucket are readable. Only [`Verdict::Readable`] allows the state `proven`.
 #[derive(Clone, Debug, PartialEq, Eq)]

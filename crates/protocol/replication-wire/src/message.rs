@@ -9,7 +9,7 @@ const CHECKSUM_SIZE: usize = 16;
 
 /// The error for bytes that are not a valid message of the expected type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a message is damaged, or of a newer release")]
+#[error("the message is corrupt or comes from a newer release")]
 pub struct Malformed;
 
 /// Encodes a message without a payload.

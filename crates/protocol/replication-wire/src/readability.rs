@@ -26,13 +26,13 @@ pub struct Position {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Cause {
     /// A good copy can repair the shards in place.
-    #[error("too many of its shards are lost or damaged")]
+    #[error("too much of its data is lost or corrupt")]
     ShardsLost,
     /// A good copy can replace the version.
     #[error("its encryption key is missing")]
     KeyMissing,
     /// A good copy does not help at present.
-    #[error("too many of its disks, or its key service, are unavailable")]
+    #[error("too many of its disks are unavailable, or its key service is unavailable")]
     Unavailable,
 }
 

@@ -10,7 +10,7 @@ pub enum Error {
     #[error("{0}")]
     Invalid(&'static str),
     /// No site has this name. The operator must add it first.
-    #[error("there is no site {name:?}: `stonecrop site add` makes one")]
+    #[error("site {name:?} does not exist: add it with `stonecrop site add`")]
     NoSite {
         /// The requested site name.
         name: String,
@@ -23,11 +23,12 @@ pub enum Error {
     },
     /// Replicating would destroy data at the target. The operator must decide which side is authoritative.
     #[error(
-        "{0}, so nothing is sent. `stonecrop replicate --overwrite` makes it a replica of this bucket all the same"
+        "{0}. Nothing is sent. To make the target a replica of this bucket anyway, run `stonecrop replicate \
+         --overwrite`"
     )]
     Occupied(&'static str),
     /// Verification failed after all changes were sent. No action is needed: the next round does a full comparison.
-    #[error("the target differs after all was sent, and is compared from the beginning")]
+    #[error("the target differs after all changes were sent; the next round runs a full comparison")]
     Unproven,
     /// A bucket cannot take part in a pair. The message states the remedy.
     #[error("{bucket} {problem}")]
@@ -39,10 +40,10 @@ pub enum Error {
     },
     /// The target's receipts or binding do not match the acknowledged writes. No action is needed: the pass is
     /// repeated.
-    #[error("the target has other writes than it has confirmed, and is looked at again")]
+    #[error("the writes at the target do not match the writes that it acknowledged; the pass will be repeated")]
     Unsettled,
     /// Too many versions fail in both directions. The pair is blocked until the cause is removed.
-    #[error("so many versions fail on both sides that both directions wait, the first being {key}: {reason}")]
+    #[error("both directions are blocked by too many failed versions; the first is {key}: {reason}")]
     TooManyFailures {
         /// The key of the first failed version.
         key: String,
@@ -50,7 +51,7 @@ pub enum Error {
         reason: String,
     },
     /// A pass has more failures than can be recorded. All other versions are replicated until the cause is removed.
-    #[error("{count} versions fail, the first being {key}: {reason}")]
+    #[error("{count} versions have failed; the first is {key}: {reason}")]
     ManyFailures {
         /// The number of failed versions.
         count: usize,
@@ -60,10 +61,10 @@ pub enum Error {
         reason: String,
     },
     /// Both directions have many failures. All other versions are replicated until the causes are removed.
-    #[error("to the site, {0}; from the site, {1}")]
+    #[error("to the site: {0}; from the site: {1}")]
     BothWays(Box<Error>, Box<Error>),
     /// Versions remain unreadable. The operator must remove the cause or restore them from a backup.
-    #[error("{UNREADABLE} at {site}, the first being {key}: {reason}")]
+    #[error("{UNREADABLE} at {site}; the first is {key}: {reason}")]
     Unreadable {
         /// The side of the pair that cannot read them.
         site: String,

@@ -30,7 +30,7 @@ impl Sites {
         let pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?.into_iter().map(|pair| pair.value);
         let pairs = pairs.map(|pair| (pair.progress.failed().count() as u64, pair.error, pair.bucket, pair.site));
         let failures = links.chain(pairs).filter_map(|(failed, error, bucket, site)| {
-            let reason = error.or_else(|| (0 < failed).then(|| format!("versions that have failed: {failed}")))?;
+            let reason = error.or_else(|| (0 < failed).then(|| format!("failed versions: {failed}")))?;
             Some(FailingReplication { bucket, site, reason })
         });
         Ok(failures.collect())

@@ -14,7 +14,7 @@ use crate::site::{Connection, Sites};
 
 /// The interval between two comparisons on a node that is not the leader.
 const COMPARISON_PAUSE: Duration = Duration::from_secs(15);
-const OUTDATED: &str = "the site lacks the current identities: `stonecrop site list` says why";
+const OUTDATED: &str = "the identities at the site are out of date: run `stonecrop site list` to see the cause";
 
 impl Sites {
     /// Returns the source ids that identify this cluster at the sites that receive its identities.

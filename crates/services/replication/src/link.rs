@@ -70,7 +70,8 @@ impl Link {
 
     pub(crate) fn replication(&self) -> Result<Replication> {
         let Some(text) = &self.configuration else { return Ok(Replication::default()) };
-        Replication::parse(text.as_bytes(), &self.bucket).map_err(|_| Error::Invalid("the stored rules cannot be read"))
+        Replication::parse(text.as_bytes(), &self.bucket)
+            .map_err(|_| Error::Invalid("the stored replication rules cannot be parsed"))
     }
 
     fn configure(&mut self, replication: Option<&Replication>) {
@@ -108,8 +109,10 @@ impl Sites {
         for mut rule in rules {
             if rule.site.is_empty() {
                 let only = sites.keys().next().filter(|_| sites.len() == 1);
-                let unclear =
-                    Error::Invalid("unless there is one site, name it: arn:stonecrop:replication::SITE:BUCKET");
+                let unclear = Error::Invalid(
+                    "the destination must specify a site unless exactly one site exists: \
+                     arn:stonecrop:replication::SITE:BUCKET",
+                );
                 rule.site.clone_from(only.ok_or(unclear)?);
             }
             sites.get(&rule.site).ok_or_else(|| Error::NoSite { name: rule.site.clone() })?;
@@ -129,7 +132,9 @@ impl Sites {
     pub async fn start(&self, bucket: &Bucket, rule: ReplicationRule, existing: Existing) -> Result<()> {
         let (site, target) = (rule.site.clone(), rule.bucket.clone());
         if self.pair_of(bucket).await?.is_some_and(|pair| (&pair.value.site, &pair.value.target) == (&site, &target)) {
-            return Err(Error::Invalid("the bucket is replicated with this one both ways: stop that first"));
+            return Err(Error::Invalid(
+                "the bucket is in a two-way replication with this target: stop that replication first",
+            ));
         }
         let new = self.new_link(bucket, &site, &target)?;
         let removes_others = existing == Existing::Overwrite && rule.removes;
@@ -202,7 +207,7 @@ impl Sites {
             }
             links.iter_mut().for_each(|link| change(&mut link.value));
             if TARGETS_MAX < links.iter().filter(|link| link.value.configuration.is_some()).count() {
-                return Err(Error::Invalid("a bucket is replicated to at most 16 others"));
+                return Err(Error::Invalid("a bucket can be replicated to at most 16 targets"));
             }
             match self.store.documents().replace(links.iter().map(Stored::document).collect()).await {
                 Err(store::Error::ConcurrentChange) => {}
@@ -236,5 +241,5 @@ impl Sites {
 
 pub(crate) fn check_target_name(target: &str) -> Result<()> {
     let is_valid = s3_wire::is_valid_bucket_name(target) && !target.contains(SNAPSHOT_SEPARATOR);
-    if is_valid { Ok(()) } else { Err(Error::Invalid("no bucket can have the name of this target")) }
+    if is_valid { Ok(()) } else { Err(Error::Invalid("the name of the target bucket is invalid")) }
 }

@@ -14,7 +14,7 @@ use tokio::sync::OnceCell;
 
 /// The failure reason for a version or object that is kept at the target.
 pub(crate) const KEPT: &str =
-    "it is kept, because it may be the only good copy of a version that the sender cannot read";
+    "the data is kept, because it may be the only intact copy of a version that the sending site cannot read";
 /// Maximum number of lost bodies that are tracked. Beyond it, every body is treated as possibly lost.
 const BODIES_MAX: usize = 100_000;
 

@@ -44,7 +44,7 @@ pub(crate) async fn read_binding(target: &Peer) -> Result<Option<Binding>> {
         Err(error) if error.has_code(&["NoSuchKey"]) => return Ok(None),
         found => found?,
     };
-    let foreign = Error::Invalid("the object .stonecrop-replica at the target is not ours");
+    let foreign = Error::Invalid("the object .stonecrop-replica at the target is not a valid replication marker");
     message::decode(&stored).map(Some).map_err(|_| foreign)
 }
 
@@ -153,7 +153,9 @@ impl<'a> PlainCopy<'a> {
         match (&had, mark) {
             _ if is_skipped || mark == Some(&new_mark) => Ok(()),
             (Some(had), None) if (had.size, &had.etag) == (*size, &etag) => Ok(()),
-            (Some(_), None) => Err(Error::Invalid("somebody else has written this key at the target: delete it there")),
+            (Some(_), None) => {
+                Err(Error::Invalid("another client has written this key at the target: delete the object there"))
+            }
             _ => {
                 if let Some(had) = &had {
                     self.check_dispensable(had.size).await?;
@@ -177,7 +179,7 @@ impl<'a> PlainCopy<'a> {
         let mut parts = Parts {
             body: body.fuse().boxed(),
             read: BytesMut::new(),
-            size: usize::try_from(part_size).expect("below a GiB"),
+            size: usize::try_from(part_size).expect("a part is smaller than 1 GiB"),
         };
         if size <= part_size {
             return put(self.target, key, parts.next().await?, headers).await;
@@ -230,7 +232,7 @@ fn upload_headers(object: &Object, mark: String) -> Result<HeaderMap> {
     let mut attributes = HeaderMap::new();
     for (name, value) in object.headers.clone().into_iter().chain(metadata).chain([(MARK.to_owned(), mark)]) {
         let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
-        let (name, value) = header.ok_or(Error::Invalid("no header can carry its metadata"))?;
+        let (name, value) = header.ok_or(Error::Invalid("the object's metadata cannot be sent as HTTP headers"))?;
         attributes.insert(name, value);
     }
     let (tags, is_encrypted) = (object.tags.clone(), object.encryption.is_some());

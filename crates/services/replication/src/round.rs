@@ -72,11 +72,12 @@ impl Target {
         };
         let obstacle = match binding {
             Some(found) if found.source != link.binding.source => Some("the target is a replica of another bucket"),
-            Some(found) if link.binding.round < found.round => {
-                Some("the target has newer data: this cluster was restored from an old copy, or another has taken over")
-            }
+            Some(found) if link.binding.round < found.round => Some(
+                "the target has newer data: this cluster was restored from an old copy, or another cluster has taken \
+                 over",
+            ),
             Some(_) if Rules::remove_kept(link)? => {
-                Some("the target may have kept what was deleted here, and would lose that")
+                Some("the target may have kept versions that were deleted at the source, and would lose them")
             }
             None if link.has_claimed => Some("the target was promoted or replaced"),
             None if !self.is_plain && !self.peer.changes(&Span::default()).await?.is_empty() => {

@@ -66,7 +66,11 @@ impl Sites {
         let (mut running, mut turns) = (BTreeMap::<String, Running>::new(), BTreeMap::new());
         loop {
             self.env.clock.sleep(TICK).await;
-            let Ok(jobs) = self.jobs().await.inspect_err(|error| tracing::warn!(%error, "sites cannot be read")) else {
+            let Ok(jobs) = self
+                .jobs()
+                .await
+                .inspect_err(|error| tracing::warn!(%error, "cannot read the replication configuration"))
+            else {
                 continue;
             };
             running.retain(|name, running| jobs.get(name) == Some(&running.job));
@@ -122,7 +126,7 @@ impl Sites {
                 }
             };
             if let (Err(error), 0) = (&outcome, backoff) {
-                tracing::warn!(site = job.site().map(|site| &site.name), %error, "replication has failed");
+                tracing::warn!(site = job.site().map(|site| &site.name), %error, "replication round failed");
             }
             let has_failed = !outcome.unwrap_or(false);
             metrics::counter!("stonecrop_replication_failed_rounds_total").increment(has_failed.into());

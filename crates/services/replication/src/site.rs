@@ -26,8 +26,8 @@ use crate::stored::Stored;
 /// The timeout for an operation on a site while a caller waits for the response.
 const PATIENCE: Duration = Duration::from_secs(20);
 const DAY_SECONDS: u64 = 24 * 3600;
-const NO_REVOCATIONS: &str = "without --identities, the site keeps the identities that it has received, and keys that \
-    are deleted here stay valid there";
+const NO_REVOCATIONS: &str = "without --identities, the site keeps the identities that it has received, and access \
+     keys that are deleted on this cluster stay valid at the site";
 
 /// Validates a version received from a site. The error is the reason why it cannot be stored locally.
 pub type RecordCheck = fn(&Record) -> std::result::Result<(), String>;
@@ -127,7 +127,10 @@ impl Sites {
         site.options.plain |=
             !self.in_time(async { Ok(replication_client::is_stonecrop(&connection.service).await?) }).await?;
         if site.options.plain && site.options.identities {
-            return Err(Error::Invalid("identities go only to a Stonecrop that has sites itself"));
+            return Err(Error::Invalid(
+                "identities can be replicated only to a Stonecrop site that supports replication, not to a plain \
+                 target",
+            ));
         }
         let mut stored = known.unwrap_or_else(|| Stored::new(document, site.clone()));
         if stored.value.options.plain != site.options.plain {
@@ -230,17 +233,23 @@ fn check(NewSite { name, access_key, options, .. }: &NewSite) -> Result<()> {
     let rules = [
         (
             (1..=40).contains(&name.len()) && name.bytes().all(is_name),
-            "the name of a site has 1 to 40 of a-z, 0-9 and -",
+            "a site name must have 1 to 40 characters from a-z, 0-9 and -",
         ),
         // The message omits the address, which may contain a secret.
-        (host.is_some_and(|host| !host.contains(['@', '/', '?', '#'])), "the address of a site is http(s)://HOST:PORT"),
-        (is_word(access_key) && is_word(&options.region), "an access key and a region are ASCII without spaces"),
-        ((1..=DAY_SECONDS).contains(&options.every_seconds), "the pause between rounds is 1s to 1d"),
-        ((3600..=3650 * DAY_SECONDS).contains(&options.hold_seconds), "snapshots are held for 1h to 3650d"),
-        (options.limits.iter().all(limit::is_valid), "a limit is at least 64KiB/s, between two different times of day"),
+        (host.is_some_and(|host| !host.contains(['@', '/', '?', '#'])), "a site address must be http(s)://HOST:PORT"),
+        (is_word(access_key) && is_word(&options.region), "the access key and the region must be ASCII without spaces"),
+        ((1..=DAY_SECONDS).contains(&options.every_seconds), "the interval between rounds must be between 1s and 1d"),
+        (
+            (3600..=3650 * DAY_SECONDS).contains(&options.hold_seconds),
+            "the lifetime of pinned snapshots must be between 1h and 3650d",
+        ),
+        (
+            options.limits.iter().all(limit::is_valid),
+            "a rate limit must be at least 64KiB/s, and its start and end times must differ",
+        ),
         (
             !options.identities || in_clear.is_none() || host.is_some_and(https::is_loopback),
-            "identities include secret keys, and go only to an https address",
+            "identities include secret keys, so they can be replicated only to an https address",
         ),
     ];
     rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, rule)| Err(Error::Invalid(rule)))

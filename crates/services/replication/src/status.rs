@@ -123,7 +123,9 @@ impl Sites {
             return Ok(());
         }
         match self.in_time(async { Ok(peer.compare_settings().await?) }).await {
-            Ok(None) => status.notes.push("that release does not receive bucket settings".to_owned()),
+            Ok(None) => {
+                status.notes.push("the target runs an older release, which does not receive bucket settings".to_owned())
+            }
             Ok(Some(found)) if found.stamp == stamp => {
                 if found.differences.iter().any(|difference| difference.note.ends_with(DENIALS_MISSING)) {
                     status.state = TargetState::Incomplete;
@@ -137,7 +139,7 @@ impl Sites {
             Ok(Some(_)) => {
                 status.state = if error.is_some() { TargetState::Failing } else { TargetState::Behind };
                 status.error = error;
-                status.notes.push("the bucket's settings have not arrived".to_owned());
+                status.notes.push("the bucket's settings are not yet replicated".to_owned());
             }
             Err(error) => (status.state, status.error) = (TargetState::Failing, Some(error.to_string())),
         }
@@ -198,14 +200,15 @@ fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, bas
         TargetState::Proven => status.state = TargetState::Behind,
         TargetState::Compared => {
             status.state = TargetState::Incomplete;
-            let note = "its current versions are not compared yet; the site's key needs s3:GetObject and s3:ListBucket";
+            let note = "the target's current versions are not yet compared; the site's access key needs \
+                        s3:GetObject and s3:ListBucket";
             status.notes.push(note.to_owned());
         }
         _ => {}
     }
     let Some(divergence) = divergence.filter(|divergence| divergence.base == base) else { return };
     if std::mem::take(&mut status.exact) {
-        status.notes.push("the target has kept its own versions under customers' keys".to_owned());
+        status.notes.push("the target has kept its own SSE-C versions".to_owned());
     }
     status.diverged.clone_from(&divergence.keys);
     if has_arrived(status) && !status.diverged.is_empty() {
@@ -232,9 +235,9 @@ fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, verdic
              run `stonecrop replicate {copy} SITE --to {bucket} --overwrite` there"
         )
     };
-    status
-        .notes
-        .push(format!("the source has lost versions. Do not delete them here, or {site} may lose its good copies"));
+    status.notes.push(format!(
+        "the source has lost versions. Do not delete them at the source, or {site} may lose its intact copies"
+    ));
     status.notes.push(way_back);
 }
 

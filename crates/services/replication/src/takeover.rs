@@ -48,9 +48,11 @@ impl Sites {
         for (kind, name) in KINDS.into_iter().filter(|(kind, _)| ours.get(kind) != theirs.get(kind)) {
             let outcome = match &settable {
                 Some(kinds) if kinds.contains(&kind) => continue,
-                Some(_) if theirs.contains_key(&kind) => "stays, because the site's key may not replace it",
-                Some(_) => "is not applied, because the site's key may not set it",
-                None => "may stay, because the site runs an older release",
+                Some(_) if theirs.contains_key(&kind) => {
+                    "is kept, because the site's access key is not allowed to replace it"
+                }
+                Some(_) => "is not applied, because the site's access key is not allowed to set it",
+                None => "may be kept, because the site runs an older release",
             };
             lines.push(format!("{name}: differs at {site}/{target} and {outcome}"));
         }
@@ -68,12 +70,15 @@ impl Sites {
         let (peer, is_plain) = (connection.peer(target), connection.site.options.plain);
         let Surplus { count, compared, has_more } = self.surplus(bucket, &peer, is_plain).await?;
         let (unit, fate) = if is_plain {
-            ("objects", "Those that a replication has written are deleted, and no snapshot keeps them")
+            ("objects", "Objects that replication has written will be deleted, and no snapshot keeps them")
         } else {
-            ("versions", "They are removed, and the snapshot before-replication-… keeps them there for 7 days")
+            (
+                "versions",
+                "They will be removed, and the snapshot before-replication-… at the target keeps them for 7 days",
+            )
         };
         let scope = if has_more { format!(" among the first {compared}") } else { String::new() };
-        let line = format!("{unit} of {site}/{target} that {} lacks: {count}{scope}. {fate}", bucket.name);
+        let line = format!("{unit} in {site}/{target} that are not in {}: {count}{scope}. {fate}", bucket.name);
         Ok((0 < count || has_more).then_some(line))
     }
 

@@ -56,7 +56,7 @@ impl<'a> Buckets<'a> {
     pub(super) async fn open(sites: &'a Sites, here: &'a Bucket, pair: &Pair) -> Result<Self> {
         let connection = sites.connect(&pair.site).await?;
         if connection.site.options.plain {
-            return Err(Error::Invalid("only a Stonecrop replicates both ways"));
+            return Err(Error::Invalid("two-way replication requires a Stonecrop site, not a plain target"));
         }
         Ok(Self { sites, here, there: connection.peer(&pair.target), connection })
     }
@@ -67,7 +67,9 @@ impl<'a> Buckets<'a> {
         let there = match self.pairing(Side::There).await {
             Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => None,
             Err(Error::Peer(error)) if error.has_code("InvalidRequest") || error.has_code("NotImplemented") => {
-                return Err(Error::Invalid("the site needs an upgrade, finished, before it can replicate both ways"));
+                return Err(Error::Invalid(
+                    "the site does not support two-way replication yet: upgrade it and finish the upgrade",
+                ));
             }
             there => Some(there?),
         };
@@ -80,7 +82,9 @@ impl<'a> Buckets<'a> {
         let versioning = match (here.description.versioning, there.as_ref().map(|there| there.description.versioning)) {
             (Versioning::Suspended, _) => return Err(Error::Invalid("versioning is suspended: enable it first")),
             (Versioning::Never, Some(there)) if there != Versioning::Never => {
-                return Err(Error::Invalid("the bucket at the site has versioning: enable it here first"));
+                return Err(Error::Invalid(
+                    "the bucket at the site is versioned: enable versioning on this bucket first",
+                ));
             }
             (here, there) => here.max(there.unwrap_or(here)),
         };
@@ -245,9 +249,9 @@ impl<'a> Buckets<'a> {
     async fn encryption(&self) -> Result<Option<BucketEncryption>> {
         let (buckets, kind) = (self.sites.store.buckets(), ConfigurationKind::new(BucketEncryption::KIND));
         let bucket = buckets.find(&self.here.name).await?;
-        let stored = buckets.configuration(&bucket, kind.expect("kinds are not zero")).await?;
+        let stored = buckets.configuration(&bucket, kind.expect("configuration kinds are nonzero")).await?;
         let parsed = stored.map(|stored| BucketEncryption::parse(&stored, &bucket.name)).transpose();
-        parsed.map_err(|_| Error::Invalid("the default encryption of the bucket cannot be read"))
+        parsed.map_err(|_| Error::Invalid("the default encryption of the bucket cannot be parsed"))
     }
 
     fn records(&self) -> Records<'a> {
@@ -257,11 +261,14 @@ impl<'a> Buckets<'a> {
 
 fn check_binding(pair: &Pair, found: &Pairing, name: impl Fn() -> String) -> Result<()> {
     let problem = match found.description.binding {
-        Some(_) if !found.is_paired => "is a read-only replica: `stonecrop replicate promote` ends that",
+        Some(_) if !found.is_paired => "is a read-only replica: run `stonecrop replicate promote` to make it writable",
         Some(binding) if binding.source != pair.source => {
-            "is paired with another bucket: if that is gone, `stonecrop replicate promote` ends that"
+            "is paired with another bucket: if that bucket no longer exists, run `stonecrop replicate promote` to \
+             unpair it"
         }
-        None if pair.is_made => "was promoted or replaced: `stonecrop replicate --two-way` pairs both again",
+        None if pair.is_made => {
+            "was promoted or replaced: run `stonecrop replicate --two-way` to pair the buckets again"
+        }
         _ => return Ok(()),
     };
     Err(Error::Unpaired { bucket: name(), problem })

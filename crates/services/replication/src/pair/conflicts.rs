@@ -121,13 +121,14 @@ pub(super) fn obstacle(
     losers: &BTreeSet<Loser>,
 ) -> Option<&'static str> {
     if !target.is_readable() {
-        Some("the other side has an object under a customer's key in its place")
+        Some("the other side has an SSE-C object in place of this version")
     } else if losers.is_empty() || source.has_same_body(target) {
         None
     } else if source.is_locked() && target.is_locked() {
-        Some("each side has another null version, and both are locked")
+        Some("the two sides have different null versions, and both are locked")
     } else {
-        let reason = "each side has another null version: delete one, or pair again with --last-writer-wins";
+        let reason = "the two sides have different null versions: delete either version, or pair the buckets \
+                      again with --last-writer-wins";
         (pair.overwrites == Overwrites::KeptAsVersions).then_some(reason)
     }
 }

@@ -150,13 +150,16 @@ impl Sites {
         if self.rules(bucket).await?.iter().flat_map(|all| &all.rules).any(|it| it.site == site && it.bucket == target)
         {
             return Err(Error::Invalid(
-                "the bucket is replicated there one way: stop that first, and promote the replica",
+                "the bucket has a one-way replication to this target: stop that replication and promote the replica \
+                 first",
             ));
         }
         for _ in 0..ATTEMPTS_MAX {
             let mut pair = self.pair_of(bucket).await?.unwrap_or_else(|| self.new_pair(bucket, site, target));
             if (pair.value.site.as_str(), pair.value.target.as_str()) != (site, target) {
-                return Err(Error::Invalid("a bucket is replicated both ways with one other: stop that first"));
+                return Err(Error::Invalid(
+                    "a bucket can have only one two-way replication: stop the existing replication first",
+                ));
             }
             let (starts, progress) = (pair.value.starts + 1, Progress::default());
             pair.value = Pair { overwrites, starts, is_made: false, progress, error: None, ..pair.value };
@@ -164,7 +167,8 @@ impl Sites {
             let found = self.in_time(buckets.inspect(&pair.value)).await?;
             if found.versioning == Versioning::Never && overwrites == Overwrites::KeptAsVersions {
                 return Err(Error::Invalid(
-                    "without versioning, only one of two writes to a key stays: enable it, or pass --last-writer-wins",
+                    "without versioning, only one of two conflicting writes to a key is kept: enable versioning, or \
+                     pass --last-writer-wins",
                 ));
             }
             self.in_time(lifecycle::check_new_pair(&buckets, &pair.value, &found)).await?;
@@ -211,7 +215,10 @@ impl Sites {
             Ok(())
         };
         if let Err(error) = self.in_time(release).await {
-            tracing::warn!(site = pair.site, bucket = pair.target, %error, "a bucket stays paired until it is promoted");
+            tracing::warn!(
+                site = pair.site, bucket = pair.target, %error,
+                "cannot unpair the bucket; it stays paired until it is promoted"
+            );
         }
     }
 

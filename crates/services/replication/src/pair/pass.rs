@@ -296,7 +296,8 @@ impl<'a> Pass<'a> {
                 writes.push(swap(news.name.clone(), had.as_ref(), had.clone()));
                 sent.insert(news.name.clone(), news);
             } else {
-                self.failed.add(news.undelivered("the two sides differ, and neither change has arrived".to_owned()));
+                self.failed
+                    .add(news.undelivered("the two sides differ, and neither change has been replicated".to_owned()));
             }
         }
         for (name, reason) in self.buckets.send(self.source, self.snapshot, self.binding, writes).await? {

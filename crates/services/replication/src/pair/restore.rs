@@ -26,13 +26,13 @@ impl Sites {
             return Ok(None);
         }
         let Some(pair) = self.pair_of(bucket).await? else {
-            return Ok(Some(format!("Another site has paired this bucket with one of its own. {ADVICE}")));
+            return Ok(Some(format!("Another site has paired this bucket with one of its buckets. {ADVICE}")));
         };
         let partner = format!("{}/{}", pair.value.site, pair.value.target);
         match self.in_time(self.partner_expires(&pair.value)).await {
             Ok(false) => Ok(None),
             Ok(true) => Err(Error::Unpaired { bucket: partner, problem: EXPIRES }),
-            Err(error) => Ok(Some(format!("The partner {partner} could not be checked ({error}). {ADVICE}"))),
+            Err(error) => Ok(Some(format!("The partner bucket {partner} could not be checked ({error}). {ADVICE}"))),
         }
     }
 

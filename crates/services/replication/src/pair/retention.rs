@@ -15,9 +15,10 @@ use crate::error::Result;
 const START_TOLERANCE_MILLIS: u64 = 60_000;
 /// Maximum clock skew between the sites. Beyond it, one of them would compute wrong retention dates.
 const SKEW_MILLIS_MAX: u64 = 3_600_000;
-const SKEWED: &str = "the clocks of the sites differ by more than an hour, so no default retention can be dated";
-const CONTRADICTION: &str =
-    "one bucket has the stricter default retention mode and the other the longer period: give both the same default";
+const SKEWED: &str =
+    "the clocks of the sites differ by more than an hour, so the default retention date cannot be computed";
+const CONTRADICTION: &str = "one bucket has the stricter default retention mode and the other has the longer period: \
+     set the same default retention on both";
 
 /// The default retentions of both buckets.
 pub(super) struct Defaults {

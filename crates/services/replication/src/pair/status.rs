@@ -20,7 +20,7 @@ impl Sites {
     ///
     /// [`Error::Invalid`] unless this cluster replicates the bucket both ways; [`Error::Store`].
     pub async fn conflicts(&self, bucket: &Bucket) -> Result<ConflictList> {
-        let unpaired = Error::Invalid("only the site at which `replicate --two-way` was run knows of conflicts");
+        let unpaired = Error::Invalid("conflicts are recorded only at the site where `replicate --two-way` was run");
         let pair = self.pair_of(bucket).await?.ok_or(unpaired)?.value;
         let lost = |Conflict { name, modified, size, side, snapshot, noticed, .. }: &Conflict| {
             let (site, bucket) =
