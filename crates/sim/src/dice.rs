@@ -27,7 +27,7 @@ impl Dice {
 
     /// Returns one of `choices`, which must not be empty.
     pub(crate) fn pick<T: Copy>(&self, choices: &[T]) -> T {
-        let position = usize::try_from(self.below(choices.len() as u64)).expect("below a length");
+        let position = usize::try_from(self.below(choices.len() as u64)).expect("an index fits");
         choices[position]
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn with_seed<T: Send>(seed: u64, work: impl FnOnce() -> T + Send) -> 
     };
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, seeded);
-        let thread = thread.expect("the machine has a thread left");
+        let thread = thread.expect("a thread can be spawned");
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }
@@ -37,7 +37,7 @@ pub(crate) fn with_seed<T: Send>(seed: u64, work: impl FnOnce() -> T + Send) -> 
 /// # Safety
 ///
 /// `buffer` must be valid for writes of `length` bytes.
-#[expect(unsafe_code, reason = "there is no other way to the randomness of the libraries that the product uses")]
+#[expect(unsafe_code, reason = "overriding this symbol is the only way to seed the randomness of dependencies")]
 // SAFETY: this function has the signature and the behaviour that callers expect of the C library's symbol.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {

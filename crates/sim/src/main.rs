@@ -10,47 +10,47 @@ use clap::Parser;
 use parking_lot::Mutex;
 use sim::{PowerCuts, Report, World};
 
-/// Runs simulated disasters and checks what they did to the data.
+/// Run deterministic simulations with injected faults, and check the data for violations.
 #[derive(Parser)]
 struct Arguments {
-    /// Decides everything: workload, faults, moments and damage.
+    /// Set the seed, which determines the workload, the faults, their timing and the corruption.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How many worlds, of ascending seeds; each is a process of its own.
+    /// Set the number of simulation runs. Runs use consecutive seeds, each in its own process.
     #[arg(long, default_value_t = 1)]
     runs: u64,
-    /// Worlds at a time [default: as many as the machine has processors].
+    /// Limit the number of concurrent runs [default: the number of processors].
     #[arg(long)]
     jobs: Option<NonZero<usize>>,
-    /// Machines of each world; as its seed has it by default.
+    /// Set the number of nodes in each run [default: derived from the seed].
     #[arg(long)]
     nodes: Option<usize>,
-    /// Virtual seconds in which things go wrong.
+    /// Inject faults for this many virtual seconds.
     #[arg(long, default_value_t = 40)]
     seconds: u64,
-    /// Has somebody take, read and delete snapshots meanwhile.
+    /// Take, read and delete snapshots during the run.
     #[arg(long)]
     past: bool,
-    /// Has the bucket shadow one of an old store.
+    /// Make the bucket shadow a bucket of a migration source.
     #[arg(long)]
     shadow: bool,
-    /// Has two clusters of one machine replicate a bucket, one way or both.
+    /// Replicate a bucket between two single-node clusters, one-way or two-way.
     #[arg(long, conflicts_with_all = ["nodes", "past", "shadow"])]
     sites: bool,
-    /// Prints every event of the last world.
+    /// Print every event of the last run.
     #[arg(long)]
     trace: bool,
-    /// Prints what the machines log, from this level on: `info`, `store=debug`.
+    /// Print the nodes' log messages that match this filter, such as `info` or `store=debug`.
     #[arg(long)]
     log: Option<String>,
-    /// Plants a bug, to see whether it is found: `list` names them.
+    /// Inject a bug to test whether the checks detect it. Pass `list` to list the bugs.
     #[cfg(feature = "probes")]
     #[arg(long, value_parser = bug_of)]
     bug: Option<env::Bug>,
-    /// Instead of worlds: how many power cuts of one node whose threads interleave freely.
+    /// Simulate this many power cuts of one multithreaded node, instead of deterministic runs.
     #[arg(long)]
     cuts: Option<u64>,
-    /// Disks of that node.
+    /// Set the number of disks of the node for `--cuts`.
     #[arg(long, default_value_t = 6)]
     disks: usize,
 }
@@ -89,7 +89,7 @@ fn names_of(values: impl IntoIterator<Item = impl std::fmt::Debug>) -> String {
 #[cfg(feature = "probes")]
 fn bug_of(name: &str) -> Result<env::Bug, String> {
     let found = env::Bug::ALL.into_iter().find(|bug| format!("{bug:?}") == name);
-    found.ok_or_else(|| format!("there are: {}", names_of(env::Bug::ALL)))
+    found.ok_or_else(|| format!("known bugs: {}", names_of(env::Bug::ALL)))
 }
 
 /// Runs many seeds until one fails, and returns whether all passed. Each run gets its own process, because static
@@ -112,19 +112,19 @@ fn sweep(arguments: &Arguments) -> bool {
         }
     });
     let passed = passed.into_inner();
-    println!("{passed} of {} worlds passed", arguments.runs);
+    println!("{passed} of {} runs passed", arguments.runs);
     passed == arguments.runs
 }
 
 /// Runs one seed in a child process, and returns whether it passed.
 fn run_apart(seed: u64, arguments: &Arguments) -> bool {
-    let mut command = Command::new(std::env::current_exe().expect("the program has a file"));
+    let mut command = Command::new(std::env::current_exe().expect("the path of the executable is known"));
     command.args(flags(seed, arguments));
     #[cfg(feature = "probes")]
     if let Some(bug) = arguments.bug {
         command.args(["--bug", &format!("{bug:?}")]);
     }
-    let output = command.output().expect("the program can be run");
+    let output = command.output().expect("the executable can be started");
     print!("{}", String::from_utf8_lossy(&output.stdout));
     output.status.success()
 }
@@ -146,17 +146,20 @@ fn print(arguments: &Arguments, report: &Report) -> bool {
     let Report { trace_hash, operations, unanswered, elapsed, .. } = report;
     #[cfg(feature = "probes")]
     println!("{REACHED}{}", names_of(env::Moment::ALL.into_iter().filter(|moment| moment.has_come())));
-    println!("seed {seed}: {operations} operations, {unanswered} without an answer, {elapsed:.0?}, trace {trace_hash}");
+    println!(
+        "seed {seed}: {operations} operations, {unanswered} without a response, {elapsed:.0?}, trace {trace_hash}"
+    );
     if let Err(violation) = &report.result {
         println!("VIOLATION with seed {seed}: {violation}");
-        println!("again: cargo run --release -p sim -- {} --trace", flags(seed, arguments).join(" "));
+        println!("reproduce with: cargo run --release -p sim -- {} --trace", flags(seed, arguments).join(" "));
     }
     report.result.is_ok()
 }
 
 fn cut_power(cuts: u64, arguments: &Arguments) -> bool {
     let Arguments { seed, disks, .. } = *arguments;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("the machine has threads");
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("the runtime can start its threads");
     match runtime.block_on(PowerCuts { cuts, disk_count: disks, seed }.run()) {
         Ok(counts) => {
             println!(

@@ -77,7 +77,7 @@ impl Oracle {
             })
             .collect();
         let position = if certain.is_empty() { 0 } else { choose(certain.len() as u64) };
-        certain.into_iter().nth(usize::try_from(position).expect("below a length"))
+        certain.into_iter().nth(usize::try_from(position).expect("an index fits"))
     }
 
     /// Checks the body read from `key` against the allowed states, and makes the matching state the only allowed one.
@@ -111,7 +111,7 @@ mod tests {
         oracle.begin("k", Some(NEW));
         oracle.clone().found("k", Some(&OLD.content())).unwrap();
         oracle.found("k", Some(&NEW.content())).unwrap();
-        assert!(oracle.found("k", Some(&OLD.content())).is_err(), "what was seen once cannot be undone");
+        assert!(oracle.found("k", Some(&OLD.content())).is_err(), "an observed write cannot be reverted");
     }
 
     #[test]

@@ -60,7 +60,7 @@ impl PowerCuts {
         for (seed, first) in (self.seed..).zip((0..self.cuts).step_by(CUTS_PER_CLUSTER)) {
             let cuts = (self.cuts - first).min(CUTS_PER_CLUSTER as u64);
             let series = Self { cuts, seed, ..self };
-            series.run_cluster(&mut counts).await.with_context(|| format!("cluster of seed {seed}"))?;
+            series.run_cluster(&mut counts).await.with_context(|| format!("cluster with seed {seed}"))?;
         }
         Ok(counts)
     }

@@ -150,7 +150,7 @@ impl Writer {
                 Err(error) => return Err(failed(key, error)),
             };
             if body.is_some() != listed.contains(key) {
-                return Err(Violation(format!("{key}: the listing does not agree with the object")));
+                return Err(Violation(format!("{key}: the listing does not match the object")));
             }
             self.oracle.found(key, body.as_ref())?;
         }

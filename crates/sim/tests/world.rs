@@ -14,7 +14,7 @@ fn worlds_are_linearizable_and_become_whole() {
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
     let operations = |line: &str| line.strip_prefix("seed ")?.split(' ').nth(1)?.parse::<u32>().ok();
     let idle = text.lines().filter(|line| operations(line).is_some_and(|count| count < 15)).count();
-    assert!(idle < 2, "many worlds did next to nothing:\n{text}");
+    assert!(idle < 2, "too many runs had almost no operations:\n{text}");
 }
 
 #[test]
@@ -67,12 +67,12 @@ fn nightly_pairs_lose_and_revive_nothing_in_return_passes() {
     for seed in (1..=60).filter(|seed| seed % 3 != 0) {
         let (output, text) = simulate(&["--seed", &seed.to_string(), "--seconds", "30", "--sites", "--trace"]);
         // The status has this error only after a return pass has ended.
-        returned += usize::from(text.contains("versions fail, the first being"));
+        returned += usize::from(text.contains("versions have failed; the first is"));
         if !output.status.success() {
             println!("{text}\n{}", String::from_utf8_lossy(&output.stderr));
             failed.push(seed);
         }
     }
-    println!("{returned} worlds had a return pass");
-    assert!(failed.is_empty() && 10 <= returned, "failed: {failed:?}; {returned} worlds had a return pass");
+    println!("{returned} runs had a return pass");
+    assert!(failed.is_empty() && 10 <= returned, "failed: {failed:?}; {returned} runs had a return pass");
 }

@@ -102,14 +102,14 @@ impl Client {
         for key in &keys {
             while !self.get(key).await? {
                 if deadline < turmoil::elapsed() {
-                    return Err(Violation(format!("{key} stays unreadable though nothing fails any more")));
+                    return Err(Violation(format!("{key} is still unreadable after all faults have ended")));
                 }
                 sleep(Duration::from_millis(500)).await;
             }
         }
         while !self.list().await? {
             if deadline < turmoil::elapsed() {
-                return Err(Violation("there is no listing though nothing fails any more".to_owned()));
+                return Err(Violation("listing still fails after all faults have ended".to_owned()));
             }
             sleep(Duration::from_millis(500)).await;
         }
@@ -122,7 +122,7 @@ impl Client {
         let number = self.dice.below(KEYS) + if has_shadow { shadow::first_key(turmoil::elapsed()) } else { 0 };
         let history = self.history.lock();
         let generations = (0_u32..).map(|generation| key_name(number, generation));
-        generations.into_iter().find(|key| history.has_space(key)).expect("generations do not end")
+        generations.into_iter().find(|key| history.has_space(key)).expect("the range of generations is unbounded")
     }
 
     /// Picks one of `count` versions for a precondition. It prefers the newest, which may be the current version.
@@ -136,7 +136,7 @@ impl Client {
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
         let machine = self.dice.below(self.machines.len() as u64);
-        let machine = &self.machines[usize::try_from(machine).expect("below a length")];
+        let machine = &self.machines[usize::try_from(machine).expect("an index fits")];
         match tokio::time::timeout(PATIENCE, machine.door.visit(|node| work(node.store))).await {
             Ok(Ok(result)) => result.map_err(Failed::Store),
             Ok(Err(missed)) => Err(Failed::Missed(missed)),
@@ -158,7 +158,7 @@ impl Client {
     /// Records the outcome of a write that started with `effect`.
     fn end_write<T>(&self, begun: &Begun, effect: Effect, result: &Result<T, Failed>) -> Result<(), Violation> {
         let mut history = self.history.lock();
-        let Effect::Write { condition, .. } = effect else { unreachable!("writes write") };
+        let Effect::Write { condition, .. } = effect else { unreachable!("the effect of a write is `Effect::Write`") };
         let outcome = match result {
             Ok(_) => {
                 history.end(begun, effect);
@@ -166,7 +166,7 @@ impl Client {
             }
             Err(Failed::Store(Error::PreconditionFailed { .. } | Error::NoSuchKey)) => {
                 if condition == Condition::Always {
-                    return Err(Violation("a condition failed that nobody made".to_owned()));
+                    return Err(Violation("an unconditional write failed a precondition".to_owned()));
                 }
                 history.end(begun, Effect::Refused { condition });
                 "refused".to_owned()
@@ -174,7 +174,7 @@ impl Client {
             // A "disk full" error guarantees that nothing was stored.
             Err(Failed::Missed(Missed::Refused) | Failed::Store(Error::DiskFull)) => {
                 history.forget(begun);
-                "not taken".to_owned()
+                "rejected".to_owned()
             }
             Err(Failed::Store(error)) => format!("unknown: {error}"),
             Err(Failed::Missed(Missed::Lost)) => "lost".to_owned(),
@@ -200,7 +200,7 @@ impl Client {
         let result = put.await;
         self.end_write(&begun, effect, &result)?;
         match result {
-            Ok(result) if result.etag != etag => Err(Violation(format!("{key}: the tag of the answer is another"))),
+            Ok(result) if result.etag != etag => Err(Violation(format!("{key}: the response has the wrong ETag"))),
             _ => Ok(()),
         }
     }
@@ -253,7 +253,9 @@ impl Client {
         let result = self.visit(move |store| async move { upload(&store, &owned, pieces, repeats).await }).await;
         self.end_write(&begun, effect, &result)?;
         match result {
-            Ok(Completed::Forgotten) => Err(Violation(format!("{key}: a completed upload is not remembered"))),
+            Ok(Completed::Forgotten) => {
+                Err(Violation(format!("{key}: the server has no record of a completed upload")))
+            }
             _ => Ok(()),
         }
     }
@@ -269,7 +271,7 @@ impl Client {
                 let version = history.version_of(key, &etag)?;
                 let (written, _) = history.written(key, version);
                 if written.content() != body {
-                    return Err(Violation(format!("{key}: {} bytes are not those of {written:?}", body.len())));
+                    return Err(Violation(format!("{key}: the {} bytes read do not match {written:?}", body.len())));
                 }
                 Ok(Some(version))
             }
@@ -304,8 +306,8 @@ impl Client {
             Err(failed) => {
                 history.forget(begun);
                 match failed {
-                    Failed::Store(error) => format!("found nothing out: {error}"),
-                    Failed::Missed(_) | Failed::TimedOut => "found nothing out".to_owned(),
+                    Failed::Store(error) => format!("read failed: {error}"),
+                    Failed::Missed(_) | Failed::TimedOut => "read failed".to_owned(),
                 }
             }
         };
@@ -326,7 +328,7 @@ impl Client {
             self.visit(|store| async move { store.listings().objects(&bucket(&store).await?, &request).await }).await;
         let Ok(page) = result else {
             begun.iter().for_each(|(_, begun)| self.history.lock().forget(begun));
-            self.history.lock().note(now(), &format!("client {} has no listing", self.number));
+            self.history.lock().note(now(), &format!("client {} failed to list", self.number));
             return Ok(false);
         };
         let mut history = self.history.lock();
@@ -335,7 +337,7 @@ impl Client {
             found.push((object.key.clone(), history.version_of(&object.key, &object.etag)?));
         }
         if !found.is_sorted() {
-            return Err(Violation("a listing is not in order".to_owned()));
+            return Err(Violation("a listing is not sorted".to_owned()));
         }
         for (key, begun) in &begun {
             let version = found.iter().find(|(found, _)| found == key).map(|(_, version)| *version);
@@ -355,7 +357,7 @@ fn now() -> Duration {
     turmoil::sim_elapsed().unwrap_or_default()
 }
 
-#[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
+#[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
 pub(super) async fn sleep(span: Duration) {
     tokio::time::sleep(span).await;
 }

@@ -63,7 +63,7 @@ impl Clock for SimClock {
         Some(self.boot.load(Ordering::Relaxed).into())
     }
 
-    #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
+    #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
         Box::pin(tokio::time::sleep(span))
     }

@@ -45,7 +45,7 @@ impl Clocks {
             return None;
         }
         // Change the clock while the machine runs.
-        let number = usize::try_from(self.dice.below(machines.len() as u64)).expect("below a length");
+        let number = usize::try_from(self.dice.below(machines.len() as u64)).expect("an index fits");
         Some(self.spoil(number, &machines[number]))
     }
 
@@ -73,7 +73,7 @@ impl Clocks {
     }
 
     fn spoil(&mut self, number: usize, machine: &Machine) -> String {
-        let since_1970 = i64::try_from(EPOCH_MILLIS).expect("a date of this century");
+        let since_1970 = i64::try_from(EPOCH_MILLIS).expect("the epoch fits in an i64");
         let skew = self.dice.pick(&[40 * DAY_MILLIS, 400 * DAY_MILLIS, -40 * DAY_MILLIS, -since_1970]);
         machine.clock.set_skew(skew);
         self.fault = Fault::Of(number);

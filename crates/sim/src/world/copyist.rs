@@ -95,7 +95,9 @@ impl Copyist {
         loop {
             match self.any_machine().door.visit(|node| async move { read_and_remove(&node.store).await }).await {
                 Ok(Ok(found)) => return found,
-                failed if deadline < turmoil::elapsed() => return Err(Violation(format!("copies stay: {failed:?}"))),
+                failed if deadline < turmoil::elapsed() => {
+                    return Err(Violation(format!("the copies cannot be read and removed: {failed:?}")));
+                }
                 _ => sleep(LOOK_PERIOD).await,
             }
         }
@@ -182,7 +184,10 @@ async fn read_and_remove(store: &Store) -> Result<Result<(), Violation>, Error> 
         for key in KEYS {
             match read(store, &state.name, key).await {
                 Ok((etag, body)) if etag != Etag::Md5(Md5::digest(&body).into()) => {
-                    return Ok(Err(Violation(format!("{key} in {} has other bytes than were written", state.name))));
+                    return Ok(Err(Violation(format!(
+                        "the content of {key} in {} does not match its ETag",
+                        state.name
+                    ))));
                 }
                 Ok(_) | Err(Error::NoSuchKey) => {}
                 Err(error) => return Err(error),

@@ -103,7 +103,7 @@ impl History {
     pub(super) fn version_of(&self, key: &str, etag: &Etag) -> Result<Version, Violation> {
         let bodies = self.keys.get(key).map(|key| &key.bodies[..]).unwrap_or_default();
         let position = bodies.iter().position(|(_, written)| written == etag);
-        let position = position.ok_or_else(|| Violation(format!("{key}: nobody wrote what has the tag {etag:?}")))?;
+        let position = position.ok_or_else(|| Violation(format!("{key}: no write has the ETag {etag:?}")))?;
         Ok(Version::try_from(position).expect("runs are short"))
     }
 
@@ -115,7 +115,7 @@ impl History {
     /// Returns a version of `key` for use in a precondition. `choose` selects it.
     pub(super) fn some_version(&self, key: &str, choose: impl FnOnce(u64) -> u64) -> Option<Version> {
         let count = self.keys.get(key)?.bodies.len();
-        (0 < count).then(|| Version::try_from(choose(count as u64)).expect("below a length"))
+        (0 < count).then(|| Version::try_from(choose(count as u64)).expect("an index fits"))
     }
 
     /// Records the start of an operation on `key` with the intended `effect`.
@@ -147,7 +147,7 @@ impl History {
     }
 
     fn key_of(&mut self, begun: &Begun) -> &mut KeyHistory {
-        self.keys.get_mut(&begun.key).expect("an operation began on it")
+        self.keys.get_mut(&begun.key).expect("an operation has started on this key")
     }
 
     /// Checks that the history of every key is linearizable.
@@ -162,7 +162,7 @@ impl History {
             let operations: Vec<Operation> = history.operations.iter().filter(matters).copied().collect();
             if !is_linearizable(&operations) {
                 let lines: Vec<String> = operations.iter().map(|operation| format!("    {operation:?}")).collect();
-                return Err(Violation(format!("{key}: no order explains\n{}", lines.join("\n"))));
+                return Err(Violation(format!("{key}: the history is not linearizable\n{}", lines.join("\n"))));
             }
         }
         Ok(())

@@ -45,7 +45,7 @@ impl Ledger {
     /// # Errors
     ///
     /// Fails if the ledger contradicts the reported outcomes.
-    #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
+    #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         let mut known = None;
         let mut number = 0;
@@ -76,11 +76,11 @@ impl Ledger {
     /// # Errors
     ///
     /// Fails if they differ, or if no read succeeds before virtual time `deadline`.
-    #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
+    #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         while self.read().await?.is_none() {
             if deadline < turmoil::elapsed() {
-                return Err(Violation("the ledger stays unreadable though nothing fails any more".to_owned()));
+                return Err(Violation("the ledger is still unreadable after all faults have ended".to_owned()));
             }
             tokio::time::sleep(LOOK_PAUSE).await;
         }
@@ -99,7 +99,7 @@ impl Ledger {
         let numbers: Vec<u32> = bytes.chunks_exact(4).map(number).collect();
         let told = self.told.lock();
         if let Some(number) = numbers.iter().find(|number| told.refused.contains(number)) {
-            return Err(Violation(format!("change {number} of the ledger was made, and was told to have failed")));
+            return Err(Violation(format!("change {number} of the ledger was applied, but was reported as failed")));
         }
         if let Some(number) = told.made.iter().find(|number| !numbers.contains(number)) {
             return Err(Violation(format!("change {number} of the ledger is lost")));
@@ -127,7 +127,7 @@ impl Ledger {
     }
 
     fn any(&self) -> usize {
-        usize::try_from(self.dice.below(self.machines.len() as u64)).expect("below a length")
+        usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits")
     }
 }
 

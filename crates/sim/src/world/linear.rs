@@ -54,7 +54,7 @@ pub(super) const OPERATIONS_MAX: usize = 128;
 ///
 /// Panics with more than [`OPERATIONS_MAX`] operations.
 pub(super) fn is_linearizable(operations: &[Operation]) -> bool {
-    assert!(operations.len() <= OPERATIONS_MAX, "a check holds {OPERATIONS_MAX} operations");
+    assert!(operations.len() <= OPERATIONS_MAX, "a check supports at most {OPERATIONS_MAX} operations");
     let mask = |filter: &dyn Fn(&Operation) -> bool| {
         let chosen = operations.iter().enumerate().filter(|(_, operation)| filter(operation));
         chosen.fold(0_u128, |mask, (number, _)| mask | 1 << number)

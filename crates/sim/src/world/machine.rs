@@ -139,7 +139,7 @@ impl Machine {
 
     /// Returns the directory of a random disk.
     pub(super) fn pick_disk(&self, dice: &Dice) -> PathBuf {
-        disk_path(usize::try_from(dice.below(self.disk_count as u64)).expect("below a length"))
+        disk_path(usize::try_from(dice.below(self.disk_count as u64)).expect("an index fits"))
     }
 
     /// Makes every worker of the disk at `path` pause for `span` each time.
@@ -233,7 +233,7 @@ impl Machine {
         let error = self.run().await;
         // Errors caused by a power cut are expected.
         if !self.files().has_crashed() {
-            tracing::warn!(%error, machine = self.name, "a node gives up");
+            tracing::warn!(%error, machine = self.name, "node stopped with an error");
             *self.given_up.lock() = Some((turmoil::sim_elapsed().unwrap_or_default(), error.to_string()));
         }
         std::future::pending().await

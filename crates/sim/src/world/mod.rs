@@ -229,7 +229,7 @@ impl World {
                 };
                 let states = machines.iter().map(|machine| state(machine));
                 let states = states.collect::<String>();
-                return Err(Violation(format!("not whole though nothing fails any more: {states}")));
+                return Err(Violation(format!("the cluster has not recovered after all faults have ended: {states}")));
             }
             while sim.elapsed() < next_look {
                 step(sim, &machines)?;
@@ -252,7 +252,7 @@ fn agree(machines: &[Arc<Machine>]) -> Result<bool, Violation> {
     let (newest, hash) = states[0];
     let is_level = states.iter().all(|(applied, _)| *applied == newest);
     if is_level && states.iter().any(|(_, other)| *other != hash) {
-        return Err(Violation(format!("the nodes made different things of the entries up to {newest:?}")));
+        return Err(Violation(format!("the nodes' states diverge after applying the entries up to {newest:?}")));
     }
     Ok(is_level)
 }
@@ -271,7 +271,7 @@ fn run_steps<'a>(
     let until = sim.elapsed() + span;
     while !step(sim, machines)? {
         if until < sim.elapsed() {
-            return Err(Violation(format!("clients wait for {span:?} and longer")));
+            return Err(Violation(format!("the clients did not finish within {span:?}")));
         }
         between(sim);
     }
@@ -287,7 +287,7 @@ fn step(sim: &mut turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> Result<bool, V
         clock::EPOCH_MILLIS + u64::try_from(sim.elapsed().as_millis()).expect("simulations are short") + ERROR_MILLIS;
     for machine in machines {
         if machine.node().is_some_and(|node| latest < node.cluster.proven_time().0) {
-            return Err(Violation(format!("{} takes a time for proven that has not come", machine.name)));
+            return Err(Violation(format!("the confirmed time of {} is in the future", machine.name)));
         }
         if machine.given_up().is_some_and(|(at, _)| at + RESTART_PAUSE < sim.elapsed()) {
             sim.crash(machine.name.as_str());

@@ -18,7 +18,7 @@ const ALL: usize = 100_000;
 /// Checks the invariant on the node's latest state. Read errors from failing disks are ignored.
 pub(super) fn check(node: &Node) -> Result<(), Violation> {
     if node.maintenance.reclaimer().is_faulty() {
-        return Err(Violation("a walk has overlooked a name".to_owned()));
+        return Err(Violation("a garbage collection scan missed a reference".to_owned()));
     }
     match find_fault(node.cluster.engine().view().as_ref()) {
         Ok(Some(fault)) => Err(Violation(fault)),
@@ -37,10 +37,10 @@ fn find_fault(view: &dyn View) -> meta::Result<Option<String>> {
     let may_be_unnamed = query::unnamed_since(view)?.is_some() || !query::draining_buckets(view, 1)?.is_empty();
     for Segment { write_id, .. } in query::segments(view, None, ALL)? {
         if named.remove(&write_id).is_none() && !may_be_unnamed {
-            return Ok(Some("a write without a name stays for ever".to_owned()));
+            return Ok(Some("an unreferenced write is never retired".to_owned()));
         }
     }
-    Ok(named.pop_first().map(|(_, bucket)| format!("a write is retired that {bucket} names")))
+    Ok(named.pop_first().map(|(_, bucket)| format!("a retired write is still referenced by {bucket}")))
 }
 
 fn of_objects(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<WriteId>> {

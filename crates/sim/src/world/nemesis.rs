@@ -108,7 +108,7 @@ impl Nemesis {
         if let Some(what) = self.network.relent(sim) {
             self.note(now, &what);
         }
-        self.note(now, "nothing goes wrong any more");
+        self.note(now, "all faults have ended");
     }
 
     /// Returns whether another disk fault is tolerable. All machines must be repaired since `moment` and have mirrored
@@ -125,7 +125,7 @@ impl Nemesis {
     }
 
     fn harm_disk(&mut self, now: Duration) {
-        let number = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("below a length");
+        let number = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits");
         let machine = &self.machines[number];
         let path = machine.pick_disk(&self.dice);
         let harm = self.dice.pick(&[
@@ -179,7 +179,7 @@ impl Nemesis {
             Trouble::Missing => files.reattach(&path),
             Trouble::Replaced => files.mount(&path),
         }
-        self.note(now, &format!("no more {harm:?} on {} of {}", path.display(), machine.name));
+        self.note(now, &format!("{harm:?} has ended on {} of {}", path.display(), machine.name));
     }
 
     fn note(&self, now: Duration, what: &str) {

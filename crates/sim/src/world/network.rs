@@ -130,7 +130,7 @@ impl NetworkNemesis {
             }
             State::Usurped(_) => {
                 part(sim, &self.machines, &[]);
-                Some("all reach each other".to_owned())
+                Some("the network partition has ended".to_owned())
             }
             State::Fine { .. } => None,
         }
@@ -162,7 +162,7 @@ impl NetworkNemesis {
     }
 
     fn pick(&self) -> usize {
-        usize::try_from(self.dice.below(self.machines.len() as u64)).expect("below a length")
+        usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits")
     }
 
     fn names(&self, machines: &BTreeSet<usize>) -> String {

@@ -19,7 +19,7 @@ const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
 /// Bootstraps the cluster on the first machine, and joins the others to it.
 pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
-    let (first, others) = machines.split_first().expect("a world has a machine");
+    let (first, others) = machines.split_first().expect("a simulation run has at least one machine");
     if others.is_empty() {
         first.take_role(Role::Alone);
         return Ok(());
@@ -27,7 +27,7 @@ pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
     first.take_role(Role::Member(Entry::Init));
     wait_for(first).await;
     let token = first.door.visit(async |node| node.cluster.create_join_token(TOKEN_SPAN).await);
-    let token = token.await.map_err(|missed| format!("no token: {missed:?}"))??;
+    let token = token.await.map_err(|missed| format!("cannot create a join token: {missed:?}"))??;
     for machine in others {
         machine.take_role(Role::Member(Entry::Join { seeds: vec![first.address()], token: token.clone() }));
         wait_for(machine).await;
@@ -37,7 +37,7 @@ pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
     Ok(())
 }
 
-#[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
+#[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
 async fn wait_for(machine: &Machine) {
     while machine.node().is_none() {
         tokio::time::sleep(LOOK_PAUSE).await;
@@ -52,7 +52,7 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
+    #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     pub(super) async fn work(self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
             tokio::time::sleep(self.dice.millis(1000, 6000)).await;
@@ -71,7 +71,7 @@ impl Operator {
     /// Runs `command` on a random machine, for `disk` or a random disk. Returns the disk's id, or the error.
     async fn order(&self, disk: Option<String>, command: DiskCommand) -> Result<String, Option<cluster::Error>> {
         let machine = self.dice.below(self.machines.len() as u64);
-        let machine = &self.machines[usize::try_from(machine).expect("below a length")];
+        let machine = &self.machines[usize::try_from(machine).expect("an index fits")];
         let drawn = self.dice.below(u64::MAX);
         let ordered = machine.door.visit(move |node| async move {
             let disk = match disk {
@@ -98,7 +98,7 @@ pub(super) struct Upgrader {
 }
 
 impl Upgrader {
-    #[expect(clippy::disallowed_methods, reason = "tokio's time is the simulation's")]
+    #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     pub(super) async fn work(self, until: Duration, seed: u64) -> Result<(), Violation> {
         let dice = Dice::new(seed);
         // Some upgrades are never finished, so the cluster keeps running mixed releases.
@@ -108,10 +108,12 @@ impl Upgrader {
         tokio::time::sleep(dice.millis(500, 3000)).await;
         while turmoil::elapsed() < until {
             self.upgrading.begin_to_finish();
-            let machine = usize::try_from(dice.below(self.machines.len() as u64)).expect("below a length");
+            let machine = usize::try_from(dice.below(self.machines.len() as u64)).expect("an index fits");
             let ordered = self.machines[machine].door.visit(|node| async move { node.cluster.finish_upgrade().await });
             if let Ok(Ok(upgrade)) = ordered.await {
-                self.history.lock().note(turmoil::elapsed(), &format!("the data has level {}", upgrade.level));
+                self.history
+                    .lock()
+                    .note(turmoil::elapsed(), &format!("the cluster is at feature level {}", upgrade.level));
                 return Ok(());
             }
             tokio::time::sleep(dice.millis(200, 2000)).await;

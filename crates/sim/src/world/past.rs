@@ -87,11 +87,11 @@ impl Historian {
     ///
     /// Returns [`Violation`] if a snapshot has changed, or if a snapshot or unreferenced data remains at `deadline`.
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
-        let late = |what: &str| Violation(format!("{what} though nothing fails any more"));
+        let late = |what: &str| Violation(format!("{what} after all faults have ended"));
         while !self.kept.lock().is_empty() {
             while !self.look_into(0).await? {
                 if deadline < turmoil::elapsed() {
-                    return Err(late("a snapshot stays unreadable"));
+                    return Err(late("a snapshot is still unreadable"));
                 }
                 sleep(PAUSE).await;
             }
@@ -103,7 +103,7 @@ impl Historian {
         self.copyist.look(deadline).await?;
         while !self.is_clean().await? {
             if deadline < turmoil::elapsed() {
-                return Err(late("what nothing names stays"));
+                return Err(late("unreferenced data remains"));
             }
             sleep(PAUSE).await;
         }
@@ -111,7 +111,7 @@ impl Historian {
     }
 
     fn any_of(&self, count: usize) -> usize {
-        usize::try_from(self.dice.below(count as u64)).expect("below a length")
+        usize::try_from(self.dice.below(count as u64)).expect("an index fits")
     }
 
     fn note(&self, what: &str) {
@@ -178,7 +178,7 @@ impl Historian {
         let Some((name, Some(content))) = known else { return Ok(true) };
         let Some(listed) = self.list(&name).await? else { return Ok(false) };
         if listed != content {
-            return Err(Violation(format!("{name} had {content:?}, and has {listed:?}")));
+            return Err(Violation(format!("{name} has changed from {content:?} to {listed:?}")));
         }
         for (key, version) in content {
             let (bucket, owned) = (name.clone(), key.clone());
@@ -186,16 +186,19 @@ impl Historian {
                 Some(Ok((_, body))) => {
                     let (written, _) = self.history.lock().written(&key, version);
                     if written.content() != body {
-                        return Err(Violation(format!("{key} in {name}: {} bytes are not {written:?}", body.len())));
+                        return Err(Violation(format!(
+                            "{key} in {name}: the {} bytes read do not match {written:?}",
+                            body.len()
+                        )));
                     }
                 }
                 Some(Err(Error::NoSuchKey | Error::NoSuchBucket)) => {
-                    return Err(Violation(format!("{key} is gone from {name}")));
+                    return Err(Violation(format!("{key} is missing from {name}")));
                 }
                 Some(Err(_)) | None => return Ok(false),
             }
         }
-        self.note(&format!("{name} is as it was"));
+        self.note(&format!("{name} is unchanged"));
         Ok(true)
     }
 

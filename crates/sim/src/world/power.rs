@@ -138,7 +138,7 @@ impl PowerNemesis {
 
     /// Picks a machine to stop, preferring the leader half of the time.
     fn pick_machine(&self) -> usize {
-        let any = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("below a length");
+        let any = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits");
         let wants_leader = self.dice.below(2) == 0;
         let leader = self.machines.iter().position(|machine| machine.is_leader());
         leader.filter(|_| wants_leader).unwrap_or(any)
@@ -157,7 +157,10 @@ impl PowerNemesis {
 
     fn start(&self, sim: &mut turmoil::Sim<'_>, network: &mut NetworkNemesis, number: usize) {
         let machine = &self.machines[number];
-        self.note(sim.elapsed(), &format!("{} starts, reaching level {}", machine.name, machine.release().highest));
+        self.note(
+            sim.elapsed(),
+            &format!("{} starts, supporting feature level {}", machine.name, machine.release().highest),
+        );
         if 1 < self.machines.len() && self.dice.below(4) == 0 {
             machine.move_away(&self.machines);
             self.note(sim.elapsed(), &format!("{} is at {}", machine.name, machine.address()));

@@ -88,7 +88,7 @@ impl OldStore {
     async fn answer(&self, millis_max: u64) -> Result<()> {
         sleep(self.dice.millis(1, millis_max)).await;
         if self.dice.below(60) == 0 && turmoil::sim_elapsed().is_some_and(|elapsed| elapsed < FAILING_SPAN) {
-            Err(Error::OldStore("it is away".to_owned()))
+            Err(Error::OldStore("simulated outage".to_owned()))
         } else {
             Ok(())
         }
@@ -172,7 +172,7 @@ pub(super) async fn end(machines: Arc<Vec<Arc<Machine>>>, deadline: Duration) ->
             break;
         }
         if deadline < turmoil::elapsed() {
-            return Err(Violation("the shadow does not end though nothing fails any more".to_owned()));
+            return Err(Violation("the migration has not finished after all faults have ended".to_owned()));
         }
         sleep(PAUSE).await;
     }

@@ -110,7 +110,11 @@ async fn check(machines: &[Arc<Machine>], answer: Answer) -> Result<(), Violatio
     }
     loop {
         match machines[0].door.visit(|node| async move { read(&node.store, BUCKET, KEY).await }).await {
-            Ok(Ok(_)) => return Err(Violation("an object is stored that was refused for want of space".to_owned())),
+            Ok(Ok(_)) => {
+                return Err(Violation(
+                    "an object is stored although its write was rejected for lack of space".to_owned(),
+                ));
+            }
             Ok(Err(Error::NoSuchKey)) => return Ok(()),
             _ => sleep(LOOK_PERIOD).await,
         }

@@ -32,7 +32,7 @@ impl Usurpation {
     /// Partitions the leader and one other machine from the rest. Returns `None` if there is no leader.
     pub(super) fn begin(sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>], dice: &Dice) -> Option<Self> {
         let leader = machines.iter().position(|machine| machine.is_leader())?;
-        let step = 1 + usize::try_from(dice.below(machines.len() as u64 - 1)).expect("below a length");
+        let step = 1 + usize::try_from(dice.below(machines.len() as u64 - 1)).expect("an index fits");
         let heir = (leader + step) % machines.len();
         part(sim, machines, &[leader, heir]);
         Some(Self { leader, companion: heir, has_usurper: false, heir_waits: None, until: sim.elapsed() + PATIENCE })
@@ -66,7 +66,7 @@ impl Usurpation {
 
     /// Describes the current partition.
     pub(super) fn describe(&self, machines: &[Arc<Machine>]) -> String {
-        format!("{} and {} are alone", machines[self.leader].name, machines[self.companion].name)
+        format!("{} and {} are isolated", machines[self.leader].name, machines[self.companion].name)
     }
 }
 

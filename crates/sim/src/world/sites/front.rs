@@ -53,7 +53,7 @@ impl Front {
 
     /// Returns the replication service of the running node.
     pub(super) fn sites(&self) -> Arc<Sites> {
-        self.sites.lock().clone().expect("it is there before the door opens")
+        self.sites.lock().clone().expect("the service is set before requests are accepted")
     }
 
     /// Starts the listener and the replication tasks, which run until the machine stops.

@@ -53,7 +53,7 @@ struct Sides {
 
 impl Sides {
     fn front(&self, side: usize) -> Arc<Front> {
-        self.machines[side].front.get().expect("both machines have one").clone()
+        self.machines[side].front.get().expect("both machines have a front end").clone()
     }
 
     fn note(&self, now: Duration, what: &str) {

@@ -88,6 +88,6 @@ impl Nemesis {
         watch.gone_with_disks.extend(only_there);
         // The side's contents are unknown until it runs again.
         watch.forget(side);
-        format!("side {side} gets old disks")
+        format!("side {side} is restored from an old disk image")
     }
 }

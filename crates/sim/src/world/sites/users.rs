@@ -30,7 +30,7 @@ const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 const FLAG: &str = "flag";
 /// How long a user waits for a replication pass to race with.
 const RACE_PATIENCE: Duration = Duration::from_millis(1500);
-const UNANSWERED: &str = "no answer";
+const UNANSWERED: &str = "no response";
 /// Timeout for a status request during the workload.
 const STATUS_PATIENCE: Duration = Duration::from_millis(300);
 
@@ -87,7 +87,7 @@ impl Users {
         });
         match begun.await {
             Ok(Ok(())) => self.settle(Duration::from_secs(60)).await,
-            failed => Err(Violation(format!("the replication does not begin: {failed:?}"))),
+            failed => Err(Violation(format!("the replication does not start: {failed:?}"))),
         }
     }
 
@@ -131,7 +131,7 @@ impl Users {
             return Err(Violation(format!("{lost} is lost on both sides")));
         }
         if let Some(back) = (&(&there & &told.ended) - &told.tagged).first().filter(|_| !has_lost_base) {
-            return Err(Violation(format!("{back} has come back")));
+            return Err(Violation(format!("{back} has reappeared after its deletion")));
         }
         drop((told, watch));
         self.agreed_flag().map(drop)
@@ -144,7 +144,7 @@ impl Users {
                 return Ok(());
             }
             if deadline < turmoil::elapsed() {
-                return Err(Violation(format!("the sides do not become the same: {status:?}")));
+                return Err(Violation(format!("the sides do not converge: {status:?}")));
             }
             sleep(LOOK_PERIOD).await;
         }
@@ -165,9 +165,9 @@ impl Users {
             home.iter().any(|it| site.contains(it) && count.is_none_or(|count| count == it.len() as u64))
         };
         match status {
-            Some(status) if status.state == TargetState::Proven && !is_true(&status) => {
-                Err(Violation(format!("the status says more than is true: {status:?}, of {home:?} and {site:?}")))
-            }
+            Some(status) if status.state == TargetState::Proven && !is_true(&status) => Err(Violation(format!(
+                "the status is `proven`, but does not match the data: {status:?}, for {home:?} and {site:?}"
+            ))),
             status => Ok(status),
         }
     }
@@ -178,7 +178,11 @@ impl Users {
         let key = self.dice.pick(&KEYS);
         self.put(1 - side, key).await?;
         sleep(Duration::from_millis(2)).await;
-        let sent = self.versions(1 - side).into_iter().find(|version| version.key == key).ok_or("it is gone")?;
+        let sent = self
+            .versions(1 - side)
+            .into_iter()
+            .find(|version| version.key == key)
+            .ok_or("the version no longer exists")?;
         let (until, round) = (turmoil::elapsed() + RACE_PATIENCE, self.sides.watch.lock().rounds[side]);
         let is_early = self.sides.mode == Mode::LastWriterWins && self.dice.below(2) == 0;
         while turmoil::elapsed() < until {
@@ -195,7 +199,7 @@ impl Users {
             }
             sleep(Duration::from_millis(1)).await;
         }
-        Err("it has not arrived".to_owned())
+        Err("the version was not replicated in time".to_owned())
     }
 
     async fn put(&self, side: usize, key: &'static str) -> Outcome<()> {
@@ -261,7 +265,7 @@ impl Users {
         let is_sure = self.sides.mode != Mode::OneWay && !self.sides.has_lost_base.load(Ordering::Relaxed);
         match (&agreed, &self.told.lock().flag) {
             (Some(shown), Some(set)) if shown != set && is_sure => {
-                Err(Violation(format!("a tag was {set}, and is undone")))
+                Err(Violation(format!("a tag was set to {set}, but the change was reverted")))
             }
             _ => Ok(agreed),
         }
@@ -283,7 +287,7 @@ impl Users {
                 Ok((etag, _)) => drop(losers.insert(etag.to_string())),
                 Err(_) if version.is_some() || self.sides.mode == Mode::Versioned => {}
                 Err(_) if self.sides.has_lost_base.load(Ordering::Relaxed) => {}
-                Err(error) => return Err(Violation(format!("what has lost a conflict is not kept: {error}"))),
+                Err(error) => return Err(Violation(format!("the losing version of a conflict was not kept: {error}"))),
             }
         }
         Ok(losers)
@@ -306,7 +310,7 @@ impl Users {
     fn any_version(&self, side: usize) -> Outcome<Version> {
         let versions = Vec::from_iter(self.versions(side).into_iter().filter(|version| version.key != FLAG));
         if versions.is_empty() {
-            Err("nothing is there".to_owned())
+            Err("no version exists".to_owned())
         } else {
             Ok(self.dice.pick(&Vec::from_iter(&versions)).clone())
         }
