@@ -1,15 +1,15 @@
-//! Accounts: each owns buckets, and has a root user and users of its own.
+//! Accounts. Each account owns buckets and has its own root user and users.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// An account that is to be made.
+/// A request to create an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewAccount {
-    /// Its name, which no other account has.
+    /// The account name, which must be unique.
     pub name: String,
-    /// Its mail address, by which access control lists may name it.
+    /// The email address, by which ACLs can refer to the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email: Option<String>,
 }
@@ -17,31 +17,31 @@ pub struct NewAccount {
 /// An account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Account {
-    /// Twelve digits, by which policies name it.
+    /// The 12-digit id by which policies refer to the account.
     pub account_id: String,
-    /// 64 hexadecimal digits, by which access control lists name it.
+    /// The id of 64 hexadecimal digits by which ACLs refer to the account.
     pub canonical_id: String,
-    /// When it was made, in milliseconds since 1970.
+    /// The creation time, in milliseconds since the Unix epoch.
     pub created: u64,
-    /// Its mail address.
+    /// The email address.
     pub email: Option<String>,
-    /// Its name.
+    /// The account name.
     pub name: String,
 }
 
-/// An account that was just made. Nobody can ask for its secret key again.
+/// A newly created account. Its secret key cannot be retrieved again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CreatedAccount {
-    /// The access key of its root user.
+    /// The access key of the account's root user.
     pub access_key: String,
     /// The account.
     #[serde(flatten)]
     pub account: Account,
-    /// The secret key of its root user.
+    /// The secret key of the account's root user.
     pub secret_key: String,
 }
 
-/// All accounts but the cluster's own.
+/// All accounts except the cluster's own account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Accounts {
     /// The accounts.
@@ -51,6 +51,6 @@ pub struct Accounts {
 /// The account that was changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedAccount {
-    /// Its name.
+    /// The account name.
     pub account: String,
 }

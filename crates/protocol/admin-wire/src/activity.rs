@@ -1,61 +1,62 @@
-//! What a node has seen since its start, and the certificates that it shows. Times are in milliseconds since 1970.
+//! The recent activity of a node, and its TLS certificates. Timestamps are in milliseconds since the Unix epoch.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The requests of one node in the last hour, and how the cluster fills.
+/// The requests of one node in the last hour, and the growth of the cluster's used space.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Activity {
-    /// The node.
+    /// The node number.
     pub node: u64,
-    /// The whole hour.
+    /// The totals of the last hour.
     pub hour: Requests,
-    /// Its minutes, at most 60. The last one is under way.
+    /// The totals of each minute, at most 60. The last entry is the current, incomplete minute.
     pub minutes: Vec<Requests>,
-    /// Nothing until the node has seen all disks for ten minutes.
+    /// The growth of the used space. Null until the node has observed all disks for ten minutes.
     pub growth: Option<Growth>,
 }
 
-/// The requests that ended in some time.
+/// Statistics of the requests that completed in a period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Requests {
-    /// All of them.
+    /// The total number of requests.
     pub count: u64,
-    /// Those answered with 4xx.
+    /// The number of requests with a 4xx response.
     pub refused: u64,
-    /// Those answered with 5xx.
+    /// The number of requests with a 5xx response.
     pub failed: u64,
-    /// The 99th percentile of the time from the end of a request to the first byte of its answer, from a histogram.
+    /// The 99th percentile of the time from the end of a request to the first byte of its response, estimated from a
+    /// histogram.
     pub p99_milliseconds: Option<f64>,
 }
 
-/// How what the cluster stores has grown.
+/// The growth of the cluster's used space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Growth {
-    /// For how long it was measured: seven days at most.
+    /// The length of the measurement period, at most seven days.
     pub measured_seconds: u64,
-    /// Zero if it has shrunk.
+    /// The average growth per day. Zero if the used space has decreased.
     pub bytes_per_day: u64,
-    /// At that rate; nothing if it does not grow.
+    /// The number of days until the cluster is full at this rate. Null if the used space is not growing.
     pub days_until_full: Option<u64>,
 }
 
-/// The certificates that a node shows its clients.
+/// The TLS certificates that a node presents to clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Certificates {
-    /// None without TLS.
+    /// The certificates. Empty if TLS is not enabled.
     pub certificates: Vec<Certificate>,
 }
 
-/// One certificate.
+/// A TLS certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Certificate {
-    /// The DNS names that it is for, or else its common name.
+    /// The DNS names of the certificate, or its common name if it has none.
     pub names: Vec<String>,
-    /// When a third of its time is left.
+    /// The time at which a third of the validity period remains, in milliseconds since the Unix epoch.
     pub renewal_due: u64,
-    /// When it expires.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub expires: u64,
-    /// Whether the node renews it by ACME. Others are read from files.
+    /// Whether the node renews the certificate through ACME. Other certificates are read from files.
     pub acme: bool,
 }

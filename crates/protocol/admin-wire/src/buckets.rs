@@ -1,70 +1,70 @@
-//! What buckets hold, and may hold.
+//! Bucket usage and quotas.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// How much a bucket is to hold at most. Both limits are set together: one that is left out is removed.
+/// The quota to set on a bucket. Both limits are set together, so an omitted limit is removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewQuota {
-    /// Bytes of all versions of its objects.
+    /// The maximum size of all object versions, in bytes.
     #[serde(default)]
     pub bytes: Option<u64>,
-    /// Objects, each key once.
+    /// The maximum number of objects, counting each key once.
     #[serde(default)]
     pub objects: Option<u64>,
 }
 
-/// What a bucket may hold, and what it holds.
+/// The quota and usage of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BucketQuota {
-    /// Its name.
+    /// The bucket name.
     pub bucket: String,
-    /// How much it may hold.
+    /// The quota of the bucket.
     pub quota: Quota,
-    /// How much it holds.
+    /// The usage of the bucket.
     pub usage: Usage,
 }
 
-/// All buckets.
+/// A list of buckets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Buckets {
-    /// These, in the order of their names.
+    /// The buckets, ordered by name.
     pub buckets: Vec<ListedBucket>,
 }
 
-/// One bucket.
+/// A bucket in a listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ListedBucket {
-    /// Its name.
+    /// The bucket name.
     pub bucket: String,
-    /// When it was made, in milliseconds since 1970.
+    /// The creation time, in milliseconds since the Unix epoch.
     pub created: u64,
-    /// The canonical id of the account that owns it.
+    /// The canonical id of the account that owns the bucket.
     pub owner: String,
-    /// Whether its policy or ACL lets the public in. Told only where a `limit` was asked for.
+    /// Whether the bucket's policy or ACL allows public access. Present only if the request has a `limit`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<bool>,
-    /// How much it may hold.
+    /// The quota of the bucket.
     pub quota: Quota,
-    /// How much it holds.
+    /// The usage of the bucket.
     pub usage: Usage,
 }
 
-/// How much a bucket may hold.
+/// The quota of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Quota {
-    /// Bytes of all versions of its objects; nothing where they are not limited.
+    /// The maximum size of all object versions, in bytes. Null if unlimited.
     pub bytes: Option<u64>,
-    /// Objects, each key once; nothing where they are not limited.
+    /// The maximum number of objects, counting each key once. Null if unlimited.
     pub objects: Option<u64>,
 }
 
-/// How much a bucket holds.
+/// The usage of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Usage {
-    /// Bytes of all versions of its objects.
+    /// The size of all object versions, in bytes.
     pub bytes: u64,
-    /// Objects, each key once.
+    /// The number of objects, counting each key once.
     pub objects: u64,
 }

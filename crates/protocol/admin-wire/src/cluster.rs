@@ -1,4 +1,4 @@
-//! The cluster as a whole: its nodes, its disks, and what they hold.
+//! Cluster-wide status: nodes, disks and capacity.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -6,82 +6,83 @@ use utoipa::ToSchema;
 use crate::words::words;
 use crate::work::{Progress, Unreadable};
 
-/// The cluster at one moment.
+/// The state of the cluster at one point in time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Overview {
-    /// Identity of the cluster, in hexadecimal.
+    /// The cluster id, in hexadecimal.
     pub cluster: String,
-    /// What data is kept as: data and parity shards, such as `4+2`.
+    /// The erasure coding profile, as data and parity shards, such as `4+2`.
     pub profile: String,
-    /// How it stands, and what may still be lost. Nothing from release 0.1.
+    /// The health status and the remaining fault tolerance. Not reported by release 0.1.
     pub verdict: Option<Verdict>,
-    /// Bytes of objects that it holds and takes, without parity. Nothing from release 0.1.
+    /// The used and available space for objects, excluding parity. Not reported by release 0.1.
     pub capacity: Option<Capacity>,
-    /// What may be lost next, as a phrase.
+    /// The largest further failure that is tolerated, as a phrase.
     pub survives: String,
-    /// The node that answers.
+    /// The responding node.
     pub answered_by: u64,
-    /// The node that leads.
+    /// The current leader.
     pub leader: Option<u64>,
-    /// The nodes.
+    /// All nodes.
     pub nodes: Vec<Node>,
-    /// The disks.
+    /// All disks.
     pub disks: Vec<Disk>,
-    /// Placement groups.
+    /// The number of placement groups.
     pub groups: u64,
-    /// Slots whose shards are being copied to another disk.
+    /// The number of slots whose shards are being copied to another disk.
     pub slots_moving: u64,
-    /// Slots whose shards are being rebuilt.
+    /// The number of slots whose shards are being rebuilt.
     pub slots_rebuilding: u64,
-    /// Slots that no disk holds.
+    /// The number of slots that are not assigned to a disk.
     pub slots_vacant: u64,
-    /// How much of the time nothing has confirmed yet, for which what is due waits. Nothing while too few nodes say
-    /// what time it is, and from release 0.1.
+    /// The lag of confirmed time behind the current time, which delays expiry. Null while too few nodes report their
+    /// clocks. Not reported by release 0.1.
     pub unproven_seconds: Option<u64>,
-    /// Objects that lack more shards than their parity. Nothing if none are known.
+    /// Objects that lack more shards than their parity. Null if none are known.
     pub unreadable: Option<Unreadable>,
-    /// What is repaired and rebuilt.
+    /// The progress of repair and rebuilding.
     pub heal: Progress,
-    /// What is moved to where it belongs.
+    /// The progress of rebalancing.
     pub rebalance: Progress,
-    /// Nodes that did not say how their work stands.
+    /// The nodes that did not report the status of their background work.
     pub silent_nodes: Vec<u64>,
 }
 
 impl Overview {
-    /// Whether repair has done all that it can, and only lost objects keep it from completing.
+    /// Returns whether repair has finished all possible work, and only lost objects keep it from completing.
     pub fn is_repair_blocked_by_loss(&self) -> bool {
         let is_lost = self.unreadable.as_ref().is_some_and(|unreadable| unreadable.lost);
         is_lost && self.heal.left.is_some_and(|left| left.shards == 0)
     }
 }
 
-/// How the cluster stands at this moment, as the node that answers sees it.
+/// The current health status of the cluster, as seen by the responding node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Verdict {
-    /// In a word.
+    /// The health state.
     pub state: VerdictState,
-    /// In a sentence for people.
+    /// A human-readable summary.
     pub sentence: String,
-    /// What is missing, as phrases.
+    /// The missing components, as phrases.
     pub missing: Vec<String>,
-    /// Replication and notification targets that fail, and backups that are overdue, as phrases.
+    /// Failing replication, failing notification targets and overdue backups, as phrases.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// What may be lost while all objects can be read. Nothing when some cannot be.
+    /// The further losses that are tolerated while all objects remain readable. Null if some objects cannot be read.
     pub reads: Option<Losses>,
-    /// What may be lost while new objects are taken, at least. Nothing when those over 16 KiB are not.
+    /// The further losses that are tolerated, at a minimum, while new objects remain writable. Null if objects over 16
+    /// KiB cannot be written.
     pub writes: Option<Losses>,
 }
 
 words! {
-    /// How the cluster stands, from best to worst.
+    /// The health state of the cluster, ordered from best to worst.
     VerdictState {
-        /// Everything is there.
+        /// Nothing is missing or failing.
         Healthy = "healthy",
-        /// Something is missing or fails, and more may be lost.
+        /// A component is missing or failing, but further losses are tolerated.
         Degraded = "degraded",
-        /// Everything is served, and the next disk that fails takes objects along.
+        /// All requests are served, but the next disk failure loses objects.
         AtRisk = "at-risk",
         /// Objects over 16 KiB cannot be written.
         Unwritable = "unwritable",
@@ -92,195 +93,195 @@ words! {
     }
 }
 
-/// How many of each may be lost, whichever they are.
+/// The number of disks, nodes or racks whose loss is tolerated, in the worst case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Losses {
-    /// Disks; directories on one file system are one.
+    /// The number of disks. Directories on the same file system count as one disk.
     pub disks: u64,
-    /// Nodes.
+    /// The number of nodes.
     pub nodes: u64,
-    /// Racks.
+    /// The number of racks.
     pub racks: u64,
 }
 
-/// How much the cluster holds, and how much fits on the disks that answer. A file system that several directories
-/// are on counts once.
+/// The used space of the cluster, and the available space on the disks that respond. A file system that contains
+/// several directories is counted once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Capacity {
-    /// The stored bytes: all versions, uploaded parts, and the data that only snapshots keep.
+    /// The stored bytes: all versions, uploaded parts, and the data that only snapshots retain.
     pub used: u64,
-    /// What still fits, in bytes.
+    /// The space still available for objects, in bytes.
     pub available: u64,
 }
 
-/// One node.
+/// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Node {
-    /// Its number.
+    /// The node number.
     pub id: u64,
-    /// Where other nodes reach it.
+    /// The address at which other nodes connect to this node.
     pub address: String,
-    /// Its rack; empty without one.
+    /// The rack of the node. Empty if none is set.
     pub rack: String,
-    /// It votes; others follow.
+    /// Whether the node is a voter. Other nodes follow the log without voting.
     pub votes: bool,
-    /// How it is.
+    /// The state of the node.
     pub state: NodeState,
-    /// How far its clock is ahead of that of most nodes. Nothing while it does not say, or shares its machine with
-    /// another, and from release 0.1.
+    /// The amount by which the node's clock is ahead of the majority of the nodes. Null if the node does not respond or
+    /// shares its machine with another node. Not reported by release 0.1.
     pub clock_offset_seconds: Option<i64>,
 }
 
 words! {
-    /// How a node is, as the node that answers sees it.
+    /// The state of a node, as seen by the responding node.
     NodeState {
-        /// It answers.
+        /// The node responds.
         Up = "up",
-        /// It does not answer.
+        /// The node does not respond.
         Down = "down",
-        /// It leaves for good once its disks are empty.
+        /// The node leaves the cluster permanently once its disks are empty.
         Leaving = "leaving",
     }
 }
 
-/// One disk.
+/// A disk of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Disk {
-    /// Its identity, in hexadecimal.
+    /// The disk id, in hexadecimal.
     pub id: String,
-    /// Its node.
+    /// The node that has the disk.
     pub node: u64,
-    /// Its directory there. Bytes that are not UTF-8 are replaced.
+    /// The directory of the disk on its node. Bytes that are not valid UTF-8 are replaced.
     pub path: String,
-    /// How it is.
+    /// The state of the disk.
     pub state: DiskState,
-    /// It takes no new shards for want of space.
+    /// Whether the disk is too full to accept new shards.
     pub full: bool,
-    /// Its share of the data relative to other disks: gibibytes when it joined.
+    /// The disk's share of the data relative to other disks: its size in GiB when it joined.
     pub weight: u64,
-    /// Slots that it holds, or is being given.
+    /// The number of slots that the disk holds or is receiving.
     pub slots: u64,
 }
 
 words! {
-    /// How a disk is.
+    /// The state of a disk.
     DiskState {
-        /// It is in service.
+        /// The disk is in service.
         In = "in",
-        /// It did not answer just now.
+        /// The disk recently failed to respond.
         Suspect = "suspect",
-        /// Its node does not find it.
+        /// The node cannot find the disk.
         Absent = "absent",
-        /// An operator has taken it offline.
+        /// An operator has taken the disk offline.
         Offline = "offline",
-        /// What it holds is being moved elsewhere.
+        /// The disk's shards are being moved to other disks.
         Draining = "draining",
-        /// It is drained, and can be removed.
+        /// The disk is drained and can be removed.
         Empty = "empty",
-        /// It is declared lost: others take over what it held.
+        /// The disk is declared lost. Its shards are rebuilt on other disks.
         Out = "out",
-        /// It is used no more.
+        /// The disk is no longer used.
         Removed = "removed",
     }
 }
 
-/// The placement table: which disks hold the shards of each group.
+/// The placement table, which assigns the shards of each placement group to disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Table {
-    /// Its version.
+    /// The version of the table.
     pub version: u32,
-    /// What data is kept as: data and parity shards, such as `4+2`.
+    /// The erasure coding profile, as data and parity shards, such as `4+2`.
     pub profile: String,
-    /// The groups in order of their numbers.
+    /// The placement groups, ordered by number.
     pub groups: Vec<Group>,
 }
 
-/// One group.
+/// A placement group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Group {
-    /// Its number.
+    /// The group number.
     pub group: u32,
-    /// Version of the table at its last change.
+    /// The table version in which the group last changed.
     pub epoch: u32,
-    /// Its slots by shard index.
+    /// The slots of the group, ordered by shard index.
     pub slots: Vec<Slot>,
 }
 
-/// One slot.
+/// A slot of a placement group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Slot {
-    /// How it is.
+    /// The state of the slot.
     pub state: SlotState,
-    /// The disk that takes new shards, in hexadecimal.
+    /// The id of the disk that receives new shards, in hexadecimal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<String>,
-    /// While it moves, the disk that has the older shards.
+    /// The id of the disk that has the older shards, while the slot is being moved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
 }
 
 words! {
-    /// How a slot is.
+    /// The state of a slot.
     SlotState {
-        /// Its disk has all of its shards.
+        /// The assigned disk has all shards of the slot.
         Stable = "stable",
-        /// Its shards are being copied to another disk.
+        /// The shards are being copied to another disk.
         Moving = "moving",
-        /// Its shards are being rebuilt on its disk.
+        /// The shards are being rebuilt on the assigned disk.
         Rebuilding = "rebuilding",
-        /// No disk holds it.
+        /// The slot is not assigned to a disk.
         Vacant = "vacant",
     }
 }
 
-/// Whether clients would notice if a node were stopped now.
+/// The result of checking whether a node can be stopped now without affecting clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Safety {
-    /// The node.
+    /// The node number.
     pub node: u64,
-    /// Clients would notice nothing.
+    /// Whether the node can be stopped without affecting clients.
     pub safe: bool,
-    /// Why it would not be safe.
+    /// The reasons why stopping the node is unsafe.
     pub reasons: Vec<String>,
 }
 
-/// How far the upgrade of all nodes to another release is.
+/// The status of a rolling upgrade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Upgrade {
-    /// The level of the data.
+    /// The current feature level of the cluster.
     pub level: u16,
-    /// The highest that the release of the node reaches that answers.
+    /// The highest feature level that the responding node supports.
     pub highest: u16,
-    /// All nodes.
+    /// The supported feature level of each node.
     pub nodes: Vec<NodeReach>,
 }
 
-/// What the release of a node reaches.
+/// The feature level that the release of a node supports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeReach {
-    /// The node.
+    /// The node number.
     pub node: u64,
-    /// The highest level; nothing when it does not answer.
+    /// The highest supported feature level. Null if the node does not respond.
     pub highest: Option<u16>,
 }
 
-/// Where a server keeps the root credentials.
+/// The location of a server's root credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CredentialsFile {
-    /// The file, which the account that runs the server may read.
+    /// The path of the file, which is readable by the operating system user that runs the server.
     pub file: String,
 }
 
-/// What a scraper shows to read metrics that name buckets.
+/// A bearer token for scraping metrics that contain bucket names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MetricsToken {
-    /// The token, which holds until the root secret is changed.
+    /// The token. It is valid until the root secret is changed.
     pub token: String,
 }
 
-/// What a node shows to join the cluster.
+/// A token with which a node joins the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct JoinToken {
-    /// The token, which admits nodes for a day.
+    /// The token. It is valid for 24 hours.
     pub token: String,
 }

@@ -1,43 +1,43 @@
-//! Which disks and nodes there are.
+//! Changes to disks and nodes.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A directory that is to be a disk of a running node.
+/// A request to add a directory as a disk of a running node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewDisk {
-    /// The directory there, from the root: blank, missing, or a disk that was removed.
+    /// The absolute path on that node. The directory must be empty, not exist, or be a disk that was removed.
     pub directory: Directory,
 }
 
-/// A directory: a string, or an object with the hexadecimal digits of its bytes where they are not UTF-8.
+/// A directory path: a string, or an object with the path's bytes in hexadecimal if they are not valid UTF-8.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(try_from = "DirectoryText", into = "DirectoryText")]
 #[schema(value_type = DirectoryText)]
 pub struct Directory(Vec<u8>);
 
 impl Directory {
-    /// The directory whose name has these bytes.
+    /// Creates a directory path from its bytes.
     pub fn from_bytes(bytes: Vec<u8>) -> Self {
         Self(bytes)
     }
 
-    /// The bytes of its name.
+    /// Returns the bytes of the path.
     pub fn into_bytes(self) -> Vec<u8> {
         self.0
     }
 }
 
-/// A directory as JSON has it: a string, or, where its bytes are not UTF-8, an object with their hexadecimal digits.
+/// A directory path in JSON: a string, or an object with the path's bytes in hexadecimal if they are not valid UTF-8.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(untagged, expecting = "a directory is a string, or {\"hex\": DIGITS}")]
+#[serde(untagged, expecting = "a directory must be a string or {\"hex\": DIGITS}")]
 enum DirectoryText {
-    /// UTF-8, such as `/mnt/disk5`.
+    /// A UTF-8 path, such as `/mnt/disk5`.
     Text(String),
-    /// Any bytes.
+    /// A path of arbitrary bytes.
     Bytes {
-        /// Two hexadecimal digits a byte.
+        /// The path, as two hexadecimal digits per byte.
         hex: String,
     },
 }
@@ -65,14 +65,14 @@ impl From<Directory> for DirectoryText {
 /// The disk that was changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedDisk {
-    /// Its identity, in hexadecimal.
+    /// The disk id, in hexadecimal.
     pub disk: String,
 }
 
 /// The node that was changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedNode {
-    /// Its number.
+    /// The node number.
     pub node: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Identities that come from another store.
+//! Import of identities from another object store.
 
 use std::collections::BTreeSet;
 
@@ -7,70 +7,70 @@ use utoipa::ToSchema;
 
 use crate::words::words;
 
-/// One identity to make in the cluster's own account, whole or not at all.
+/// A request to create one identity atomically in the cluster's own account.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IdentityImport {
-    /// Its name; of a key, the access key.
+    /// The name of the identity. For an access key, this is the access key id.
     pub name: String,
-    /// What it is.
+    /// The type and definition of the identity.
     pub identity: Identity,
-    /// Only tell whether it is there.
+    /// Whether to only compare the identity with the existing one, without creating it.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// An identity. Policies and groups are given by name, and must be there.
+/// An identity. Policies and groups are referenced by name and must already exist.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Identity {
     /// A managed policy.
     Policy {
-        /// Its JSON text.
+        /// The policy document, as JSON text.
         document: String,
     },
     /// A group.
     Group {
-        /// Its policies.
+        /// The policies attached to the group.
         policies: BTreeSet<String>,
     },
     /// A user.
     User {
-        /// Its policies.
+        /// The policies attached to the user.
         policies: BTreeSet<String>,
-        /// Its groups.
+        /// The groups that the user belongs to.
         groups: BTreeSet<String>,
-        /// The policy that is its permissions boundary.
+        /// The policy that is the user's permissions boundary.
         boundary: Option<String>,
     },
     /// An access key.
     Key {
-        /// Whose it is.
+        /// The user that owns the key.
         user: String,
-        /// Its secret, which is sealed and never told.
+        /// The secret key. It is stored encrypted and never returned.
         secret_key: String,
-        /// Whether it counts.
+        /// Whether the key is active.
         active: bool,
-        /// When it ends, in milliseconds since 1970.
+        /// The expiry time, in milliseconds since the Unix epoch.
         expires: Option<u64>,
     },
 }
 
-/// What came of an import.
+/// The result of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Imported {
-    /// What there was under its name.
+    /// The result of the comparison with an existing identity of the same name.
     pub found: Presence,
 }
 
 words! {
-    /// What there was under the name of an identity.
+    /// The result of comparing an imported identity with an existing identity of the same name.
     Presence {
-        /// Nothing: it is made now, unless this was a dry run.
+        /// The identity did not exist. It has been created, unless this was a dry run.
         Missing = "missing",
-        /// The same.
+        /// An identical identity exists.
         Same = "same",
-        /// Something else, which stays as it is.
+        /// A different identity exists and is left unchanged.
         Different = "different",
     }
 }

@@ -1,11 +1,11 @@
-//! The admin API as types: what operators send, and what they are answered.
+//! Request and response types of the admin API.
 //!
-//! The server's handlers write these, and the command line and other clients read them; `GET /admin/v2/openapi.json`
-//! describes them. Requests refuse members that they do not know, so that no wish is dropped in silence. Answers may
-//! have members and words that a client does not know: both come with later releases. What an earlier release does not
-//! say is an `Option`.
+//! The server's handlers and their clients, such as the command line, share these types. `GET /admin/v2/openapi.json`
+//! describes them. Requests with unknown fields are rejected, so that no parameter is silently ignored. Responses may
+//! contain fields and enumeration values that a client does not know, because later releases add both. A field that an
+//! earlier release does not send is an `Option`.
 //!
-//! Invariant: this crate knows nothing of HTTP, nor of the crates that do what is asked.
+//! Invariant: this crate depends neither on HTTP nor on the crates that execute the requests.
 
 mod words;
 

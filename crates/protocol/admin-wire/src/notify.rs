@@ -1,48 +1,48 @@
-//! Targets of event notifications.
+//! Event notification targets.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The targets of the node that is asked, and others for which events wait.
+/// The targets configured on the responding node, and any other targets that have queued events.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NotifyTargets {
-    /// By name.
+    /// The targets, ordered by name.
     pub targets: Vec<NotifyTarget>,
 }
 
-/// How a target stands.
+/// The status of a notification target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NotifyTarget {
-    /// `NAME:kind`.
+    /// The name of the target, as `NAME:kind`.
     pub name: String,
-    /// What notification configurations call it.
+    /// The ARN by which notification configurations refer to the target.
     pub arn: String,
-    /// Scheme, host and port; nothing if this node was not started with it.
+    /// The scheme, host and port. Null if the target is not configured on this node.
     pub server: Option<String>,
-    /// Events that it has not confirmed.
+    /// The number of events that the target has not acknowledged.
     pub waiting: u64,
-    /// The age of the oldest of them.
+    /// The age of the oldest queued event.
     pub lag_seconds: u64,
-    /// Why the last attempt to deliver them has failed.
+    /// The error of the last delivery attempt, if that attempt failed.
     pub error: Option<String>,
 }
 
-/// What came of a test.
+/// The result of testing a notification target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NotifyTest {
-    /// Why it has failed; nothing if the target works.
+    /// The reason why the test failed. Null if the target works.
     pub error: Option<String>,
 }
 
-/// The oldest events of a target that are to be dropped, or were.
+/// A request to discard the oldest queued events of a target, or the result of that request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Discard {
-    /// How many. One request drops 100,000 at most.
+    /// The number of events. One request discards at most 100,000.
     pub count: usize,
 }
 
 impl Discard {
-    /// Most events that one request drops.
+    /// The maximum number of events that one request discards.
     pub const COUNT_MAX: usize = 100_000;
 }

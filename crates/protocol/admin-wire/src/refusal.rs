@@ -1,30 +1,30 @@
-//! Why something is not done.
+//! Error responses.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::words::words;
 
-/// The answer to what is refused, or fails.
+/// The response to a request that was rejected or has failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Refusal {
-    /// What programs decide by.
+    /// The machine-readable error code.
     pub code: Code,
-    /// What people read: the reason, and what to do about it.
+    /// A human-readable message with the cause and the remedy.
     pub message: String,
 }
 
 words! {
-    /// Why something is refused, or fails. Refusals of signatures and bodies have the codes of S3, such as
+    /// The error code of a rejected or failed request. Signature and body errors use S3 error codes, such as
     /// `AccessDenied` and `SignatureDoesNotMatch`.
     Code {
-        /// Some part of the request is not as described.
+        /// The request does not conform to the API description.
         InvalidRequest = "InvalidRequest",
-        /// There is no such path.
+        /// The path does not exist.
         NoSuchRoute = "NoSuchRoute",
-        /// The path has no such method.
+        /// The path does not support the method.
         MethodNotAllowed = "MethodNotAllowed",
-        /// No disk, or more than one, has an identity that begins so.
+        /// The id prefix matches no disk, or more than one disk.
         NoSuchDisk = "NoSuchDisk",
         /// No node has this number.
         NoSuchNode = "NoSuchNode",
@@ -32,15 +32,16 @@ words! {
         NoSuchBucket = "NoSuchBucket",
         /// The bucket has no shadow.
         NoSuchShadow = "NoSuchShadow",
-        /// No target of notifications, or more than one, has this name.
+        /// The name matches no notification target, or more than one target.
         NoSuchTarget = "NoSuchTarget",
         /// No account has this name.
         NoSuchAccount = "NoSuchAccount",
-        /// It would lose data, or contradicts what is there. The message says what to do first.
+        /// The change would lose data, or conflicts with the current state. The message describes the step to take
+        /// first.
         Conflict = "Conflict",
-        /// It can be done once the upgrade of all nodes is finished.
+        /// The request requires the rolling upgrade of all nodes to be finished.
         UpgradeUnfinished = "UpgradeUnfinished",
-        /// It cannot be done now: try again.
+        /// The request cannot be served now. Retry it.
         Unavailable = "Unavailable",
     }
 }

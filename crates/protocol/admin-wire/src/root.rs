@@ -1,13 +1,13 @@
-//! The rotation of the root secret.
+//! Root secret rotation.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The root secret to use from now on.
+/// A request to replace the root secret.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewRootSecret {
-    /// 8 to 128 printable ASCII characters, without spaces.
+    /// The new secret: 8 to 128 printable ASCII characters, without spaces.
     pub secret_key: String,
     /// The HMAC-SHA256 of `secret_key` under the current root secret, in hexadecimal.
     pub proof: String,
@@ -16,7 +16,7 @@ pub struct NewRootSecret {
 /// The result of a rotation.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Rotation {
-    /// All nodes of the cluster.
+    /// The result for each node of the cluster.
     pub nodes: Vec<NodeRotation>,
 }
 
@@ -24,12 +24,12 @@ pub struct Rotation {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct NodeRotation {
-    /// Its number.
+    /// The node number.
     pub node: u64,
-    /// Whether it had another secret before.
+    /// Whether the node had a different secret before.
     pub changed: bool,
-    /// Whether its configuration names a root secret. That setting must be changed before the node starts again.
+    /// Whether the node's configuration sets a root secret. That setting must be changed before the node restarts.
     pub configured: bool,
-    /// Why the node has not confirmed the new secret. It may still accept the former one.
+    /// The reason why the node has not confirmed the new secret. The node may still accept the previous secret.
     pub error: Option<String>,
 }

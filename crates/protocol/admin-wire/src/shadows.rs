@@ -1,99 +1,99 @@
-//! Buckets that answer for one in an old store while they take its objects over.
+//! Shadows. A bucket with a shadow serves the objects of a migration source while it copies them.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::words::words;
 
-/// The old bucket of a shadow.
+/// A request to start a shadow of a bucket in a migration source.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewShadow {
-    /// Its address, such as `http://old:9000/photos`.
+    /// The URL of the source bucket, such as `http://old:9000/photos`.
     pub from: String,
-    /// The region to sign for; `us-east-1` if none is given.
+    /// The signing region. The default is `us-east-1`.
     #[serde(default)]
     pub region: Option<String>,
-    /// The access key to sign with; without one, requests are not signed.
+    /// The access key for the migration source. If it is omitted, requests are not signed.
     #[serde(default)]
     pub access_key: Option<String>,
-    /// Its secret, which is sealed and never told.
+    /// The secret key. It is stored encrypted and never returned.
     #[serde(default)]
     pub secret_key: Option<String>,
-    /// How the background copy begins.
+    /// The initial settings of the background copy.
     #[serde(default)]
     pub pace: ShadowPace,
 }
 
-/// How the background copy is to go. What is left out stays as it is.
+/// The settings of the background copy. Omitted fields are unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShadowPace {
-    /// Whether it waits.
+    /// Whether the background copy is paused.
     #[serde(default)]
     pub paused: Option<bool>,
-    /// Most bytes a second; 0 is without limit.
+    /// The rate limit, in bytes per second. 0 means unlimited.
     #[serde(default)]
     pub rate: Option<u64>,
 }
 
-/// How the shadow of a bucket stands.
+/// The status of a bucket's shadow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Shadow {
-    /// The bucket.
+    /// The bucket name.
     pub bucket: String,
-    /// The address of the old bucket.
+    /// The URL of the source bucket.
     pub from: String,
-    /// Whether it goes on, or how it has ended.
+    /// The state of the shadow.
     pub state: ShadowState,
-    /// Most bytes a second that the background copy reads; nothing if it is not limited.
+    /// The read rate limit of the background copy, in bytes per second. Null if unlimited.
     pub rate: Option<u64>,
-    /// The pass over the old bucket that is under way.
+    /// The running pass over the source bucket.
     pub current: ShadowPass,
-    /// The last one that came to its end.
+    /// The last complete pass.
     pub previous: Option<ShadowPass>,
-    /// Why the old bucket could not be listed at the last attempt.
+    /// The error of the last attempt to list the source bucket, if that attempt failed.
     pub error: Option<String>,
 }
 
-/// What one pass over the keys of the old bucket has found.
+/// The results of one pass over the keys of the source bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShadowPass {
-    /// Keys there.
+    /// The number of keys found in the source bucket.
     pub keys: u64,
-    /// Their versions and delete markers.
+    /// The number of versions and delete markers of those keys.
     pub versions: u64,
-    /// Their bytes.
+    /// The total size of those versions, in bytes.
     pub bytes: u64,
-    /// Keys that were missing here, and are copied now.
+    /// The number of keys that were missing from this bucket and have been copied.
     pub copied: u64,
-    /// Keys that are missing, and could not be copied.
+    /// The number of keys that are missing and could not be copied.
     pub failed: u64,
-    /// Keys that were written in both stores. They stay as they are here.
+    /// The number of keys that were written both here and in the migration source. They remain unchanged here.
     pub conflicts: u64,
-    /// The first keys that failed or conflict.
+    /// The first keys that could not be copied or have a conflict.
     pub problems: Vec<ShadowProblem>,
 }
 
-/// A key that failed or conflicts.
+/// A key that could not be copied or has a conflict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShadowProblem {
-    /// The key.
+    /// The object key.
     pub key: String,
-    /// What is wrong.
+    /// A description of the problem.
     pub reason: String,
 }
 
 words! {
-    /// Whether a shadow goes on, or how it has ended.
+    /// The state of a shadow.
     ShadowState {
-        /// The background copy is under way.
+        /// The background copy is running.
         Copying = "copying",
-        /// Only what clients ask for is copied.
+        /// The background copy is paused. Only objects that clients request are copied.
         Paused = "paused",
-        /// A whole pass found nothing missing. The old store is asked no more.
+        /// A complete pass found nothing missing. The migration source is no longer accessed.
         Complete = "complete",
-        /// The operator has ended it before that.
+        /// An operator ended the shadow before it was complete.
         Abandoned = "abandoned",
     }
 }

@@ -1,31 +1,31 @@
-//! How fast disks and links are, and where to put a load.
+//! Speed tests of disks and network links, and the address for an S3 load test.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The node that answers.
+/// The responding node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OwnNode {
-    /// Its number.
+    /// The node number.
     pub node: u64,
-    /// Where it listens for S3, IAM and STS, as `IP:PORT`.
+    /// The listen address for S3, IAM and STS, as `IP:PORT`.
     pub s3_address: String,
 }
 
-/// How fast a disk is with pieces of 4 MiB, past the page cache.
+/// The throughput of a disk with blocks of 4 MiB, bypassing the page cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskSpeed {
-    /// With a sync after each piece.
+    /// The write throughput, with a sync after each block.
     pub write_bytes_per_second: u64,
-    /// Of what was written.
+    /// The throughput of reading the written data back.
     pub read_bytes_per_second: u64,
 }
 
-/// How fast one node sends to another.
+/// The speed of the network link from one node to another.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LinkSpeed {
-    /// On four connections, TLS included.
+    /// The throughput over four connections, including the cost of TLS.
     pub bytes_per_second: u64,
-    /// Of an empty call.
+    /// The round-trip time of an empty call.
     pub round_trip_milliseconds: f64,
 }

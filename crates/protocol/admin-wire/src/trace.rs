@@ -1,48 +1,48 @@
-//! Requests of clients, while they come.
+//! Live tracing of client requests.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Requests of one node that are over, in the order in which they ended.
+/// The completed requests of one node, in order of completion.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Trace {
-    /// The node that has answered them.
+    /// The node that served the requests.
     pub node: u64,
-    /// What `after` must be to go on.
+    /// The value of `after` for the next trace request.
     pub next: u64,
-    /// Requests that were over before they could be told: there were too many.
+    /// The number of requests that were omitted because too many completed before they could be reported.
     pub missed: u64,
-    /// The requests.
+    /// The completed requests.
     pub requests: Vec<TracedRequest>,
 }
 
-/// A request that is over.
+/// A completed request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TracedRequest {
-    /// Its id, as the log and the client have it.
+    /// The request id, as it appears in the log and in the response to the client.
     pub id: String,
-    /// When it ended, in milliseconds since 1970.
+    /// The completion time, in milliseconds since the Unix epoch.
     pub ended: u64,
-    /// What it did, such as `GetObject`.
+    /// The operation, such as `GetObject`.
     pub operation: String,
-    /// Its HTTP method.
+    /// The HTTP method.
     pub method: String,
-    /// The bucket that it named.
+    /// The bucket in the request.
     pub bucket: Option<String>,
-    /// The key that it named.
+    /// The object key in the request.
     pub key: Option<String>,
-    /// The HTTP status; nothing if the client went away before there was one.
+    /// The HTTP status. Null if the client disconnected before a status was available.
     pub status: Option<u16>,
-    /// The code of the error.
+    /// The error code.
     pub error_code: Option<String>,
-    /// Bytes of its body.
+    /// The size of the request body, in bytes.
     pub received: u64,
-    /// Bytes of the body of its answer.
+    /// The size of the response body, in bytes.
     pub sent: u64,
-    /// From its first byte to the last one of its answer.
+    /// The time from the first byte of the request to the last byte of the response.
     pub milliseconds: f64,
-    /// Where it came from.
+    /// The address of the client.
     pub remote: Option<String>,
-    /// The access key that it was signed with.
+    /// The access key that signed the request.
     pub access_key: Option<String>,
 }

@@ -1,7 +1,7 @@
-//! Enums of what an answer says in one word.
+//! Extensible string enumerations for responses.
 
-/// Declares an enum whose variants are words in JSON. One that is not listed is kept as it came: it is a later
-/// release's.
+/// Declares an enum whose variants are strings in JSON. An unlisted value is preserved, because it comes from a later
+/// release.
 macro_rules! words {
     ($(#[doc = $about:literal])* $name:ident { $($(#[doc = $meaning:literal])* $variant:ident = $word:literal,)* }) => {
         $(#[doc = $about])*
@@ -9,12 +9,12 @@ macro_rules! words {
         #[serde(from = "String", into = "String")]
         pub enum $name {
             $($(#[doc = $meaning])* $variant,)*
-            /// A word of a later release.
+            /// A value from a later release.
             Other(String),
         }
 
         impl $name {
-            /// The word.
+            /// Returns the value as it appears in JSON.
             pub fn as_str(&self) -> &str {
                 match self {
                     $(Self::$variant => $word,)*
@@ -61,11 +61,11 @@ pub(crate) use words;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 
-/// A string, whose description lists the words that there are: as an `enum` in the schema they would have clients
-/// refuse those of later releases.
+/// Builds a string schema whose description lists the known values. An `enum` in the schema would make clients reject
+/// values from later releases.
 pub(crate) fn schema(about: &str, meanings: &[(&str, String)]) -> RefOr<Schema> {
     let listed = meanings.iter().map(|(word, meaning)| format!("\n* `{word}`: {}", meaning.trim()));
-    let description = format!("{} Later releases may have more words.\n{}", about.trim(), listed.collect::<String>());
+    let description = format!("{} Later releases may add values.\n{}", about.trim(), listed.collect::<String>());
     ObjectBuilder::new().schema_type(Type::String).description(Some(description)).into()
 }
 

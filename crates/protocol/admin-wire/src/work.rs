@@ -1,91 +1,92 @@
-//! Background work: what is repaired, rebuilt, moved and reread. Counters of a node begin with its process; times are
-//! in milliseconds since 1970.
+//! Background work: repair, rebuilding, rebalancing and scrubbing. The counters of a node start at zero when its
+//! process starts. Timestamps are in milliseconds since the Unix epoch.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Some work on one line.
+/// A progress summary of one kind of background work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Progress {
-    /// Operators have paused it.
+    /// Whether an operator has paused the work.
     #[serde(rename = "halted")]
     pub paused: bool,
-    /// What is left; nothing while it is being counted, or a node does not say.
+    /// The remaining work. Null while it is being counted, or if a node does not report it.
     pub left: Option<Tally>,
-    /// Recent bytes a second.
+    /// The recent throughput, in bytes per second.
     pub rate: Option<u64>,
-    /// Until it is done; nothing while nobody can say.
+    /// The estimated time to completion. Null if no estimate is available.
     pub seconds_left: Option<u64>,
 }
 
-/// Shards, and the bytes of their payloads.
+/// A number of shards and their total payload size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Tally {
-    /// Shards.
+    /// The number of shards.
     pub shards: u64,
-    /// Bytes.
+    /// The total payload size, in bytes.
     pub bytes: u64,
 }
 
-/// How far the work on shards has come, on one node or on all.
+/// The progress of work on shards, on one node or on all nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShardWork {
-    /// What was placed since the process began.
+    /// The shards written since the process started.
     pub done: Tally,
-    /// Recent bytes a second; nothing when nothing was placed recently.
+    /// The recent throughput, in bytes per second. Null if no shard was written recently.
     pub rate: Option<u64>,
-    /// What is left; nothing before it was counted.
+    /// The remaining work. Null until it has been counted.
     pub left: Option<Tally>,
 }
 
-/// What is missing, and what is done about it.
+/// The missing shards and the progress of their repair.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HealStatus {
-    /// Operators have stopped it.
+    /// Whether an operator has stopped repair.
     pub stopped: bool,
-    /// Nothing is missing, as far as every node has counted.
+    /// Whether every node has completed a shard audit and no shard is missing.
     #[serde(rename = "whole")]
     pub complete: bool,
-    /// Stripes that wait, those with the fewest spare shards first.
+    /// The stripes that are queued for repair, grouped by spare shards, fewest first.
     pub queue: Vec<WaitingStripes>,
-    /// There are more than these.
+    /// Whether more stripes are queued than `queue` reports.
     pub queue_truncated: bool,
-    /// Slots that are being rebuilt.
+    /// The number of slots that are being rebuilt.
     pub slots_rebuilding: u64,
-    /// Slots that no disk holds.
+    /// The number of slots that are not assigned to a disk.
     pub slots_vacant: u64,
-    /// Work on the queue; `left` is all of it, without the stripes that are lost.
+    /// The progress of the repair queue. `left` covers the entire queue, except for lost stripes.
     pub repair: ShardWork,
-    /// Work on the slots.
+    /// The progress of rebuilding slots.
     pub rebuild: ShardWork,
-    /// Until both are done, at the recent rates; nothing while nobody can say.
+    /// The estimated time until repair and rebuilding are complete, at the recent rates. Null if no estimate is
+    /// available.
     pub seconds_left: Option<u64>,
-    /// Shards that the nodes' last censuses missed.
+    /// The number of shards that the nodes' last shard audits did not find.
     pub lost_shards: u64,
-    /// Shards on disks that did not answer then.
+    /// The number of shards on disks that did not respond during those audits.
     pub unknown_shards: u64,
-    /// Stripes that lack more shards than they can: their objects cannot be read.
+    /// The number of stripes that lack more shards than their parity. Their objects cannot be read.
     pub unreadable_stripes: u64,
-    /// Some of those objects, as `bucket/key`.
+    /// A sample of the unreadable objects, as `bucket/key`.
     pub unreadable_objects: Vec<String>,
-    /// Those objects, and whether they are lost. Nothing if none are known.
+    /// The unreadable objects, and whether they are lost. Null if none are known.
     pub unreadable: Option<Unreadable>,
-    /// What each node says.
+    /// The report of each node.
     pub nodes: Vec<NodeWork>,
 }
 
 /// Objects that lack more shards than their parity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Unreadable {
-    /// The loss is permanent: every disk answers, and the shards are on none of them.
+    /// Whether the loss is permanent: every disk responds, and none has the missing shards.
     pub lost: bool,
     /// The number of objects.
     pub count: u64,
-    /// There may be more than `count`.
+    /// Whether there may be more objects than `count`.
     pub truncated: bool,
-    /// Some of the objects, as `bucket/key`.
+    /// A sample of the objects, as `bucket/key`.
     pub objects: Vec<String>,
-    /// Disks that do not answer and may have the shards.
+    /// Disks that do not respond and may have the missing shards.
     pub absent_disks: Vec<String>,
 }
 
@@ -94,185 +95,187 @@ pub struct Unreadable {
 pub struct LostVersions {
     /// The versions. A page can be empty although another one follows.
     pub versions: Vec<LostVersion>,
-    /// The value of `after` for the next page; nothing after the last page.
+    /// The value of `after` for the next page. Null on the last page.
     pub next: Option<String>,
 }
 
 /// A version that lacks more shards than its parity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersion {
-    /// Its bucket.
+    /// The bucket name.
     pub bucket: String,
-    /// Its key.
+    /// The object key.
     pub key: String,
-    /// Its version id; `null` as a string for the null version.
+    /// The version id. The null version has the string `null`.
     pub version: String,
-    /// It is the current version.
+    /// Whether this is the current version.
     pub latest: bool,
 }
 
-/// Stripes that can lose equally many shards more.
+/// A group of stripes that tolerate the same number of further shard losses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WaitingStripes {
-    /// How many; negative when they cannot be read.
+    /// The number of further shard losses that each stripe tolerates. Negative if the stripes cannot be read.
     pub spare_shards: i16,
-    /// Stripes.
+    /// The number of stripes.
     pub stripes: u64,
-    /// Shards that they lack.
+    /// The shards that are missing from these stripes.
     #[serde(flatten)]
     pub missing: Tally,
 }
 
-/// What is moved to where it belongs.
+/// The progress of rebalancing, which moves shards to their assigned disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RebalanceStatus {
-    /// Operators have paused it.
+    /// Whether an operator has paused rebalancing.
     pub paused: bool,
-    /// Slots that move.
+    /// The number of slots that are being moved.
     pub slots_moving: u64,
-    /// The work.
+    /// The progress of the moves.
     pub moves: ShardWork,
-    /// Until it is done, at the recent rate; nothing while nobody can say.
+    /// The estimated time to completion, at the recent rate. Null if no estimate is available.
     pub seconds_left: Option<u64>,
-    /// What each node says.
+    /// The report of each node.
     pub nodes: Vec<NodeWork>,
 }
 
-/// What one node says of its work.
+/// The result of querying one node for its background work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodeWork {
-    /// The node.
+    /// The node number.
     pub node: u64,
-    /// Its report; nothing when it did not answer.
+    /// The node's report. Null if the node did not respond.
     pub report: Option<WorkReport>,
-    /// Why it did not.
+    /// The reason why the node did not respond.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
-/// How the background work of one node stands.
+/// The status of the background work on one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WorkReport {
-    /// Shards that the repair index named. What is left of those is in the index.
+    /// The progress of repairing the shards listed in the repair index. The remaining work is recorded in the index.
     pub repair: ShardWork,
-    /// Shards of slots that are being rebuilt.
+    /// The progress of rebuilding slots.
     pub rebuild: ShardWork,
-    /// Shards of slots that move.
+    /// The progress of moving slots.
     pub moves: ShardWork,
-    /// Stripes that the last pass over the repair index could not repair.
+    /// The number of stripes that the last pass over the repair index could not repair.
     pub waiting_stripes: u64,
-    /// The last complete census of the shards that the node cares for.
+    /// The last complete audit of the shards for which the node is responsible.
     pub census: Option<Census>,
-    /// The scrubs of its disks.
+    /// The scrub status of each of the node's disks.
     pub scrubs: Vec<Scrub>,
 }
 
-/// All shards of a node counted against all manifests.
+/// The result of a shard audit, which compares all shards of a node with all manifests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Census {
-    /// When it ended.
+    /// The completion time, in milliseconds since the Unix epoch.
     pub ended: u64,
-    /// Shards that there should be.
+    /// The number of shards that should exist.
     pub shards: u64,
-    /// Shards that disks lack which answer.
+    /// The number of shards that are missing from disks that responded.
     pub lost: u64,
-    /// Shards on disks that did not answer.
+    /// The number of shards on disks that did not respond.
     pub unknown: u64,
 }
 
-/// How everything on one disk is reread.
+/// The status of scrubbing on one disk. A scrub rereads all shards to detect corruption.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Scrub {
-    /// The disk, in hexadecimal.
+    /// The disk id, in hexadecimal.
     pub disk: String,
-    /// Its directory.
+    /// The directory of the disk.
     pub path: String,
-    /// Bytes that a pass rereads, as the disk is now.
+    /// The number of bytes that a pass reads, given the current contents of the disk.
     pub size: u64,
-    /// The pass under way: when it began, and what it has reread and found.
+    /// The running pass: its start time in milliseconds since the Unix epoch, and its progress.
     pub under_way: Option<(u64, ScrubProgress)>,
-    /// The last complete pass: when it ended, and what it reread and found.
+    /// The last complete pass: its end time in milliseconds since the Unix epoch, and its result.
     pub last: Option<(u64, ScrubProgress)>,
-    /// When the next pass begins; nothing while one is under way.
+    /// The start time of the next pass, in milliseconds since the Unix epoch. Null while a pass is running.
     pub due: Option<u64>,
-    /// Shards that are known to be damaged and have not been replaced yet.
+    /// The number of shards that are known to be corrupt and have not been replaced yet.
     pub damaged: u64,
 }
 
-/// What a pass over a disk has reread and found.
+/// The progress or result of one scrub pass over a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ScrubProgress {
-    /// Bytes reread.
+    /// The number of bytes read.
     pub bytes: u64,
-    /// Damaged places.
+    /// The number of corruptions found.
     pub findings: u64,
 }
 
-/// How all disks are reread.
+/// The status of scrubbing on all disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ScrubStatus {
-    /// The disks.
+    /// The status of each disk.
     pub disks: Vec<DiskScrub>,
-    /// Nodes that did not say how theirs are.
+    /// The nodes that did not report the status of their disks.
     pub silent: Vec<SilentNode>,
 }
 
-/// How a disk is reread, and where it is.
+/// The scrub status of a disk, with the node that has the disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskScrub {
-    /// Its node.
+    /// The node number.
     pub node: u64,
-    /// Its scrub.
+    /// The scrub status.
     #[serde(flatten)]
     pub scrub: Scrub,
 }
 
-/// What nothing named any more: its space is free again within seconds, and what is left of extents soon.
+/// The result of a garbage collection scan. The space of unreferenced writes is freed within seconds, and the remainder
+/// of their extents soon afterwards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Reclaimed {
-    /// Writes that are being deleted; absent while the node still looks.
+    /// The number of unreferenced writes that are being deleted. Absent while the scan is still running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<u64>,
 }
 
-/// What snapshots keep on the disks that their buckets no longer have.
+/// The space used by data that snapshots retain and that their buckets no longer contain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Held {
-    /// Bytes that deleting all snapshots frees at most, without parity.
+    /// An upper bound of the bytes that deleting all snapshots would free, excluding parity.
     pub bytes: u64,
-    /// Those that keep anything, the largest first.
+    /// The snapshots that retain any data, largest first.
     pub snapshots: Vec<HeldSnapshot>,
 }
 
-/// What one snapshot keeps.
+/// The space that one snapshot retains.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct HeldSnapshot {
-    /// Bytes that it has and the next state of its bucket has not, at most. Older snapshots may have them, too.
+    /// An upper bound of the bytes that are in this snapshot but not in the next state of its bucket. Older snapshots
+    /// may reference the same data.
     pub bytes: u64,
-    /// Until when nobody can delete it.
+    /// The time until which the snapshot cannot be deleted, in milliseconds since the Unix epoch.
     pub locked_until: Option<u64>,
-    /// Its name as a bucket.
+    /// The bucket name under which the snapshot is accessed.
     pub snapshot: String,
-    /// When it was taken.
+    /// The creation time, in milliseconds since the Unix epoch.
     pub taken: u64,
 }
 
-/// Which nodes did not take an order that is for all of them.
+/// The result of a command that was sent to all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Ordered {
-    /// These; all others have begun.
+    /// The nodes that did not accept the command. All other nodes have started the work.
     pub silent: Vec<SilentNode>,
 }
 
-/// A node that did not answer.
+/// A node that did not respond.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SilentNode {
-    /// Why.
+    /// The error message.
     pub error: String,
-    /// The node.
+    /// The node number.
     pub node: u64,
 }
 
-/// It is done, and there is no more to say.
+/// An empty response that indicates success.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Done {}
