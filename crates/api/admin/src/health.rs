@@ -1,4 +1,4 @@
-//! Health checks of load balancers and orchestrators.
+//! Health checks for load balancers and orchestrators.
 
 use axum::Router;
 use axum::extract::RawQuery;
@@ -8,17 +8,18 @@ use cluster::Verdict;
 use http::StatusCode;
 use store::Store;
 
-/// Where the routes are. `/-/health/…` cannot collide with a bucket, whose name is at least three characters long.
-/// `/minio/health/…` is where load balancers set up for MinIO look; it hides keys below `health/` of a bucket named
-/// `minio`.
+/// The path prefixes of the routes. `/-/health/…` cannot collide with a bucket, whose name is at least three characters
+/// long. `/minio/health/…` serves load balancers that were configured for MinIO. It hides the keys below `health/` in a
+/// bucket named `minio`.
 const PREFIXES: [&str; 2] = ["/-/health", "/minio/health"];
 
-/// Routes that tell whether the process lives, and what it can serve. Unsigned: they reveal no names.
+/// Returns the routes that report whether the process is alive and which requests it can serve. They need no signature,
+/// because they reveal no names.
 ///
-/// | path | 200 while |
+/// | path | returns 200 if |
 /// |---|---|
-/// | `live` | the process runs |
-/// | `ready` | clients can be sent here |
+/// | `live` | the process is running |
+/// | `ready` | the node is ready for clients |
 /// | `cluster` | objects can be written; with `?maintenance=true`: also without this node, otherwise 412 |
 /// | `cluster/read` | all objects can be read |
 pub fn health_routes(store: &Store) -> Router {
@@ -37,7 +38,7 @@ pub fn health_routes(store: &Store) -> Router {
     routes
 }
 
-/// The same of a process that cannot serve yet: it lives.
+/// Returns the health routes of a process that cannot serve requests yet. Only `live` succeeds.
 pub fn starting_routes() -> Router {
     let starting = async || (StatusCode::SERVICE_UNAVAILABLE, "the node is starting\n");
     PREFIXES.into_iter().fold(Router::new(), |routes, prefix| {
@@ -55,7 +56,7 @@ fn answer(store: &Store, is_served: fn(&Verdict) -> bool) -> MethodRouter {
     })
 }
 
-/// Whether everything can be written, also without this node if the query says that it is to be stopped.
+/// Reports whether all objects can be read and written. With `maintenance=true`, this must also hold without this node.
 fn cluster(store: &Store, query: &str) -> Response {
     let is_served = |verdict: &Verdict| verdict.tolerance.reads.and(verdict.tolerance.writes).is_some();
     let now = store.verdict();
@@ -69,7 +70,7 @@ fn cluster(store: &Store, query: &str) -> Response {
     said(if is_served(&without) { StatusCode::OK } else { StatusCode::PRECONDITION_FAILED }, without)
 }
 
-/// The answer with what is not served, if something is not.
+/// Builds a response whose body describes the requests that cannot be served, if any.
 fn said(status: StatusCode, verdict: Verdict) -> Response {
     (status, verdict.shortfall.map_or(String::new(), |shortfall| shortfall + "\n")).into_response()
 }

@@ -1,14 +1,16 @@
-//! What operators and their tools look at: health, metrics and the admin API.
+//! Interfaces for operators and their tools: health checks, metrics and the admin API.
 //!
-//! [`health_routes`] answers what lives and can be served, on the S3 address under MinIO's paths too;
-//! [`admin_routes`] adds the metrics and the document of the API, on an address of its own because they are not signed.
-//! [`Metrics`] collects what all crates count; [`minio_routes`] tell it on the S3 address as well, to who has a token.
+//! [`health_routes`] reports liveness and readiness, also on the S3 address and under MinIO's paths. [`admin_routes`]
+//! adds the metrics and the OpenAPI document. They use a separate address because their requests are not signed.
+//! [`Metrics`] collects the metrics of all crates. [`minio_routes`] also serves metrics on the S3 address, to clients
+//! that have a token.
 //!
-//! [`api_routes`] tell how the cluster is and have it changed; they are for signed requests only. `api` has a function
-//! for each of them, `report` puts into its words what the cluster and the store say, and [`command_routes`] are the
-//! same functions for the command line of an earlier release.
+//! [`api_routes`] report and change the state of the cluster, and are for signed requests only. `api` has one handler
+//! per route. `report` converts the reports of the cluster and the store to API types. [`command_routes`] expose the
+//! same handlers to the command line of an earlier release.
 //!
-//! Invariant: this crate knows nothing of S3's XML, nor who may ask, but for names of buckets in metrics.
+//! Invariant: this crate does not handle S3's XML. It does not authorize requests, except for access to bucket names in
+//! metrics.
 
 mod api;
 mod health;

@@ -1,4 +1,4 @@
-//! [`Local`]: what is told on this machine itself, without a signature.
+//! [`Local`]: information that is served to the local machine without a signature.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -14,21 +14,22 @@ use http::{Extensions, HeaderMap, StatusCode};
 use crate::api::Answer;
 use crate::refused::Refused;
 
-/// Finds in a request who has sent it.
+/// Extracts the client's address from a request.
 pub type PeerAddress = fn(&Extensions) -> Option<IpAddr>;
 
-/// How requests of this machine are known, and what they are told.
+/// The settings for recognizing and serving requests from the local machine.
 #[derive(Clone)]
 pub struct Local {
-    /// Who asks.
+    /// Extracts the client's address.
     pub peer: PeerAddress,
-    /// The file that has the root credentials, if there is one.
+    /// The file that contains the root credentials, if any.
     pub credentials: Option<PathBuf>,
 }
 
 impl Local {
-    /// Whether a request is from this machine itself: a proxy here passes on those of others, and a page in a browser
-    /// here may have its own name lead to this machine.
+    /// Returns whether a request originates on this machine. A loopback peer is not sufficient: a local proxy forwards
+    /// remote requests, and a web page in a local browser can resolve its own host name to this machine (DNS
+    /// rebinding).
     pub(crate) fn is_local(&self, headers: &HeaderMap, extensions: &Extensions) -> bool {
         (self.peer)(extensions).is_some_and(|peer| is_local(peer, headers))
     }
@@ -50,8 +51,8 @@ fn is_local(peer: IpAddr, headers: &HeaderMap) -> bool {
         && !headers.contains_key(VIA)
 }
 
-/// `/-/credentials-file` says where the root credentials are kept, to this machine only: who may read the file may use
-/// them.
+/// Returns the route `/-/credentials-file`, which reports the path of the root credentials to local clients only. The
+/// file's permissions control who can use the credentials.
 pub(crate) fn local_routes(local: Local) -> Router {
     Router::new().route("/-/credentials-file", get(credentials_file)).with_state(local)
 }
@@ -59,11 +60,11 @@ pub(crate) fn local_routes(local: Local) -> Router {
 async fn credentials_file(State(local): State<Local>, request: Request) -> Answer<CredentialsFile> {
     let refused = |message| Err(Refused::new(StatusCode::NOT_FOUND, Code::NoSuchRoute, message));
     if !local.is_local(request.headers(), request.extensions()) {
-        return refused("the server tells only its own machine where it keeps the root credentials");
+        return refused("the server reports the location of the root credentials only to local clients");
     }
     match local.credentials {
         Some(file) => Ok(Json(CredentialsFile { file: file.to_string_lossy().into_owned() })),
-        None => refused("the root credentials are in no file that the server keeps, but in its settings"),
+        None => refused("the root credentials come from the server's configuration, not from a credentials file"),
     }
 }
 
@@ -87,7 +88,7 @@ mod tests {
         assert!(asked("::1", "[::1]:9001", None));
         assert!(asked("::ffff:127.0.0.1", "localhost", None));
         assert!(!asked("10.0.0.1", "127.0.0.1:9001", None));
-        assert!(!asked("127.0.0.1", "evil.example.com", None), "a page in a browser");
+        assert!(!asked("127.0.0.1", "evil.example.com", None), "DNS rebinding from a browser");
         assert!(!asked("127.0.0.1", "127.0.0.1:9001", Some("x-forwarded-for")), "a proxy");
         assert!(!asked("127.0.0.1", "127.0.0.1:9001", Some("forwarded")), "a proxy");
     }

@@ -1,4 +1,4 @@
-//! Refusals: JSON, with a status that tells what is wrong with a request from what has failed.
+//! Error responses: a JSON body, and a status that distinguishes invalid requests from server failures.
 
 use admin_wire::Refusal;
 use admin_wire::refusal::Code;
@@ -9,10 +9,10 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use store::Maintenance;
 
-/// Most bytes of a text that becomes the message of a refusal.
+/// The maximum size of a plain text body that is converted to an error message, in bytes.
 const TEXT_SIZE_MAX: usize = 4096;
 
-/// Why an operator does not get what they asked for.
+/// The error of a rejected or failed admin request.
 #[derive(Debug)]
 pub(crate) struct Refused {
     status: StatusCode,
@@ -29,7 +29,7 @@ impl Refused {
     }
 }
 
-/// The response keeps the refusal, too, for those who write it in another form.
+/// The response also carries the error as an extension, for middleware that renders it in another format.
 impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         let mut response = (self.status, Json(&self.refusal)).into_response();
@@ -74,7 +74,7 @@ impl From<store::Error> for Refused {
     }
 }
 
-/// Of accounts, which are all that operators change of identities.
+/// Maps errors in terms of accounts, which are the only identities that operators change here.
 impl From<identity::Error> for Refused {
     fn from(error: identity::Error) -> Self {
         use identity::Error;
@@ -91,7 +91,7 @@ impl From<identity::Error> for Refused {
     }
 }
 
-/// Says in a refusal for want of answers who gives none.
+/// Appends the missing nodes and disks to the message of an `Unavailable` error.
 pub(crate) async fn name_missing(State(maintenance): State<Maintenance>, response: Response) -> Response {
     let Some(Refusal { code: Code::Unavailable, message }) = response.extensions().get::<Refusal>() else {
         return response;
@@ -103,12 +103,12 @@ pub(crate) async fn name_missing(State(maintenance): State<Maintenance>, respons
     Refused::new(response.status(), Code::Unavailable, format!("{message} ({})", missing.join(", "))).into_response()
 }
 
-/// Answers a request below `/admin/v2` that is refused before it gets there.
+/// Builds the error response for a request below `/admin/v2` that is rejected before it reaches a route.
 pub fn refuse(status: StatusCode, code: &str, message: &str) -> Response {
     Refused::new(status, code.to_owned().into(), message).into_response()
 }
 
-/// Gives what `axum` refuses by itself, in plain text, the form of all refusals.
+/// Converts the plain text errors that `axum` generates to the JSON error format.
 pub(crate) async fn in_json(response: Response) -> Response {
     let status = response.status();
     let is_text = response.headers().get(CONTENT_TYPE).is_none_or(|kind| kind != "application/json");

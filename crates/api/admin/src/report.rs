@@ -1,4 +1,4 @@
-//! What the cluster and the store report, as the admin API says it.
+//! Converts the reports of the cluster and the store to admin API types.
 
 use admin_wire::cluster::{Capacity, Disk, Group, Losses, Node, NodeReach, Overview, Slot, Table, Upgrade, Verdict};
 use admin_wire::work::{
@@ -8,7 +8,8 @@ use admin_wire::work::{
 use cluster::{DiskOverview, Grade, GroupOverview, NodeOverview, TableOverview, UnreadableObjects};
 use store::{HealReport, RebalanceReport, ScrubReport};
 
-/// The cluster, and how the work that changes it stands. Of repair nothing is known while nobody decides.
+/// Builds the cluster overview, including the progress of background work. The repair status is unknown without a
+/// quorum.
 pub(crate) fn overview(seen: cluster::Overview, heal: Option<&HealReport>, rebalance: &RebalanceReport) -> Overview {
     let objects = heal.map(|heal| heal.unreadable.clone()).unwrap_or_default();
     let queue = heal.iter().flat_map(|heal| &heal.queue);
@@ -146,7 +147,7 @@ pub(crate) fn scrub(nodes: Vec<store::NodeWork>) -> ScrubStatus {
     ScrubStatus { disks: disks.collect(), silent }
 }
 
-/// The nodes that did not answer, with the reason.
+/// Returns the nodes that did not respond, each with its error.
 pub(crate) fn silent(nodes: &[store::NodeWork]) -> Vec<SilentNode> {
     let silent = nodes.iter().filter_map(|node| Some(SilentNode { error: node.error.clone()?, node: node.node }));
     silent.collect()

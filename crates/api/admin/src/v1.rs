@@ -1,7 +1,7 @@
-//! `/admin/v1`, which the command line of release 0.1 asks: another way to call the functions of [`crate::api`].
+//! `/admin/v1`, which the command line of release 0.1 uses. It is an adapter for the handlers in [`crate::api`].
 //!
-//! Everything that a command needs is in the path, because its signature covers the head alone: a directory and a mail
-//! address travel as the hexadecimal digits of their bytes. What is refused has a message and no code.
+//! All parameters are in the path, because the signature of that release does not cover the body. Directories and email
+//! addresses are encoded in hexadecimal. Errors have a message but no code.
 
 use admin_wire::Refusal;
 use admin_wire::accounts::{CreatedAccount, NewAccount};
@@ -19,10 +19,10 @@ use serde_json::{Value, json};
 use crate::api::{AdminState, Answer, Sent, accounts, buckets, cluster, disks, nodes, work};
 use crate::refused::Refused;
 
-/// What stands in a path for a limit that is not set.
+/// The path segment for a limit that is not set.
 const UNBOUNDED: &str = "none";
 
-/// Routes below `/admin/v1`. Whoever mounts them says who may use them.
+/// Returns the routes below `/admin/v1`. The caller must add authorization.
 pub fn command_routes(state: AdminState) -> Router {
     Router::new()
         .route("/admin/v1/info", get(cluster::overview))
@@ -66,7 +66,7 @@ async fn create_account_with_email(
     Path((name, email)): Path<(String, String)>,
 ) -> Answer<CreatedAccount> {
     let email = hex::decode(email).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-    let email = email.ok_or_else(|| Refused::invalid("a mail address travels as hexadecimal digits"))?;
+    let email = email.ok_or_else(|| Refused::invalid("the email address must be hex-encoded UTF-8"))?;
     accounts::create_account(state, Sent(NewAccount { name, email: Some(email) })).await
 }
 
@@ -93,8 +93,7 @@ async fn node(state: State<AdminState>, Path((node, command)): Path<(u64, String
 }
 
 async fn add_disk(state: State<AdminState>, Path((node, directory)): Path<(u64, String)>) -> Answer<ChangedDisk> {
-    let directory =
-        hex::decode(directory).map_err(|_| Refused::invalid("a directory travels as hexadecimal digits"))?;
+    let directory = hex::decode(directory).map_err(|_| Refused::invalid("the directory must be hex-encoded"))?;
     disks::add_disk(state, Path(node), Sent(NewDisk { directory: Directory::from_bytes(directory) })).await
 }
 
@@ -103,7 +102,7 @@ async fn set_quota(
     Path((bucket, bytes, objects)): Path<(String, String, String)>,
 ) -> Answer<BucketQuota> {
     let (Ok(bytes), Ok(objects)) = (limit(&bytes), limit(&objects)) else {
-        return Err(Refused::invalid("a limit is a whole number or `none`"));
+        return Err(Refused::invalid("a limit must be a non-negative integer or `none`"));
     };
     buckets::set_bucket_quota(state, Path(bucket), Sent(NewQuota { bytes, objects })).await
 }
@@ -128,7 +127,7 @@ async fn order_rebalance(state: State<AdminState>, Path(command): Path<String>) 
     }
 }
 
-/// With its members in alphabetical order, as this route has always had them.
+/// Returns the scrub status with its fields in alphabetical order, as this route always has.
 async fn scrub(state: State<AdminState>) -> Answer<Value> {
     let Json(status) = work::scrub_status(state).await?;
     Ok(Json(json!(status)))

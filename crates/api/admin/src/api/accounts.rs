@@ -1,4 +1,4 @@
-//! Accounts as operators make and remove them.
+//! Routes that list, create and remove accounts.
 
 use admin_wire::accounts::{Account, Accounts, ChangedAccount, CreatedAccount, NewAccount};
 use admin_wire::refusal::Code;
@@ -10,16 +10,16 @@ use identity::AccountEntry;
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// All accounts with their ids.
+/// Lists all accounts with their ids.
 #[utoipa::path(get, path = "/admin/v2/accounts", tag = "accounts", responses((status = 200, body = Accounts)))]
 pub(crate) async fn list_accounts(State(state): State<AdminState>) -> Answer<Accounts> {
     let accounts = state.directory.accounts().list().await?;
     Ok(Json(Accounts { accounts: accounts.iter().map(describe).collect() }))
 }
 
-/// Makes an account.
+/// Creates an account.
 ///
-/// The answer has the secret key of its root user, which nobody can ask for again.
+/// The response contains the secret key of the account's root user, which cannot be retrieved again.
 #[utoipa::path(
     post,
     path = "/admin/v2/accounts",
@@ -39,12 +39,12 @@ pub(crate) async fn create_account(
     }))
 }
 
-/// Removes an account that owns no bucket and has no users, groups, roles or policies any more.
+/// Removes an account. The account must own no buckets and have no users, groups, roles or policies.
 #[utoipa::path(
     delete,
     path = "/admin/v2/accounts/{name}",
     tag = "accounts",
-    params(("name" = String, Path, description = "Its name")),
+    params(("name" = String, Path, description = "The account name")),
     responses((status = 200, body = ChangedAccount))
 )]
 pub(crate) async fn remove_account(
@@ -55,14 +55,15 @@ pub(crate) async fn remove_account(
     if let Some(found) = accounts.iter().find(|entry| entry.account.display_name() == name)
         && let Some(bucket) = owned_bucket(&state, found.account.canonical_id()).await?
     {
-        let message = format!("it owns buckets, {bucket} for one: delete them first");
+        let message = format!("the account still owns buckets, such as {bucket}: delete them first");
         return Err(Refused::new(StatusCode::CONFLICT, Code::Conflict, message));
     }
     state.directory.accounts().delete(name.clone()).await?;
     Ok(Json(ChangedAccount { account: name }))
 }
 
-/// The name of some bucket that the account with this canonical id owns, or of a deleted one that has left snapshots.
+/// Returns the name of any bucket that the account with this canonical id owns, including a deleted bucket that still
+/// has snapshots.
 async fn owned_bucket(state: &AdminState, owner: &str) -> store::Result<Option<String>> {
     for prefix in ["", store::bucket::deleted::PREFIX] {
         let owner = owner.to_owned();

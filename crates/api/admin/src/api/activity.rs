@@ -1,4 +1,4 @@
-//! What this node has seen, and shows.
+//! Routes for the recent activity and the certificates of this node.
 
 use admin_wire::activity::{Activity, Certificates};
 use axum::Json;
@@ -6,13 +6,13 @@ use axum::extract::State;
 
 use super::{AdminState, Answer};
 
-/// Requests, errors and latency of this node in the last hour, and when the cluster will be full.
+/// Returns this node's requests, errors and latency in the last hour, and the estimated time until the cluster is full.
 #[utoipa::path(get, path = "/admin/v2/activity", tag = "cluster", responses((status = 200, body = Activity)))]
 pub(crate) async fn activity(State(state): State<AdminState>) -> Answer<Activity> {
     Ok(Json(state.history.activity(state.cluster.node().0)))
 }
 
-/// The certificates that this node shows its clients.
+/// Returns the TLS certificates that this node presents to clients.
 #[utoipa::path(get, path = "/admin/v2/certificates", tag = "cluster", responses((status = 200, body = Certificates)))]
 pub(crate) async fn certificates(State(state): State<AdminState>) -> Answer<Certificates> {
     Ok(Json(Certificates { certificates: (state.certificates)() }))

@@ -1,4 +1,4 @@
-//! What operators ask and say about buckets.
+//! Routes for bucket usage and quotas.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use utoipa::IntoParams;
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// Buckets read at a time.
+/// The number of buckets that are read per page.
 const PAGE_SIZE: usize = 1000;
 
-/// All buckets in the order of their names, each with what it holds at a moment.
+/// Returns all buckets, ordered by name, each with its usage at the time it was read.
 ///
 /// # Errors
 ///
@@ -39,7 +39,7 @@ async fn add_usage(store: &Store, page: Vec<Bucket>) -> store::Result<Vec<(Bucke
     for bucket in page {
         match store.buckets().usage(&bucket).await {
             Ok(usage) => found.push((bucket, usage)),
-            // It was deleted meanwhile.
+            // The bucket was deleted concurrently.
             Err(Error::NoSuchBucket) => {}
             Err(error) => return Err(error),
         }
@@ -47,23 +47,23 @@ async fn add_usage(store: &Store, page: Vec<Bucket>) -> store::Result<Vec<(Bucke
     Ok(found)
 }
 
-/// Tells whether the bucket of a name is public, if that can be read.
+/// Returns whether the named bucket is public, or `None` if that cannot be determined.
 pub(crate) type PublicReader = Arc<dyn Fn(String) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
 
-/// Which buckets are wanted.
+/// The filters of a bucket listing.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Selection {
-    /// Only those whose names begin so.
+    /// Return only buckets whose names start with this prefix.
     #[serde(default)]
     prefix: String,
-    /// Only those whose names come after this one.
+    /// Return only buckets whose names sort after this name.
     after: Option<String>,
-    /// At most so many, 1 to 1000.
+    /// The maximum number of buckets to return, from 1 to 1000.
     limit: Option<usize>,
 }
 
-/// All buckets, or a page of them, with what each may hold and holds.
+/// Lists all buckets, or one page of them, with their quotas and usage.
 #[utoipa::path(
     get,
     path = "/admin/v2/buckets",
@@ -81,7 +81,7 @@ pub(crate) async fn list_buckets(
         Some(limit @ 1..=PAGE_SIZE) => {
             add_usage(store, store.buckets().list(&prefix, after.as_deref(), limit).await?).await?
         }
-        _ => return Err(Refused::invalid("a page of buckets needs a limit of 1 to 1000")),
+        _ => return Err(Refused::invalid("a page of buckets requires a `limit` from 1 to 1000")),
     };
     let mut buckets = Vec::new();
     for (bucket, usage) in found {
@@ -98,12 +98,12 @@ pub(crate) async fn list_buckets(
     Ok(Json(Buckets { buckets }))
 }
 
-/// How much a bucket may hold, and how much it holds.
+/// Returns the quota and usage of a bucket.
 #[utoipa::path(
     get,
     path = "/admin/v2/buckets/{bucket}/quota",
     tag = "buckets",
-    params(("bucket" = String, Path, description = "Its name")),
+    params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = BucketQuota))
 )]
 pub(crate) async fn bucket_quota(State(state): State<AdminState>, Path(bucket): Path<String>) -> Answer<BucketQuota> {
@@ -117,12 +117,12 @@ pub(crate) async fn bucket_quota(State(state): State<AdminState>, Path(bucket): 
     }))
 }
 
-/// Sets how much a bucket may hold. Without any limit it holds whatever there is space for.
+/// Sets the quota of a bucket. Without limits, the bucket can use all available space.
 #[utoipa::path(
     put,
     path = "/admin/v2/buckets/{bucket}/quota",
     tag = "buckets",
-    params(("bucket" = String, Path, description = "Its name")),
+    params(("bucket" = String, Path, description = "The bucket name")),
     request_body = NewQuota,
     responses((status = 200, body = BucketQuota))
 )]

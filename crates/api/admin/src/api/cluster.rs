@@ -1,4 +1,4 @@
-//! The cluster as a whole.
+//! Cluster-wide routes.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use axum::extract::State;
 use super::{AdminState, Answer};
 use crate::{metrics, report};
 
-/// How long a token admits nodes.
+/// The validity period of a join token.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
-/// Nodes, disks, health and moves under way.
+/// Returns the nodes, disks, health status and background work of the cluster.
 #[utoipa::path(get, path = "/admin/v2/cluster", tag = "cluster", responses((status = 200, body = Overview)))]
 pub(crate) async fn overview(State(state): State<AdminState>) -> Answer<Overview> {
     let mut overview = state.cluster.overview().await?;
     let metadata = async {
-        // Without a majority the questions would only take their time.
+        // Without a quorum, these queries would only time out.
         if !state.cluster.health().deciding {
             return (None, Vec::new());
         }
@@ -29,34 +29,34 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> Answer<Overview
     Ok(Json(report::overview(overview, heal.as_ref(), &rebalance)))
 }
 
-/// Makes a token with which nodes can join for a day.
+/// Creates a token with which nodes can join the cluster for 24 hours.
 #[utoipa::path(post, path = "/admin/v2/join-tokens", tag = "cluster", responses((status = 200, body = JoinToken)))]
 pub(crate) async fn create_join_token(State(state): State<AdminState>) -> Answer<JoinToken> {
     let token = state.cluster.create_join_token(TOKEN_VALIDITY).await?;
     Ok(Json(JoinToken { token }))
 }
 
-/// Makes a token with which scrapers read metrics that name buckets, until the root secret is changed.
+/// Creates a token for scraping metrics that contain bucket names. It is valid until the root secret is changed.
 #[utoipa::path(post, path = "/admin/v2/metrics-tokens", tag = "cluster", responses((status = 200, body = MetricsToken)))]
 pub(crate) async fn create_metrics_token(State(state): State<AdminState>) -> Answer<MetricsToken> {
     Ok(Json(MetricsToken { token: metrics::metrics_token(&state.directory.root().credential) }))
 }
 
-/// The placement table: which disks hold the shards of each group.
+/// Returns the placement table, which assigns the shards of each placement group to disks.
 #[utoipa::path(get, path = "/admin/v2/table", tag = "cluster", responses((status = 200, body = Table)))]
 pub(crate) async fn table(State(state): State<AdminState>) -> Answer<Table> {
     Ok(Json(report::table(state.cluster.table_overview())))
 }
 
-/// The level of the data, and the highest one that each node reaches.
+/// Returns the feature level of the cluster, and the highest level that each node supports.
 #[utoipa::path(get, path = "/admin/v2/upgrade", tag = "cluster", responses((status = 200, body = Upgrade)))]
 pub(crate) async fn upgrade(State(state): State<AdminState>) -> Answer<Upgrade> {
     Ok(Json(report::upgrade(state.cluster.upgrade().await?)))
 }
 
-/// Raises the level of the data to the highest that all nodes reach.
+/// Raises the feature level of the cluster to the highest level that all nodes support.
 ///
-/// The older release cannot be put back afterwards.
+/// A downgrade to the previous release is not possible afterwards.
 #[utoipa::path(post, path = "/admin/v2/upgrade/finish", tag = "cluster", responses((status = 200, body = Upgrade)))]
 pub(crate) async fn finish_upgrade(State(state): State<AdminState>) -> Answer<Upgrade> {
     Ok(Json(report::upgrade(state.cluster.finish_upgrade().await?)))

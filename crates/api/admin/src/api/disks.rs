@@ -1,4 +1,4 @@
-//! Disks, by the first digits of their identities.
+//! Routes for disks, which are identified by a prefix of their id.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
@@ -11,12 +11,12 @@ use cluster::DiskCommand;
 
 use super::{AdminState, Answer, Sent};
 
-/// Makes a directory of a running node one of its disks.
+/// Adds a directory as a disk of a running node.
 #[utoipa::path(
     post,
     path = "/admin/v2/nodes/{node}/disks",
     tag = "disks",
-    params(("node" = u64, Path, description = "Its number")),
+    params(("node" = u64, Path, description = "The node number")),
     request_body = NewDisk,
     responses((status = 200, body = ChangedDisk))
 )]
@@ -30,48 +30,48 @@ pub(crate) async fn add_disk(
     Ok(Json(ChangedDisk { disk }))
 }
 
-/// Uses a disk no more for good, once it is empty or others have taken over what it held.
+/// Removes a disk permanently. The disk must be empty, or its shards must have been rebuilt on other disks.
 #[utoipa::path(
     delete,
     path = "/admin/v2/disks/{disk}",
     tag = "disks",
-    params(("disk" = String, Path, description = "The first digits of its identity")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {
     command(&state, &disk, DiskCommand::Remove).await
 }
 
-/// Moves what a disk holds elsewhere. It is `empty` when that is done.
+/// Moves the data of a disk to other disks. The disk's state is `empty` when the move is complete.
 #[utoipa::path(
     post,
     path = "/admin/v2/disks/{disk}/drain",
     tag = "disks",
-    params(("disk" = String, Path, description = "The first digits of its identity")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn drain_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {
     command(&state, &disk, DiskCommand::Drain).await
 }
 
-/// Gives a disk its share again.
+/// Returns a draining or drained disk to normal use, so that it receives its share of the data again.
 #[utoipa::path(
     post,
     path = "/admin/v2/disks/{disk}/undrain",
     tag = "disks",
-    params(("disk" = String, Path, description = "The first digits of its identity")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn undrain_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {
     command(&state, &disk, DiskCommand::Undrain).await
 }
 
-/// Uses a disk no more for now. After 15 minutes others take over what it held.
+/// Takes a disk offline. After 15 minutes its shards are rebuilt on other disks.
 #[utoipa::path(
     post,
     path = "/admin/v2/disks/{disk}/offline",
     tag = "disks",
-    params(("disk" = String, Path, description = "The first digits of its identity")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn take_disk_offline(
@@ -81,12 +81,12 @@ pub(crate) async fn take_disk_offline(
     command(&state, &disk, DiskCommand::Offline).await
 }
 
-/// Uses a disk again that was taken offline.
+/// Brings an offline disk back online.
 #[utoipa::path(
     post,
     path = "/admin/v2/disks/{disk}/online",
     tag = "disks",
-    params(("disk" = String, Path, description = "The first digits of its identity")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn take_disk_online(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {

@@ -1,4 +1,4 @@
-//! Identities that come from another store.
+//! Import of identities from another object store.
 
 use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
 use axum::Json;
@@ -9,7 +9,7 @@ use identity::{Error, ForeignIdentity};
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// Makes a policy, group, user or access key as another store has it, unless there is one of its name.
+/// Imports a policy, group, user or access key from another object store, unless its name already exists.
 #[utoipa::path(
     post,
     path = "/admin/v2/imports",

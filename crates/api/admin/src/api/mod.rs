@@ -1,7 +1,7 @@
-//! The admin API, `/admin/v2`: one function a route, which says in its comment what the document of the API says.
+//! The admin API, `/admin/v2`. Each route has one handler, whose doc comment is published in the OpenAPI document.
 //!
-//! A route that is added here is in the document by that, and clients are written by the document: a path, a member or
-//! a code that was released stays.
+//! A route that is added here appears in the document automatically. Clients are written against the document, so a
+//! released path, field or error code must not change.
 
 pub(crate) mod accounts;
 mod activity;
@@ -39,56 +39,56 @@ use utoipa_axum::routes;
 use crate::refused::{Refused, in_json, name_missing};
 pub(crate) use sent::Sent;
 
-/// What operators ask about, and change.
+/// The components that the admin API queries and changes.
 #[derive(Clone)]
 pub struct AdminState {
     /// Nodes and disks.
     pub cluster: Arc<Cluster>,
     /// Buckets.
     pub store: Store,
-    /// Where shadows begin.
+    /// The migration sources, used to start shadows.
     pub old_stores: Arc<shadow::OldStores>,
-    /// Targets of notifications.
+    /// Notification targets.
     pub notifier: Arc<notify::Notifier>,
     /// Background work.
     pub maintenance: Maintenance,
     /// Accounts.
     pub directory: Arc<Directory>,
-    /// Requests of clients.
+    /// The trace of client requests.
     pub trace: trace::TraceReader,
-    /// The last hour of them, and the growth of what is stored.
+    /// The requests of the last hour, and the growth of the used space.
     pub history: Arc<crate::History>,
-    /// Tells which certificates clients are shown.
+    /// Returns the certificates that are presented to clients.
     pub certificates: Arc<dyn Fn() -> Vec<admin_wire::activity::Certificate> + Send + Sync>,
-    /// Tells whether a bucket is public.
+    /// Returns whether a bucket is public.
     pub is_public: buckets::PublicReader,
     /// Rotates the root secret.
     pub rotate_root: root::RootRotator,
-    /// Tells which replication, notification targets and backups fail.
+    /// Returns warnings about failing replication, notification targets and backups.
     pub warnings: Arc<dyn Fn() -> BoxFuture<'static, Vec<String>> + Send + Sync>,
-    /// Where this node serves S3.
+    /// The S3 address of this node.
     pub s3_address: SocketAddr,
 }
 
-/// What a route answers.
+/// The result of a handler.
 pub(crate) type Answer<T> = Result<Json<T>, Refused>;
 
-/// The beginning of the document; the rest follows from the routes.
+/// The header of the OpenAPI document. The rest is generated from the routes.
 #[derive(OpenApi)]
 #[openapi(
     info(
         title = "Stonecrop admin API",
         version = "2",
-        description = "Every request is signed with the root key by AWS Signature Version 4 (service `s3`), and \
-            `x-amz-content-sha256` is the SHA-256 of its body. All nodes answer alike. Answers may have further members \
-            in later releases.",
+        description = "Sign every request with the root key, using AWS Signature Version 4 (service `s3`). \
+            `x-amz-content-sha256` must be the SHA-256 of the request body. Every node serves the same API. Later \
+            releases may add fields to responses.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     components(schemas(Refusal))
 )]
 struct Document;
 
-/// The routes with their document.
+/// Returns the routes together with their OpenAPI document.
 fn documented() -> OpenApiRouter<AdminState> {
     OpenApiRouter::with_openapi(Document::openapi())
         .routes(routes!(cluster::overview))
@@ -136,20 +136,22 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(trace::trace))
 }
 
-/// The admin API. Whoever mounts these routes says who may use them, and sees to it that they have signed the body.
+/// Returns the routes of the admin API. The caller must add authorization and verify that the signature covers the
+/// body.
 pub fn api_routes(state: AdminState) -> Router {
     let (routes, _) = documented().split_for_parts();
-    let no_such_route = async || Refused::new(StatusCode::NOT_FOUND, Code::NoSuchRoute, "there is no such path");
+    let no_such_route =
+        async || Refused::new(StatusCode::NOT_FOUND, Code::NoSuchRoute, "the admin API has no such path");
     let named = map_response_with_state(state.maintenance.clone(), name_missing);
     routes.route("/admin/v2/{*path}", any(no_such_route)).layer(map_response(in_json)).layer(named).with_state(state)
 }
 
-/// What needs no signature, because it says nothing about the cluster.
+/// Returns the routes that need no signature, because they reveal nothing about the cluster.
 pub(crate) fn open_routes<S: Clone + Send + Sync + 'static>() -> OpenApiRouter<S> {
     OpenApiRouter::new().routes(routes!(document)).layer(map_response(in_json))
 }
 
-/// This document.
+/// Returns this OpenAPI document.
 #[utoipa::path(get, path = "/admin/v2/openapi.json", tag = "document", responses((status = 200, description = "OpenAPI 3.1")))]
 async fn document() -> Json<utoipa::openapi::OpenApi> {
     let mut document = documented().merge(open_routes()).into_openapi();
@@ -161,7 +163,7 @@ async fn document() -> Json<utoipa::openapi::OpenApi> {
                 if let RefOr::T(response) = response
                     && response.description.is_empty()
                 {
-                    response.description = "It is done, or this is the answer.".to_owned();
+                    response.description = "The request succeeded.".to_owned();
                 }
             }
             responses.insert("default".to_owned(), refusal().into());
@@ -170,10 +172,13 @@ async fn document() -> Json<utoipa::openapi::OpenApi> {
     Json(document)
 }
 
-/// What every route may answer instead.
+/// Describes the error response that every route can return.
 fn refusal() -> Response {
     let content = Content::new(Some(Ref::from_schema_name("Refusal")));
-    ResponseBuilder::new().description("It is refused, or fails.").content("application/json", content).build()
+    ResponseBuilder::new()
+        .description("The request was rejected or has failed.")
+        .content("application/json", content)
+        .build()
 }
 
 #[cfg(test)]
@@ -185,7 +190,7 @@ mod tests {
     #[test]
     fn every_route_is_in_the_document_and_the_other_way_round() {
         let (router, document) = documented().merge(open_routes()).split_for_parts();
-        // A router tells its paths in this way only.
+        // A router exposes its paths only through `Debug`.
         let router = format!("{router:?}");
         let routed: BTreeSet<&str> = router.split('"').filter(|text| text.starts_with("/admin/")).collect();
         let documented: BTreeSet<&str> = document.paths.paths.keys().map(String::as_str).collect();

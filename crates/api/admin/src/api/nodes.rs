@@ -1,4 +1,4 @@
-//! Nodes, by their numbers.
+//! Routes for nodes, which are identified by number.
 
 use admin_wire::cluster::Safety;
 use admin_wire::disks::ChangedNode;
@@ -8,48 +8,48 @@ use cluster::NodeCommand;
 
 use super::{AdminState, Answer};
 
-/// Moves what the disks of a node hold elsewhere, then lets it go for good.
+/// Drains the disks of a node, then removes the node permanently.
 #[utoipa::path(
     delete,
     path = "/admin/v2/nodes/{node}",
     tag = "nodes",
-    params(("node" = u64, Path, description = "Its number")),
+    params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
 )]
 pub(crate) async fn remove_node(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<ChangedNode> {
     command(&state, node, NodeCommand::Remove).await
 }
 
-/// Moves what the disks of a node hold elsewhere; it goes on serving.
+/// Moves the data of a node to other disks. The node continues to serve requests.
 #[utoipa::path(
     post,
     path = "/admin/v2/nodes/{node}/drain",
     tag = "nodes",
-    params(("node" = u64, Path, description = "Its number")),
+    params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
 )]
 pub(crate) async fn drain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<ChangedNode> {
     command(&state, node, NodeCommand::Drain).await
 }
 
-/// Gives the disks of a node their share again, and has it stay if it was told to leave.
+/// Returns the disks of a node to normal use, and cancels a pending removal of the node.
 #[utoipa::path(
     post,
     path = "/admin/v2/nodes/{node}/undrain",
     tag = "nodes",
-    params(("node" = u64, Path, description = "Its number")),
+    params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
 )]
 pub(crate) async fn undrain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<ChangedNode> {
     command(&state, node, NodeCommand::Undrain).await
 }
 
-/// Whether clients would notice if a node were stopped now.
+/// Checks whether a node can be stopped now without affecting clients.
 #[utoipa::path(
     get,
     path = "/admin/v2/nodes/{node}/safe-to-stop",
     tag = "nodes",
-    params(("node" = u64, Path, description = "Its number")),
+    params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = Safety))
 )]
 pub(crate) async fn safe_to_stop(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<Safety> {

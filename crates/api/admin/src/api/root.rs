@@ -1,4 +1,4 @@
-//! The rotation of the root secret.
+//! Root secret rotation.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use iam::SecretKey;
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// Replaces the first root secret by the second on all nodes. An error says why the rotation was not committed.
+/// Replaces the first root secret with the second on all nodes. An error gives the reason why the rotation was not
+/// committed.
 pub type RootRotator = Arc<dyn Fn(SecretKey, SecretKey) -> BoxFuture<'static, Result<Rotation, String>> + Send + Sync>;
 
 /// Replaces the root secret on all nodes, without a restart.
@@ -32,7 +33,7 @@ pub(crate) async fn rotate_root_secret(
 ) -> Answer<Rotation> {
     let secret = SecretKey::parse(&new.secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
     let Some(proven) = state.directory.proven_root_secret(&new.proof, &secret) else {
-        let message = "the request does not prove the current root secret: a session cannot rotate it";
+        let message = "the request has no valid proof of the current root secret: a session cannot rotate the secret";
         return Err(Refused::new(StatusCode::FORBIDDEN, "AccessDenied".to_owned().into(), message));
     };
     let unavailable = |message: String| Refused::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);

@@ -1,4 +1,4 @@
-//! What a request brings along.
+//! Extraction of request bodies.
 
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 
 use crate::refused::Refused;
 
-/// The JSON in a request's body, whatever its `Content-Type`: `curl --data` calls everything a form.
+/// The JSON body of a request. `Content-Type` is ignored, because `curl --data` labels every body as a form.
 pub(crate) struct Sent<T>(pub(crate) T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Sent<T> {
@@ -15,6 +15,6 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Sent<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, Refused> {
         let body = Bytes::from_request(request, state).await.map_err(|error| Refused::invalid(error.body_text()))?;
         let sent = serde_json::from_slice(&body);
-        sent.map(Self).map_err(|error| Refused::invalid(format!("the body is not as described: {error}")))
+        sent.map(Self).map_err(|error| Refused::invalid(format!("invalid request body: {error}")))
     }
 }

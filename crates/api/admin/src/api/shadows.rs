@@ -1,4 +1,4 @@
-//! Shadows of buckets.
+//! Routes for shadows, which migrate a bucket from another object store while serving it.
 
 use admin_wire::refusal::Code;
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowProblem, ShadowState};
@@ -10,12 +10,12 @@ use store::shadow::{Outcome, Pass, Source};
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// How far the shadow of a bucket is, or how its last one has ended.
+/// Returns the progress of a bucket's shadow, or the outcome of its last shadow.
 #[utoipa::path(
     get,
     path = "/admin/v2/buckets/{bucket}/shadow",
     tag = "buckets",
-    params(("bucket" = String, Path, description = "Its name")),
+    params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = Shadow))
 )]
 pub(crate) async fn shadow_status(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<Shadow> {
@@ -33,12 +33,14 @@ pub(crate) async fn shadow_status(State(state): State<AdminState>, Path(name): P
     Ok(Json(Shadow { bucket: name, from, state, rate, current, previous, error: progress.error }))
 }
 
-/// Has a bucket, which is empty or is made now, answer for one in an old store and take its objects over.
+/// Starts a shadow: the bucket serves the objects of a migration source while it copies them.
+///
+/// The bucket must be empty. It is created if it does not exist.
 #[utoipa::path(
     put,
     path = "/admin/v2/buckets/{bucket}/shadow",
     tag = "buckets",
-    params(("bucket" = String, Path, description = "Its name")),
+    params(("bucket" = String, Path, description = "The bucket name")),
     request_body = NewShadow,
     responses((status = 200, body = Shadow))
 )]
@@ -48,7 +50,7 @@ pub(crate) async fn begin_shadow(
     Sent(new): Sent<NewShadow>,
 ) -> Answer<Shadow> {
     state.old_stores.begin(&state.store, &name, source(new)?).await.map_err(|error| match error {
-        shadow::Error::Store(store::Error::BucketNotEmpty) => conflict("only an empty bucket can begin a shadow"),
+        shadow::Error::Store(store::Error::BucketNotEmpty) => conflict("a shadow requires an empty bucket"),
         shadow::Error::OtherSource { .. } => conflict(&error.to_string()),
         shadow::Error::Store(store::Error::OldStore(_)) | shadow::Error::BucketName { .. } => {
             Refused::invalid(error.to_string())
@@ -59,12 +61,12 @@ pub(crate) async fn begin_shadow(
     shadow_status(State(state), Path(name)).await
 }
 
-/// Pauses, resumes or limits the background copy of a shadow.
+/// Pauses, resumes or rate-limits the background copy of a shadow.
 #[utoipa::path(
     post,
     path = "/admin/v2/buckets/{bucket}/shadow",
     tag = "buckets",
-    params(("bucket" = String, Path, description = "Its name")),
+    params(("bucket" = String, Path, description = "The bucket name")),
     request_body = ShadowPace,
     responses((status = 200, body = Shadow))
 )]
@@ -79,12 +81,12 @@ pub(crate) async fn pace_shadow(
     shadow_status(State(state), Path(name)).await
 }
 
-/// Ends a shadow now. What is not copied yet stays in the old store alone.
+/// Ends a shadow immediately. Objects that have not been copied remain only in the migration source.
 #[utoipa::path(
     delete,
     path = "/admin/v2/buckets/{bucket}/shadow",
     tag = "buckets",
-    params(("bucket" = String, Path, description = "Its name")),
+    params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = Shadow))
 )]
 pub(crate) async fn abandon_shadow(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<Shadow> {
@@ -93,12 +95,13 @@ pub(crate) async fn abandon_shadow(State(state): State<AdminState>, Path(name): 
 }
 
 fn source(NewShadow { from, region, access_key, secret_key, pace }: NewShadow) -> Result<Source, Refused> {
-    // The address is not repeated: it may have a secret in it.
+    // The error does not repeat the URL, which may contain a secret.
     let parts =
         from.trim_end_matches('/').rsplit_once('/').filter(|(start, _)| start.contains("://") && !from.contains('@'));
-    let (endpoint, bucket) = parts.ok_or_else(|| Refused::invalid("`from` takes http(s)://HOST:PORT/BUCKET"))?;
+    let (endpoint, bucket) =
+        parts.ok_or_else(|| Refused::invalid("`from` must have the form http(s)://HOST:PORT/BUCKET"))?;
     if access_key.is_some() != secret_key.is_some() {
-        return Err(Refused::invalid("`access_key` and `secret_key` go together"));
+        return Err(Refused::invalid("`access_key` and `secret_key` must be set together"));
     }
     let (endpoint, bucket) = (endpoint.to_owned(), bucket.to_owned());
     let (region, credentials) = (region.unwrap_or_else(|| "us-east-1".to_owned()), access_key.zip(secret_key));

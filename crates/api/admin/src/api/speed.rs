@@ -1,4 +1,4 @@
-//! What a speed test is made of.
+//! Routes for speed tests.
 
 use admin_wire::speed::{DiskSpeed, LinkSpeed, OwnNode};
 use axum::Json;
@@ -7,18 +7,20 @@ use axum::extract::{Path, State};
 use super::{AdminState, Answer};
 use crate::refused::Refused;
 
-/// Which node this is, and where it serves S3.
+/// Returns the number and the S3 address of this node.
 #[utoipa::path(get, path = "/admin/v2/node", tag = "nodes", responses((status = 200, body = OwnNode)))]
 pub(crate) async fn own_node(State(state): State<AdminState>) -> Json<OwnNode> {
     Json(OwnNode { node: state.cluster.node().0, s3_address: state.s3_address.to_string() })
 }
 
-/// Writes up to 128 MiB to a disk and reads them, for up to a second each. Nothing stays on it.
+/// Measures the throughput of a disk.
+///
+/// Writes up to 128 MiB and reads the data back, for up to one second each. No data remains on the disk.
 #[utoipa::path(
     post,
     path = "/admin/v2/disks/{disk}/speedtest",
     tag = "disks",
-    params(("disk" = String, Path, description = "First digits of its identity")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = DiskSpeed))
 )]
 pub(crate) async fn measure_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<DiskSpeed> {
@@ -26,14 +28,14 @@ pub(crate) async fn measure_disk(State(state): State<AdminState>, Path(disk): Pa
     Ok(Json(DiskSpeed { write_bytes_per_second: write, read_bytes_per_second: read }))
 }
 
-/// Has a node send to another for a second, as fast as it can.
+/// Measures the link between two nodes by sending at full speed for one second.
 #[utoipa::path(
     post,
     path = "/admin/v2/nodes/{node}/links/{target}/speedtest",
     tag = "nodes",
     params(
-        ("node" = u64, Path, description = "Number of the node that sends"),
-        ("target" = u64, Path, description = "Number of the node that receives")
+        ("node" = u64, Path, description = "The number of the sending node"),
+        ("target" = u64, Path, description = "The number of the receiving node")
     ),
     responses((status = 200, body = LinkSpeed))
 )]
@@ -42,7 +44,7 @@ pub(crate) async fn measure_link(
     Path((node, target)): Path<(u64, u64)>,
 ) -> Answer<LinkSpeed> {
     if node == target {
-        return Err(Refused::invalid("a link is between two different nodes"));
+        return Err(Refused::invalid("a link test requires two different nodes"));
     }
     let cluster::LinkSpeed { rate, round_trip } = state.cluster.measure_link(node, target).await?;
     Ok(Json(LinkSpeed { bytes_per_second: rate, round_trip_milliseconds: round_trip.as_secs_f64() * 1e3 }))

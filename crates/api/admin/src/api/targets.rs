@@ -1,4 +1,4 @@
-//! Targets of event notifications.
+//! Routes for event notification targets.
 
 use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
 use admin_wire::refusal::Code;
@@ -10,7 +10,7 @@ use notify::{Error, TargetStatus};
 use super::{AdminState, Answer, Sent};
 use crate::refused::Refused;
 
-/// The targets of notifications, and what waits for each.
+/// Lists the notification targets and their queued events.
 #[utoipa::path(get, path = "/admin/v2/notify", tag = "notify", responses((status = 200, body = NotifyTargets)))]
 pub(crate) async fn notify_status(State(state): State<AdminState>) -> Answer<NotifyTargets> {
     let target = |(name, TargetStatus { server, backlog, lag })| {
@@ -27,7 +27,7 @@ pub(crate) async fn notify_status(State(state): State<AdminState>) -> Answer<Not
     post,
     path = "/admin/v2/notify/{target}/test",
     tag = "notify",
-    params(("target" = String, Path, description = "NAME, or NAME:kind")),
+    params(("target" = String, Path, description = "The target, as NAME or NAME:kind")),
     responses((status = 200, body = NotifyTest))
 )]
 pub(crate) async fn test_target(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<NotifyTest> {
@@ -38,12 +38,12 @@ pub(crate) async fn test_target(State(state): State<AdminState>, Path(name): Pat
     }
 }
 
-/// Drops the oldest events that wait for a target. They are never delivered.
+/// Discards the oldest queued events of a target. They are never delivered.
 #[utoipa::path(
     post,
     path = "/admin/v2/notify/{target}/discard",
     tag = "notify",
-    params(("target" = String, Path, description = "NAME, or NAME:kind")),
+    params(("target" = String, Path, description = "The target, as NAME or NAME:kind")),
     request_body = Discard,
     responses((status = 200, body = Discard))
 )]

@@ -1,4 +1,4 @@
-//! Requests of clients, while they come.
+//! Live tracing of client requests.
 
 use std::sync::Arc;
 
@@ -13,27 +13,29 @@ use utoipa::IntoParams;
 use super::{AdminState, Answer};
 use crate::refused::Refused;
 
-/// Which requests are wanted.
+/// The cursor and filters of a trace request.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct TraceQuestion {
-    /// `next` of the answer before. Without it nothing is told but where to begin.
+    /// The value of `next` in the previous response. If it is omitted, the response contains only the starting cursor.
     pub after: Option<u64>,
-    /// Only those that were refused or have failed.
+    /// Return only requests that were rejected or have failed.
     #[serde(default)]
     pub errors: bool,
-    /// Only those for this bucket.
+    /// Return only requests for this bucket.
     pub bucket: Option<String>,
-    /// Only those that took at least so many milliseconds.
+    /// Return only requests that took at least this many milliseconds.
     #[serde(default)]
     pub slower: u64,
 }
 
-/// Tells which requests there were.
+/// Returns the completed requests that match a query.
 pub type TraceReader = Arc<dyn Fn(TraceQuestion) -> BoxFuture<'static, Trace> + Send + Sync>;
 
-/// The requests that this node has answered since the question before. Waits up to five seconds for the first one.
+/// Returns the requests that this node has served since the previous call.
+///
+/// Waits up to five seconds for the first request.
 #[utoipa::path(
     get,
     path = "/admin/v2/trace",

@@ -1,4 +1,4 @@
-//! Background work as operators see and order it: repair, moves and scrubs.
+//! Routes that report and control background work: repair, rebalancing and scrubbing.
 
 use admin_wire::work::{
     Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed, ScrubStatus,
@@ -14,7 +14,7 @@ use super::{AdminState, Answer};
 use crate::refused::Refused;
 use crate::report;
 
-/// What is missing, and what is done about it.
+/// Reports the missing shards and the progress of their repair.
 #[utoipa::path(get, path = "/admin/v2/heal", tag = "work", responses((status = 200, body = HealStatus)))]
 pub(crate) async fn heal_status(State(state): State<AdminState>) -> Answer<HealStatus> {
     Ok(Json(report::heal(state.maintenance.heal_report().await?)))
@@ -42,7 +42,7 @@ pub(crate) async fn lost_versions(
 ) -> Answer<LostVersions> {
     let decode = |text: String| VersionCursor::decode(&hex::decode(text).ok()?);
     let after = after.map_or_else(|| Some(VersionCursor::default()), decode);
-    let after = after.ok_or_else(|| Refused::invalid("`after` is not the `next` of a page"))?;
+    let after = after.ok_or_else(|| Refused::invalid("`after` must be the value of `next` from a previous page"))?;
     let (found, next) = state.maintenance.lost_versions(after).await?;
     let version = |store::LostVersion { bucket, key, version, is_latest }| LostVersion {
         bucket,
@@ -54,28 +54,30 @@ pub(crate) async fn lost_versions(
     Ok(Json(LostVersions { versions, next: next.map(|next| hex::encode(next.encode())) }))
 }
 
-/// Goes on with repair after a stop; all nodes look for what is missing now.
+/// Resumes repair if it was stopped, and starts a shard audit on all nodes.
 #[utoipa::path(post, path = "/admin/v2/heal/start", tag = "work", responses((status = 200, body = Ordered)))]
 pub(crate) async fn start_heal(State(state): State<AdminState>) -> Answer<Ordered> {
     let nodes = state.maintenance.begin_heal_everywhere().await?;
     Ok(Json(Ordered { silent: report::silent(&nodes) }))
 }
 
-/// Repairs and rebuilds nothing in the background until told to go on, not even after a restart.
+/// Stops background repair and rebuilding until they are started again. The setting persists across restarts.
 #[utoipa::path(post, path = "/admin/v2/heal/stop", tag = "work", responses((status = 200, body = Done)))]
 pub(crate) async fn stop_heal(State(state): State<AdminState>) -> Answer<Done> {
     state.cluster.pause(Work::Repair).await?;
     Ok(Json(Done {}))
 }
 
-/// Looks now for what only deleted snapshots had, and has it deleted. Without this it is found within minutes, in large
-/// clusters within a day. Answers after 20 seconds at the latest; the node goes on looking.
+/// Starts garbage collection of the data that only deleted snapshots referenced.
+///
+/// Without this request, the data is found within minutes, or within a day in large clusters. The response is sent
+/// after at most 20 seconds, and an unfinished scan continues in the background.
 #[utoipa::path(post, path = "/admin/v2/reclaim", tag = "work", responses((status = 200, body = Reclaimed)))]
 pub(crate) async fn reclaim(State(state): State<AdminState>) -> Answer<Reclaimed> {
     Ok(Json(Reclaimed { writes: state.maintenance.reclaimer().order().await }))
 }
 
-/// Which snapshots keep how much on the disks that their buckets no longer have.
+/// Reports how much space each snapshot retains for data that its bucket no longer contains.
 #[utoipa::path(get, path = "/admin/v2/held", tag = "work", responses((status = 200, body = Held)))]
 pub(crate) async fn held(State(state): State<AdminState>) -> Answer<Held> {
     let now = state.cluster.proven_time();
@@ -89,33 +91,35 @@ pub(crate) async fn held(State(state): State<AdminState>) -> Answer<Held> {
     Ok(Json(Held { bytes: snapshots.iter().map(|held| held.bytes).fold(0, u64::saturating_add), snapshots }))
 }
 
-/// What is moved to where it belongs.
+/// Reports the progress of rebalancing.
 #[utoipa::path(get, path = "/admin/v2/rebalance", tag = "work", responses((status = 200, body = RebalanceStatus)))]
 pub(crate) async fn rebalance_status(State(state): State<AdminState>) -> Answer<RebalanceStatus> {
     Ok(Json(report::rebalance(state.maintenance.rebalance_report().await)))
 }
 
-/// Moves nothing until told to go on, not even after a restart. New objects go where they belong.
+/// Pauses rebalancing until it is resumed.
+///
+/// The setting persists across restarts. New objects are still written to their assigned disks.
 #[utoipa::path(post, path = "/admin/v2/rebalance/pause", tag = "work", responses((status = 200, body = Done)))]
 pub(crate) async fn pause_rebalance(State(state): State<AdminState>) -> Answer<Done> {
     state.cluster.pause(Work::Rebalance).await?;
     Ok(Json(Done {}))
 }
 
-/// Goes on with moves after a pause.
+/// Resumes rebalancing after a pause.
 #[utoipa::path(post, path = "/admin/v2/rebalance/resume", tag = "work", responses((status = 200, body = Done)))]
 pub(crate) async fn resume_rebalance(State(state): State<AdminState>) -> Answer<Done> {
     state.cluster.resume(Work::Rebalance).await?;
     Ok(Json(Done {}))
 }
 
-/// How far the rereading of each disk is, what was found, and when the next pass is due.
+/// Reports the scrub progress of each disk, the corruptions found, and the time of the next pass.
 #[utoipa::path(get, path = "/admin/v2/scrub", tag = "work", responses((status = 200, body = ScrubStatus)))]
 pub(crate) async fn scrub_status(State(state): State<AdminState>) -> Answer<ScrubStatus> {
     Ok(Json(report::scrub(state.maintenance.work_reports().await)))
 }
 
-/// Has all nodes reread their disks from the beginning now, as fast as they can.
+/// Restarts the scrub of all disks from the beginning, at full speed.
 #[utoipa::path(post, path = "/admin/v2/scrub/start", tag = "work", responses((status = 200, body = Ordered)))]
 pub(crate) async fn start_scrub(State(state): State<AdminState>) -> Answer<Ordered> {
     let nodes = state.maintenance.begin_scrub_everywhere().await;

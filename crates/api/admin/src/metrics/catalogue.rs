@@ -1,149 +1,330 @@
-//! Every metric of the server: its kind, and what it says.
+//! The type and help text of every metric of the server.
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
 
-/// What a metric counts or measures.
+/// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// Only rises. It is there from the start, so that its first rise is seen.
+    /// A counter without labels. It is exported from startup, so that its first increase is visible.
     Counter,
-    /// One for each value of its labels, from the first time on.
+    /// A counter with labels. Each series is exported from its first use.
     CounterBy,
-    /// Rises and falls.
+    /// A value that can increase and decrease.
     Gauge,
-    /// Times in buckets, which may be added up over nodes.
+    /// Durations in histogram buckets, which can be aggregated across nodes.
     Histogram,
-    /// Times as quantiles of one node.
+    /// Durations as quantiles of one node.
     Summary,
 }
 
 use Kind::{Counter, CounterBy, Gauge, Histogram, Summary};
 
-/// Upper bounds of the buckets of times, in seconds: small objects take one or two milliseconds, large ones a minute.
+/// The upper bounds of the histogram buckets, in seconds. Small objects take one or two milliseconds, and large objects
+/// take a minute.
 const SECONDS: [f64; 14] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0];
 
 const ALL: &[(Kind, &str, &str)] = &[
-    (Gauge, "stonecrop_build_info", "1, with the release as a label"),
-    (Counter, "stonecrop_replication_sent_bytes_total", "Bytes of objects that were read to be sent to sites"),
-    (Counter, "stonecrop_replication_received_bytes_total", "Bytes of objects that were fetched from sites"),
-    (Counter, "stonecrop_replication_conflicts_total", "Writes that have lost against one at another site"),
-    (Counter, "stonecrop_replication_failed_rounds_total", "Rounds of replication in which not everything has arrived"),
+    (Gauge, "stonecrop_build_info", "Always 1. The label `version` is the release."),
+    (
+        Counter,
+        "stonecrop_replication_sent_bytes_total",
+        "Object bytes that were read for sending to replication sites.",
+    ),
+    (
+        Counter,
+        "stonecrop_replication_received_bytes_total",
+        "Object bytes that were fetched from sites in two-way replication.",
+    ),
+    (
+        Counter,
+        "stonecrop_replication_conflicts_total",
+        "Writes that lost a conflict with a write at another site in two-way replication.",
+    ),
+    (Counter, "stonecrop_replication_failed_rounds_total", "Replication rounds that did not transfer all changes."),
     (
         Gauge,
         "stonecrop_verdict",
-        "How the cluster stands: 0 healthy, 1 degraded, 2 at risk, 3 writes fail, 4 unavailable, 5 lost",
+        "Health status of the cluster: 0 HEALTHY, 1 DEGRADED, 2 AT RISK, 3 WRITES FAIL, 4 UNAVAILABLE, 5 LOST.",
     ),
     (
         Gauge,
         "stonecrop_disks_may_fail",
-        "Disks that may still be lost, whichever they are, while all objects can be read",
+        "Number of further disks that can fail, in the worst case, while all objects remain readable.",
     ),
     (
         Gauge,
         "stonecrop_nodes_may_fail",
-        "Nodes that may still be lost, whichever they are, while all objects can be read",
+        "Number of further nodes that can fail, in the worst case, while all objects remain readable.",
     ),
     (
         Gauge,
         "stonecrop_racks_may_fail",
-        "Racks that may still be lost, whichever they are, while all objects can be read",
+        "Number of further racks that can fail, in the worst case, while all objects remain readable.",
     ),
-    (Gauge, "stonecrop_write_disks_may_fail", "Disks that may still be lost while large objects can be written"),
-    (Gauge, "stonecrop_write_nodes_may_fail", "Nodes that may still be lost while large objects can be written"),
-    (Gauge, "stonecrop_warnings", "Warnings of the status: failing replication or notifications, and overdue backups"),
-    (Gauge, "stonecrop_ready", "1 when clients can be sent here"),
-    (Gauge, "stonecrop_writable", "1 when objects over 16 KiB are taken"),
-    (Gauge, "stonecrop_capacity_used_bytes", "Bytes of objects that the cluster holds, without parity"),
-    (Gauge, "stonecrop_capacity_available_bytes", "Bytes of objects that still fit into the cluster"),
-    (Gauge, "stonecrop_buckets", "Buckets of the cluster"),
-    (Gauge, "stonecrop_objects", "Objects of the cluster, each key once"),
-    (Gauge, "stonecrop_object_bytes", "Bytes of all versions of the objects of the cluster"),
-    (Gauge, "stonecrop_disk_size_bytes", "Size of the file system that a disk of this node is on"),
-    (Gauge, "stonecrop_disk_free_bytes", "What is free on it"),
-    (Gauge, "stonecrop_disk_shard_bytes", "What the shards on a disk of this node take"),
-    (Gauge, "stonecrop_certificate_expires_seconds", "When the first certificate of clients expires, since 1970"),
-    (Gauge, "stonecrop_clock_offset_seconds", "How far the clock of this node is ahead of that of most nodes"),
-    (Gauge, "stonecrop_clock_unproven_seconds", "How much of the time nothing has confirmed yet"),
-    (CounterBy, "stonecrop_s3_requests_total", "Requests by operation and status"),
-    (Gauge, "stonecrop_s3_requests_in_progress", "Requests that are being answered"),
-    (Histogram, "stonecrop_s3_request_duration_seconds", "From the head of a request to the last byte of its answer"),
-    (Histogram, "stonecrop_s3_first_byte_seconds", "From the last byte of a request to the first one of its answer"),
-    (Summary, "stonecrop_s3_request_seconds", "Quantiles of stonecrop_s3_request_duration_seconds on this node"),
-    (Counter, "stonecrop_s3_received_bytes_total", "Bytes of bodies that clients have sent"),
-    (Counter, "stonecrop_s3_sent_bytes_total", "Bytes of bodies that clients were sent"),
-    (Gauge, "stonecrop_bucket_objects", "Objects of a bucket, each key once"),
-    (Gauge, "stonecrop_bucket_bytes", "Bytes of all versions of the objects of a bucket"),
-    (Gauge, "stonecrop_bucket_quota_bytes", "Bytes that a bucket may hold, if that is limited"),
-    (Gauge, "stonecrop_bucket_quota_objects", "Objects that a bucket may hold, if that is limited"),
-    (CounterBy, "stonecrop_bucket_requests_total", "Requests for a bucket by operation and status"),
-    (CounterBy, "stonecrop_bucket_received_bytes_total", "Bytes of bodies that clients have sent to a bucket"),
-    (CounterBy, "stonecrop_bucket_sent_bytes_total", "Bytes of bodies that clients were sent from a bucket"),
-    (Histogram, "stonecrop_bucket_first_byte_seconds", "stonecrop_s3_first_byte_seconds of one bucket"),
-    (Gauge, "stonecrop_body_memory_used_bytes", "Memory that bodies in flight hold"),
-    (Counter, "stonecrop_upload_bytes_parked_total", "Bytes of slow uploads that waited on the disks"),
-    (Counter, "stonecrop_downloads_reread_total", "Downloads read again for clients that had paused"),
-    (Counter, "stonecrop_fsyncs_total", "Syncs of files"),
-    (Counter, "stonecrop_written_bytes_total", "Bytes written to files"),
-    (Counter, "stonecrop_commands_proposed_total", "Changes of the metadata that this node has proposed"),
-    (Gauge, "stonecrop_nodes_in_service", "Nodes of the cluster that answer"),
-    (Gauge, "stonecrop_nodes_out_of_service", "Nodes of the cluster that do not answer"),
-    (Gauge, "stonecrop_disks_in_service", "Disks of the cluster that take part"),
-    (Gauge, "stonecrop_disks_out_of_service", "Disks of the cluster that do not answer"),
-    (Gauge, "stonecrop_slots_waiting_for_shards", "Places in groups whose new disk is still being filled"),
-    (Gauge, "stonecrop_stripes_waiting_for_repair", "Stripes known to lack shards"),
-    (Gauge, "stonecrop_shards_lost", "Shards that the last census did not find"),
-    (Gauge, "stonecrop_shards_unknown", "Shards on disks that did not answer the last census"),
-    (Gauge, "stonecrop_census_completed_seconds", "When the last census ended, since 1970"),
-    (Gauge, "stonecrop_shards_damaged", "Shards known to be damaged and not replaced yet"),
-    (Counter, "stonecrop_shards_repaired_total", "Shards written anew"),
-    (Counter, "stonecrop_scrub_findings_total", "Damaged places that scrubs have found"),
-    (Gauge, "stonecrop_scrub_completed_seconds", "When the last scrub of a disk ended, since 1970"),
-    (Counter, "stonecrop_degraded_reads_total", "Stripes that could be read with parity only"),
-    (Counter, "stonecrop_faulty_shards_read_total", "Shards that reads found missing or damaged"),
-    (Counter, "stonecrop_heal_requests_dropped_total", "Repairs that a full queue did not take: they are found again"),
-    (Counter, "stonecrop_discards_deferred_total", "Deletions that a full queue did not take: they are found again"),
-    (Counter, "stonecrop_retired_segments_freed_total", "Bodies of overwritten and deleted objects that were freed"),
-    (Counter, "stonecrop_orphaned_shards_deleted_total", "Shards of failed writes that were deleted"),
-    (Counter, "stonecrop_unnamed_writes_retired_total", "Bodies that only deleted snapshots had"),
-    (CounterBy, "stonecrop_bucket_log_lines_total", "Lines of access logs by outcome"),
-    (Counter, "stonecrop_bucket_log_failures_total", "Deliveries of access logs that failed"),
-    (CounterBy, "stonecrop_inventory_reports_total", "Inventory reports by outcome"),
-    (CounterBy, "stonecrop_audit_events_total", "Audit events by outcome"),
-    (Gauge, "stonecrop_audit_queue_bytes", "Bytes of audit events that wait on disk for the webhook"),
-    (CounterBy, "stonecrop_notify_delivered_total", "Events that a notification target has confirmed"),
-    (CounterBy, "stonecrop_notify_failures_total", "Attempts to deliver to a notification target that failed"),
-    (Gauge, "stonecrop_notify_waiting_events", "Events that wait for a notification target"),
-    (Gauge, "stonecrop_notify_lag_seconds", "Age of the oldest event that waits for a notification target"),
-    (CounterBy, "stonecrop_trace_spans_total", "OpenTelemetry spans by outcome"),
-    (Counter, "stonecrop_lifecycle_expirations_total", "What lifecycle rules looked at because it was due"),
-    (Counter, "stonecrop_hedged_reads_total", "Times further shards were read because some were slow"),
-    (Counter, "stonecrop_hedges_denied_total", "Times they were not, because a tenth of the reads had been hedged"),
-    (Counter, "stonecrop_hedged_writes_total", "Shards sent to other disks as well because theirs were slow"),
-    (Counter, "stonecrop_write_hedges_denied_total", "Times they were not, because a tenth had been"),
-    (Counter, "stonecrop_shard_writes_failed_total", "Shards that a disk did not take"),
-    (Counter, "stonecrop_node_received_bytes_total", "Bytes that other nodes have sent to this one"),
-    (Counter, "stonecrop_node_sent_bytes_total", "Bytes that this node has sent to others"),
-    (Counter, "stonecrop_node_breaker_opened_total", "Times a node was taken for dead because it did not answer"),
-    (Counter, "stonecrop_node_calls_spared_total", "Calls that a node taken for dead was not sent"),
-    (Counter, "stonecrop_node_calls_repeated_total", "Reads of shards asked again because a connection broke"),
-    (Counter, "stonecrop_metadata_reads_total", "Reads of metadata that must see everything acknowledged before"),
-    (Gauge, "process_start_time_seconds", "When the process began, since 1970"),
-    (Gauge, "process_cpu_seconds_total", "Seconds of processors that the process has used"),
-    (Gauge, "process_resident_memory_bytes", "Memory that the process holds"),
-    (Gauge, "process_threads", "Threads of the process"),
-    (Gauge, "process_open_fds", "Files and sockets that the process has open"),
-    (Gauge, "process_max_fds", "Files and sockets that the process may have open"),
+    (
+        Gauge,
+        "stonecrop_write_disks_may_fail",
+        "Number of further disks that can fail, in the worst case, while objects over 16 KiB remain writable.",
+    ),
+    (
+        Gauge,
+        "stonecrop_write_nodes_may_fail",
+        "Number of further nodes that can fail, in the worst case, while objects over 16 KiB remain writable.",
+    ),
+    (
+        Gauge,
+        "stonecrop_warnings",
+        "Number of warnings in the health status: failing replication, failing notification targets and overdue \
+         backups.",
+    ),
+    (Gauge, "stonecrop_ready", "1 if the node is ready for clients, otherwise 0."),
+    (Gauge, "stonecrop_writable", "1 if objects over 16 KiB can be written, otherwise 0."),
+    (
+        Gauge,
+        "stonecrop_capacity_used_bytes",
+        "Space that objects use in the cluster, excluding parity. Cached for 15 seconds, or longer while it cannot be \
+         refreshed.",
+    ),
+    (
+        Gauge,
+        "stonecrop_capacity_available_bytes",
+        "Space still available for objects in the cluster, excluding parity. Cached for 15 seconds, or longer while \
+         it cannot be refreshed.",
+    ),
+    (
+        Gauge,
+        "stonecrop_buckets",
+        "Number of buckets in the cluster. Cached for 15 seconds, or longer while it cannot be refreshed.",
+    ),
+    (
+        Gauge,
+        "stonecrop_objects",
+        "Number of objects in the cluster, counting each key once. Cached for 15 seconds, or longer while it cannot \
+         be refreshed.",
+    ),
+    (
+        Gauge,
+        "stonecrop_object_bytes",
+        "Size of all object versions in the cluster. Cached for 15 seconds, or longer while it cannot be refreshed.",
+    ),
+    (Gauge, "stonecrop_disk_size_bytes", "Size of the file system of each of this node's disks."),
+    (Gauge, "stonecrop_disk_free_bytes", "Free space on the file system of each of this node's disks."),
+    (Gauge, "stonecrop_disk_shard_bytes", "Space that shards use on each of this node's disks."),
+    (
+        Gauge,
+        "stonecrop_certificate_expires_seconds",
+        "Earliest expiry time of the certificates presented to clients, in Unix time.",
+    ),
+    (
+        Gauge,
+        "stonecrop_clock_offset_seconds",
+        "Amount by which this node's clock is ahead of the majority of the nodes.",
+    ),
+    (
+        Gauge,
+        "stonecrop_clock_unproven_seconds",
+        "Amount of time that is not yet confirmed. It delays retention and lifecycle expiry.",
+    ),
+    (CounterBy, "stonecrop_s3_requests_total", "Requests, by operation and status."),
+    (Gauge, "stonecrop_s3_requests_in_progress", "Number of requests in progress."),
+    (
+        Histogram,
+        "stonecrop_s3_request_duration_seconds",
+        "Total request latency, from the request headers to the last byte of the response. Can be aggregated across \
+         nodes.",
+    ),
+    (
+        Histogram,
+        "stonecrop_s3_first_byte_seconds",
+        "Time from the last byte of a request to the first byte of its response. Can be aggregated across nodes.",
+    ),
+    (
+        Summary,
+        "stonecrop_s3_request_seconds",
+        "Quantiles of the total request latency on this node. Cannot be aggregated across nodes.",
+    ),
+    (Counter, "stonecrop_s3_received_bytes_total", "Request body bytes received from clients."),
+    (Counter, "stonecrop_s3_sent_bytes_total", "Response body bytes sent to clients."),
+    (
+        Gauge,
+        "stonecrop_bucket_objects",
+        "Number of objects in each bucket, counting each key once. Cached for 15 seconds, or longer while it cannot \
+         be refreshed.",
+    ),
+    (
+        Gauge,
+        "stonecrop_bucket_bytes",
+        "Size of all object versions in each bucket. Cached for 15 seconds, or longer while it cannot be refreshed.",
+    ),
+    (Gauge, "stonecrop_bucket_quota_bytes", "Size quota of each bucket that has one."),
+    (Gauge, "stonecrop_bucket_quota_objects", "Object count quota of each bucket that has one."),
+    (
+        CounterBy,
+        "stonecrop_bucket_requests_total",
+        "Requests that this node has served, by bucket, operation and status.",
+    ),
+    (
+        CounterBy,
+        "stonecrop_bucket_received_bytes_total",
+        "Request body bytes that this node has received from clients, by bucket.",
+    ),
+    (
+        CounterBy,
+        "stonecrop_bucket_sent_bytes_total",
+        "Response body bytes that this node has sent to clients, by bucket.",
+    ),
+    (
+        Histogram,
+        "stonecrop_bucket_first_byte_seconds",
+        "Time from the last byte of a request to the first byte of its response on this node, by bucket.",
+    ),
+    (
+        Gauge,
+        "stonecrop_body_memory_used_bytes",
+        "Memory used by request and response bodies in flight. The limit is `--body-memory-mib`.",
+    ),
+    (
+        Counter,
+        "stonecrop_upload_bytes_parked_total",
+        "Bytes of slow uploads that were spilled to disk because body memory was short.",
+    ),
+    (
+        Counter,
+        "stonecrop_downloads_reread_total",
+        "Downloads that were read again for paused clients because body memory was short.",
+    ),
+    (Counter, "stonecrop_fsyncs_total", "File syncs."),
+    (Counter, "stonecrop_written_bytes_total", "Bytes written to files."),
+    (Counter, "stonecrop_commands_proposed_total", "Metadata changes that this node has proposed."),
+    (
+        Gauge,
+        "stonecrop_nodes_in_service",
+        "Number of nodes in the cluster that respond. Cached for 15 seconds, or longer while it cannot be refreshed.",
+    ),
+    (
+        Gauge,
+        "stonecrop_nodes_out_of_service",
+        "Number of nodes in the cluster that do not respond. Cached for 15 seconds, or longer while it cannot be \
+         refreshed.",
+    ),
+    (Gauge, "stonecrop_disks_in_service", "Number of disks in the cluster that are in service."),
+    (Gauge, "stonecrop_disks_out_of_service", "Number of disks in the cluster that are out of service."),
+    (
+        Gauge,
+        "stonecrop_slots_waiting_for_shards",
+        "Number of placement group slots whose new disk is still being filled.",
+    ),
+    (Gauge, "stonecrop_stripes_waiting_for_repair", "Number of stripes that are known to lack shards."),
+    (Gauge, "stonecrop_shards_lost", "Number of shards that the last shard audit did not find."),
+    (Gauge, "stonecrop_shards_unknown", "Number of shards on disks that did not respond during the last shard audit."),
+    (Gauge, "stonecrop_census_completed_seconds", "End of the last shard audit, in Unix time."),
+    (Gauge, "stonecrop_shards_damaged", "Number of shards that are known to be corrupt and are not yet replaced."),
+    (Counter, "stonecrop_shards_repaired_total", "Shards that were rebuilt."),
+    (Counter, "stonecrop_scrub_findings_total", "Corruptions that scrubs have found."),
+    (Gauge, "stonecrop_scrub_completed_seconds", "End of each disk's last scrub, in Unix time."),
+    (Counter, "stonecrop_degraded_reads_total", "Stripe reads that had to reconstruct data from parity."),
+    (Counter, "stonecrop_faulty_shards_read_total", "Shards that reads found missing or corrupt."),
+    (
+        Counter,
+        "stonecrop_heal_requests_dropped_total",
+        "Repair requests that a full queue rejected. The need for repair is detected again later.",
+    ),
+    (
+        Counter,
+        "stonecrop_discards_deferred_total",
+        "Deletions that a full queue rejected. The data to delete is detected again later.",
+    ),
+    (Counter, "stonecrop_retired_segments_freed_total", "Bodies of overwritten and deleted objects that were freed."),
+    (Counter, "stonecrop_orphaned_shards_deleted_total", "Shards of failed writes that were deleted."),
+    (
+        Counter,
+        "stonecrop_unnamed_writes_retired_total",
+        "Unreferenced writes that garbage collection retired after snapshots were deleted.",
+    ),
+    (
+        CounterBy,
+        "stonecrop_bucket_log_lines_total",
+        "Access log lines, by outcome: delivered, refused by the target, or dropped for lack of memory.",
+    ),
+    (Counter, "stonecrop_bucket_log_failures_total", "Failed deliveries of access logs."),
+    (CounterBy, "stonecrop_inventory_reports_total", "Inventory reports, by outcome: delivered or failed."),
+    (CounterBy, "stonecrop_audit_events_total", "Audit events, by outcome: delivered or dropped."),
+    (Gauge, "stonecrop_audit_queue_bytes", "Size of the audit events that are queued on disk for the webhook."),
+    (CounterBy, "stonecrop_notify_delivered_total", "Acknowledged events, by notification target."),
+    (CounterBy, "stonecrop_notify_failures_total", "Failed delivery attempts, by notification target."),
+    (Gauge, "stonecrop_notify_waiting_events", "Number of queued events, by notification target."),
+    (Gauge, "stonecrop_notify_lag_seconds", "Age of the oldest queued event, by notification target."),
+    (CounterBy, "stonecrop_trace_spans_total", "OpenTelemetry trace spans, by outcome: delivered or dropped."),
+    (
+        Counter,
+        "stonecrop_lifecycle_expirations_total",
+        "Objects, versions and uploads that lifecycle rules examined because they were due.",
+    ),
+    (
+        Counter,
+        "stonecrop_hedged_reads_total",
+        "Hedged reads: additional shards of a stripe were read because some were slow.",
+    ),
+    (
+        Counter,
+        "stonecrop_hedges_denied_total",
+        "Hedged reads that were skipped because 10% of the reads had already been hedged.",
+    ),
+    (
+        Counter,
+        "stonecrop_hedged_writes_total",
+        "Hedged writes: shards were also sent to other disks because their own disks were slow.",
+    ),
+    (
+        Counter,
+        "stonecrop_write_hedges_denied_total",
+        "Hedged writes that were skipped because 10% of the writes had already been hedged.",
+    ),
+    (
+        Counter,
+        "stonecrop_shard_writes_failed_total",
+        "Shard writes that a disk did not accept. The shard was written to another disk, or is missing.",
+    ),
+    (Counter, "stonecrop_node_received_bytes_total", "Bytes received from other nodes."),
+    (Counter, "stonecrop_node_sent_bytes_total", "Bytes sent to other nodes."),
+    (
+        Counter,
+        "stonecrop_node_breaker_opened_total",
+        "Times that the circuit breaker opened because a node did not respond.",
+    ),
+    (
+        Counter,
+        "stonecrop_node_calls_spared_total",
+        "Shard calls that were not sent to a node because its circuit breaker was open.",
+    ),
+    (
+        Counter,
+        "stonecrop_node_calls_repeated_total",
+        "Shard reads that were retried because a connection to a node broke.",
+    ),
+    (
+        Counter,
+        "stonecrop_metadata_reads_total",
+        "Linearizable metadata reads, which see all previously acknowledged writes. A request needs one such read. \
+         Each takes a round trip to other nodes, unless this node is the only voter.",
+    ),
+    (Gauge, "process_start_time_seconds", "Start time of the process, in Unix time."),
+    (Gauge, "process_cpu_seconds_total", "CPU time that the process has used, in seconds."),
+    (Gauge, "process_resident_memory_bytes", "Resident memory of the process."),
+    (Gauge, "process_threads", "Number of threads of the process."),
+    (Gauge, "process_open_fds", "Number of open file descriptors, including sockets."),
+    (Gauge, "process_max_fds", "Maximum number of open file descriptors, including sockets."),
 ];
 
-/// Has `builder` keep as buckets what may be added up over nodes.
+/// Configures `builder` to export histograms with buckets, so that they can be aggregated across nodes.
 pub(super) fn with_buckets(builder: PrometheusBuilder) -> PrometheusBuilder {
     ALL.iter().filter(|(kind, ..)| *kind == Histogram).fold(builder, |builder, (_, name, _)| {
         let matcher = Matcher::Full((*name).to_owned());
-        builder.set_buckets_for_metric(matcher, &SECONDS).expect("there are buckets")
+        builder.set_buckets_for_metric(matcher, &SECONDS).expect("the list of bucket bounds is not empty")
     })
 }
 
-/// Tells the current recorder what each metric says.
+/// Registers the help text of each metric with the current recorder.
 pub(super) fn describe() {
     for (kind, name, help) in ALL {
         match kind {
@@ -154,7 +335,7 @@ pub(super) fn describe() {
     }
 }
 
-/// Begins the counters that have no labels, at zero.
+/// Initializes the counters without labels to zero.
 pub(super) fn begin() {
     for (_, name, _) in ALL.iter().filter(|(kind, ..)| *kind == Counter) {
         metrics::counter!(*name).increment(0);

@@ -1,6 +1,6 @@
-//! Prometheus' text format, read: what this process has counted is told under other names as well.
+//! A parser for the Prometheus text format, used to export this process's metrics under other names as well.
 
-/// One line: a metric with its labels, and its value.
+/// One line of the format: a metric name, its labels and its value.
 #[derive(Debug, PartialEq)]
 pub(super) struct Sample<'a> {
     pub(super) name: &'a str,
@@ -15,8 +15,8 @@ impl<'a> Sample<'a> {
         Some(Self { name, labels: labels.strip_suffix('}')?, value: value.parse().ok()? })
     }
 
-    /// The value of a label; empty without one. Of those that are asked for none has a character that is escaped:
-    /// operations, statuses, bounds and buckets.
+    /// Returns the value of a label, or an empty string if it is absent. Escapes are not decoded, because the labels
+    /// that callers read never contain any: operations, statuses, histogram bounds and bucket names.
     pub(super) fn label(&self, name: &str) -> &'a str {
         let labels = self.labels.split("\",");
         let value = labels.filter_map(|label| label.split_once("=\"")).find(|(label, _)| *label == name);
@@ -24,7 +24,7 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// The lines of `text` that have a value.
+/// Returns the samples in `text`.
 pub(super) fn samples(text: &str) -> impl Iterator<Item = Sample<'_>> {
     text.lines().filter(|line| !line.starts_with('#')).filter_map(Sample::parse)
 }

@@ -1,10 +1,10 @@
-//! How things stand, as gauges in our names.
+//! The current state, as gauges with Stonecrop's metric names.
 
 use cluster::Losses;
 
 use super::observation::{Holdings, Observation};
 
-/// Sets what is true of the node and of the cluster, and names no bucket.
+/// Sets the gauges of the node and the cluster. They contain no bucket names.
 pub(super) fn set_all(seen: &Observation) {
     let Observation { status, verdict, .. } = seen;
     metrics::gauge!("stonecrop_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
@@ -48,7 +48,7 @@ fn set_disks(seen: &Observation) {
     }
 }
 
-/// By the names that Prometheus' own clients have for them.
+/// Sets the process metrics, under the names that the Prometheus client libraries use.
 fn set_process(seen: &Observation) {
     let Some(process) = &seen.process else { return };
     metrics::gauge!("process_start_time_seconds").set(process.started);
@@ -59,7 +59,7 @@ fn set_process(seen: &Observation) {
     set("process_max_fds", process.open_files_max);
 }
 
-/// Sets what single buckets hold, and may hold.
+/// Sets the usage and quota gauges of each bucket.
 pub(super) fn set_buckets(holdings: &Holdings) {
     for (bucket, usage) in &holdings.buckets {
         let labels = [("bucket", bucket.name.clone())];

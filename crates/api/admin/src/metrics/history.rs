@@ -1,4 +1,5 @@
-//! [`History`]: an hour of requests and a week of used space, in memory, for those who have no Prometheus.
+//! [`History`]: one hour of request statistics and one week of used space, kept in memory for operators without
+//! Prometheus.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,32 +14,32 @@ use super::Metrics;
 use super::exposition::samples;
 
 const MINUTES: usize = 60;
-/// Between two samples of the space, as that asks all nodes.
+/// The interval between samples of the used space. It is long because each sample queries all nodes.
 const SPACE_PERIOD: Duration = Duration::from_secs(600);
-/// A week of them.
+/// The number of samples in one week.
 const SPACE_SAMPLES: usize = 7 * 24 * 6 + 1;
 
-/// What the counters and the used space were earlier.
+/// Past values of the request counters and the used space.
 pub struct History {
     metrics: Metrics,
-    /// At the beginning of each minute.
+    /// The counters at the start of each minute.
     counts: Mutex<VecDeque<Counts>>,
-    /// With the monotonic time.
+    /// The samples of the capacity, each with its monotonic time.
     space: Mutex<VecDeque<(Duration, Capacity)>>,
 }
 
 impl History {
-    /// One that begins now.
+    /// Creates a history that starts now.
     pub fn new(metrics: Metrics) -> Self {
         let counts = Mutex::new([Counts::read(&metrics.render())].into());
         Self { metrics, counts, space: Mutex::default() }
     }
 
-    /// Takes samples. Never ends.
+    /// Records samples periodically. Never returns.
     pub async fn record(&self, clock: &dyn Clock, cluster: &Cluster) {
         loop {
             let is_due = self.space.lock().back().is_none_or(|(at, _)| *at + SPACE_PERIOD <= clock.monotonic());
-            // What is on disks that do not answer would seem to have been deleted.
+            // Data on disks that do not respond would appear to have been deleted.
             if is_due && cluster.verdict().missing.is_empty() {
                 let found = cluster.capacity().await;
                 let capacity = Capacity { used: found.used, available: found.available };
@@ -78,16 +79,16 @@ fn growth(space: &VecDeque<(Duration, Capacity)>) -> Option<Growth> {
     Some(Growth { measured_seconds, bytes_per_day, days_until_full: last.available.checked_div(bytes_per_day) })
 }
 
-/// Requests of all operations since the process began.
+/// The request counters of all operations since the process started.
 #[derive(Default)]
 struct Counts {
     requests: Requests,
-    /// How many were answered within so many microseconds; `u64::MAX` is any time.
+    /// The cumulative number of responses by upper latency bound, in microseconds. `u64::MAX` means unbounded.
     within: BTreeMap<u64, u64>,
 }
 
 impl Counts {
-    #[expect(clippy::cast_possible_truncation, reason = "counters are whole numbers, and infinity saturates")]
+    #[expect(clippy::cast_possible_truncation, reason = "counters are integers, and infinity saturates")]
     fn read(text: &str) -> Self {
         let mut counts = Self::default();
         for sample in samples(text) {

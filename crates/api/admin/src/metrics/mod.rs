@@ -1,9 +1,9 @@
-//! Metrics in Prometheus' text format.
+//! Metrics in the Prometheus text format.
 //!
-//! All crates count through the `metrics` facade, and [`Metrics`] has what they have counted (`recorder`); `catalogue`
-//! says what each name means. How things stand now is found out when somebody looks (`observation`) and put in our
-//! names (`gauges`) or in those of MinIO (`minio`). `routes` has the pages, and `reader` says who may see names of
-//! buckets.
+//! All crates record metrics through the `metrics` facade, and [`Metrics`] holds the values (`recorder`). `catalogue`
+//! describes each metric. The current state is sampled at scrape time (`observation`) and exported under Stonecrop's
+//! names (`gauges`) or MinIO's names (`minio`). `routes` serves the endpoints, and `reader` controls access to bucket
+//! names.
 
 mod catalogue;
 mod exposition;
@@ -26,45 +26,46 @@ pub(crate) use reader::metrics_token;
 use recorder::Recorders;
 pub use routes::{admin_routes, minio_routes};
 
-/// How many sums it takes until buckets that nobody asks for any more are looked for.
+/// The number of calls to [`Metrics::sum_up`] between removals of the metrics of idle buckets.
 const SUMS_BETWEEN_REMOVALS: u64 = 1000;
 
-/// Collects what every crate counts through the `metrics` facade, and what the file system was asked for.
+/// Collects the metrics that all crates record through the `metrics` facade, and the file system counters.
 #[derive(Clone)]
 pub struct Metrics {
     open: PrometheusHandle,
-    /// What is about single buckets.
+    /// The metrics that have a bucket label.
     named: PrometheusHandle,
     files: Arc<FileCounts>,
     sums: Arc<AtomicU64>,
 }
 
 impl Metrics {
-    /// Installs the process's recorder. Counts made before are lost, except those in `files`.
+    /// Installs the global recorder. Values recorded earlier are lost, except those in `files`.
     ///
     /// # Panics
     ///
-    /// Panics when the process has a recorder already.
+    /// Panics if the process already has a recorder.
     pub fn install(files: Arc<FileCounts>) -> Self {
         let recorders = Recorders::new();
         let (open, named) = recorders.handles();
-        metrics::set_global_recorder(recorders).expect("a process installs its recorder once");
+        metrics::set_global_recorder(recorders).expect("the recorder is installed only once per process");
         catalogue::describe();
         catalogue::begin();
         Self { open, named, files, sums: Arc::default() }
     }
 
-    /// Sums up what was measured since the last time. Call it now and then: every sample takes memory until then.
+    /// Aggregates the samples recorded since the last call. Call it periodically, because every sample uses memory
+    /// until then.
     pub fn sum_up(&self) {
         self.open.run_upkeep();
         self.named.run_upkeep();
         if self.sums.fetch_add(1, Ordering::Relaxed).is_multiple_of(SUMS_BETWEEN_REMOVALS) {
-            // Only writing them down removes them.
+            // Idle metrics are removed only during rendering.
             drop(self.named.render());
         }
     }
 
-    /// What was counted, but for single buckets.
+    /// Renders the recorded metrics, except those of individual buckets.
     pub fn render(&self) -> String {
         metrics::counter!("stonecrop_fsyncs_total").absolute(self.files.syncs());
         metrics::counter!("stonecrop_written_bytes_total").absolute(self.files.bytes_written());
@@ -72,7 +73,7 @@ impl Metrics {
         self.open.render()
     }
 
-    /// What was counted for single buckets.
+    /// Renders the recorded metrics of individual buckets.
     pub(crate) fn render_buckets(&self) -> String {
         self.named.run_upkeep();
         self.named.render()
@@ -87,7 +88,7 @@ mod tests {
 
     use super::*;
 
-    /// One test, since a process has one recorder.
+    /// This is a single test, because a process has only one recorder.
     #[test]
     fn what_is_counted_is_described_and_names_of_buckets_are_apart() {
         let files = CountedFiles::new(Arc::new(SimFiles::new(1)));

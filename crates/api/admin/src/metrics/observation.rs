@@ -1,4 +1,4 @@
-//! [`Observation`]: how things stand when somebody looks.
+//! [`Observation`]: the state of the node and the cluster at scrape time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,27 +13,27 @@ use tokio::sync::watch;
 
 use crate::api::{AdminState, buckets};
 
-/// How old what the cluster holds may be: finding it out asks other nodes, and sums up every bucket.
+/// The cache lifetime of [`Holdings`]. A refresh queries other nodes and sums the usage of every bucket.
 const HOLDINGS_AGE_MAX: Duration = Duration::from_secs(15);
 
-/// How long a page waits for it. One with older figures is better than none.
+/// The time that a scrape waits for a refresh. Stale values are better than no response.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How things stand.
+/// The state of the node and the cluster at one point in time.
 pub(super) struct Observation {
     pub(super) node: u64,
     pub(super) status: Status,
     pub(super) verdict: Verdict,
     pub(super) health: Health,
     pub(super) process: Option<ProcessUsage>,
-    /// Disks of this node that answer.
+    /// The disks of this node that respond.
     pub(super) disks: Vec<DiskSpace>,
     pub(super) holdings: Option<Arc<Holdings>>,
-    /// Disks whose shards are still being copied or rebuilt.
+    /// The number of disks whose shards are still being copied or rebuilt.
     pub(super) disks_being_filled: u64,
-    /// Seconds since 1970.
+    /// The current time, in seconds since the Unix epoch.
     pub(super) now: f64,
-    /// On the monotonic clock.
+    /// The time of the observation, on the monotonic clock.
     pub(super) at: Duration,
 }
 
@@ -46,24 +46,24 @@ pub(super) struct DiskSpace {
     pub(super) shards: u64,
 }
 
-/// What the cluster holds.
+/// The cached capacity, bucket usage and warnings of the cluster.
 pub(super) struct Holdings {
     pub(super) overview: Overview,
     pub(super) buckets: Vec<(Bucket, Usage)>,
     unreadable: UnreadableObjects,
     warnings: Vec<String>,
-    /// When that was so, on the monotonic clock.
+    /// The time of collection, on the monotonic clock.
     pub(super) at: Duration,
 }
 
 impl Holdings {
-    /// Nodes that answer, and nodes that do not.
+    /// Returns the numbers of nodes that respond and that do not respond.
     pub(super) fn nodes(&self) -> (u64, u64) {
         let down = self.overview.nodes.iter().filter(|node| node.state == "down").count() as u64;
         (self.overview.nodes.len() as u64 - down, down)
     }
 
-    /// The sum over all buckets.
+    /// Returns the total usage of all buckets.
     pub(super) fn usage(&self) -> Usage {
         self.buckets.iter().fold(Usage::default(), |sum, (_, usage)| Usage {
             objects: sum.objects + usage.objects,
@@ -72,13 +72,13 @@ impl Holdings {
     }
 }
 
-/// Looks at how things stand, and remembers for a while what is costly to find out.
+/// Samples the current state, and caches the parts that are expensive to collect.
 #[derive(Clone)]
 pub(super) struct Observer {
     env: Env,
     state: AdminState,
     latest: Arc<watch::Sender<Option<Arc<Holdings>>>>,
-    /// Somebody finds it out already.
+    /// Whether a refresh is in progress.
     is_counting: Arc<AtomicBool>,
 }
 
@@ -91,7 +91,7 @@ impl Observer {
         self.env.clock.as_ref()
     }
 
-    /// How things stand now.
+    /// Samples the current state.
     pub(super) async fn look(&self) -> Observation {
         let AdminState { cluster, maintenance, .. } = &self.state;
         let (holdings, disks) = tokio::join!(self.holdings(), self.disks());
@@ -122,7 +122,8 @@ impl Observer {
         filled.collect::<BTreeSet<_>>().len() as u64
     }
 
-    /// What the cluster holds; as it was last seen, while too few nodes answer, or one of them lets others wait.
+    /// Returns the cluster's usage. Returns the last known values without a quorum, or if a slow node delays the
+    /// refresh.
     async fn holdings(&self) -> Option<Arc<Holdings>> {
         let now = self.env.clock.monotonic();
         let is_fresh =
@@ -139,7 +140,7 @@ impl Observer {
                 }
                 this.is_counting.store(false, Ordering::Release);
             };
-            drop(self.env.spawn.task("what the cluster holds", Box::pin(count)));
+            drop(self.env.spawn.task("cluster usage refresh", Box::pin(count)));
         }
         tokio::select! {
             counted = latest.wait_for(is_fresh) => drop(counted),

@@ -1,7 +1,7 @@
-//! [`Readers`]: who may see names of buckets in metrics.
+//! [`Readers`]: access control for metrics that contain bucket names.
 //!
-//! Scrapers cannot sign requests. They show a token instead, in the form that scrapers of MinIO have already: a JSON
-//! Web Token (RFC 7519) under HMAC-SHA-512 with the root secret, whose subject is the root access key.
+//! Scrapers cannot sign requests, so they present a bearer token in the format that MinIO uses. It is a JSON Web Token
+//! (RFC 7519), signed with HMAC-SHA-512 under the root secret. Its subject is the root access key.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::local::Local;
 
-/// For whom such tokens are, as those of MinIO say.
+/// The issuer claim, as in MinIO's tokens.
 const ISSUER: &str = "prometheus";
 
-/// Longest token that is looked at.
+/// The maximum accepted token size, in bytes.
 const TOKEN_SIZE_MAX: usize = 4096;
 
 #[derive(Serialize, Deserialize)]
@@ -32,12 +32,12 @@ struct Header {
 struct Claims {
     sub: String,
     iss: String,
-    /// When it ends, in seconds since 1970.
+    /// The expiry time, in seconds since the Unix epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     exp: Option<f64>,
 }
 
-/// A token that lasts until the root secret is changed.
+/// Creates a token that is valid until the root secret is changed.
 pub(crate) fn metrics_token(root: &Credential) -> String {
     let encode = |part: Vec<u8>| URL_SAFE_NO_PAD.encode(part);
     let json = "headers and claims are plain values, which always encode";
@@ -53,13 +53,13 @@ fn key(root: &Credential) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA512, root.secret_key.expose().as_bytes())
 }
 
-/// Whether `token` is one of `root`, `now` seconds after 1970.
+/// Returns whether `token` is a valid token of `root` at `now`, in seconds since the Unix epoch.
 fn is_valid(token: &str, root: &Credential, now: f64) -> bool {
     let parts = || {
         let (signed, signature) = token.rsplit_once('.').filter(|_| token.len() <= TOKEN_SIZE_MAX)?;
         let (header, claims) = signed.split_once('.')?;
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
-        // Nothing is believed before the signature is known to be ours.
+        // The signature is verified before any content is parsed.
         hmac::verify(&key(root), signed.as_bytes(), &decode(signature)?).ok()?;
         let header: Header = serde_json::from_slice(&decode(header)?).ok()?;
         let claims: Claims = serde_json::from_slice(&decode(claims)?).ok()?;
@@ -71,16 +71,16 @@ fn is_valid(token: &str, root: &Credential, now: f64) -> bool {
     })
 }
 
-/// Who may see names.
+/// Authorizes access to bucket names in metrics.
 #[derive(Clone)]
 pub(super) struct Readers {
     pub(super) directory: Arc<Directory>,
-    /// Who needs no token; `None`: everybody does.
+    /// Recognizes local clients, which need no token. With `None`, every client needs a token.
     pub(super) local: Option<Local>,
 }
 
 impl Readers {
-    /// Whether names may be told to whoever has sent this, `now` seconds after 1970.
+    /// Returns whether the sender of a request may see bucket names at `now`, in seconds since the Unix epoch.
     pub(super) fn may_see_names(&self, headers: &HeaderMap, extensions: &Extensions, now: f64) -> bool {
         let token = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         match token.and_then(|token| token.strip_prefix("Bearer ")) {
@@ -112,11 +112,11 @@ mod tests {
             let signature = hmac::sign(&key(&own), signed.as_bytes());
             format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature.as_ref()))
         };
-        // As `mc admin prometheus generate` makes them.
+        // This is the format that `mc admin prometheus generate` produces.
         let claims = r#"{"exp":4849000000,"sub":"minioadmin","iss":"prometheus"}"#;
         let header = r#"{"alg":"HS512","typ":"JWT"}"#;
         assert!(is_valid(&signed(header, claims), &own, 1.7e9));
-        assert!(!is_valid(&signed(header, claims), &own, 4.85e9), "it has ended");
+        assert!(!is_valid(&signed(header, claims), &own, 4.85e9), "the token has expired");
         assert!(!is_valid(&signed(r#"{"alg":"none"}"#, claims), &own, 1.0));
         assert!(!is_valid(&signed(header, r#"{"sub":"minioadmin","iss":"web"}"#), &own, 1.0));
         assert!(!is_valid(&signed(header, r#"{"sub":"ann","iss":"prometheus"}"#), &own, 1.0));

@@ -1,4 +1,4 @@
-//! [`Recorders`]: what is counted for everybody, and apart from it what names buckets.
+//! [`Recorders`]: separate recorders for public metrics and for metrics that contain bucket names.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use metrics_util::MetricKindMask;
 
 use super::catalogue;
 
-/// The label that says which bucket something is about. Whatever has it is shown to those only who may know names.
+/// The label that contains a bucket name. Metrics with this label are served only to authorized clients.
 const NAME: &str = "bucket";
 
-/// How long a bucket is remembered that nobody asks for: names come and go without a limit.
+/// The time for which the metrics of an idle bucket are kept. The number of bucket names over time is unbounded.
 const IDLE_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Takes what all crates count through the `metrics` facade.
+/// Receives the metrics that all crates record through the `metrics` facade.
 pub(super) struct Recorders {
     open: PrometheusRecorder,
     named: PrometheusRecorder,
@@ -27,7 +27,7 @@ impl Recorders {
         Self { open: builder().build_recorder(), named }
     }
 
-    /// How the text for everybody is had, and the one with names.
+    /// Returns the handles that render the public metrics and the metrics with bucket names.
     pub(super) fn handles(&self) -> (PrometheusHandle, PrometheusHandle) {
         (self.open.handle(), self.named.handle())
     }
@@ -66,7 +66,7 @@ impl Recorder for Recorders {
     }
 }
 
-/// The text of what `measure` sets, and of nothing else: what it does not set any more is gone.
+/// Renders only the metrics that `measure` sets. It uses a new recorder, so that stale series disappear.
 pub(super) fn text_of(describe: impl FnOnce(), measure: impl FnOnce()) -> String {
     let recorder = PrometheusBuilder::new().build_recorder();
     metrics::with_local_recorder(&recorder, || {

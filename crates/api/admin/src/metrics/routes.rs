@@ -1,4 +1,4 @@
-//! The pages that scrapers read.
+//! The metrics endpoints.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::api::{AdminState, open_routes};
 use crate::health_routes;
 use crate::local::{Local, local_routes};
 
-/// What the pages are made of.
+/// The shared state of the endpoints.
 #[derive(Clone)]
 struct Pages {
     metrics: Metrics,
@@ -34,8 +34,8 @@ impl Pages {
     }
 }
 
-/// Routes of the admin address that need no signature: `/metrics`, health and the document of the admin API. Names of
-/// buckets are told to this machine, and to who has a token.
+/// Returns the routes of the admin address that need no signature: `/metrics`, health checks and the OpenAPI document.
+/// Bucket names are served only to local clients and to clients with a token.
 pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local) -> Router {
     let health = health_routes(&state.store);
     let pages = Pages::new(env, metrics, state, Some(local.clone()));
@@ -45,7 +45,7 @@ pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local)
     health.merge(open.merge(names).with_state(pages)).merge(open_routes::<()>()).merge(local_routes(local))
 }
 
-/// Routes of the S3 address, where scrapers of MinIO look. All of them need a token: the address is everybody's.
+/// Returns MinIO's metrics routes for the S3 address. All of them require a token, because that address is public.
 pub fn minio_routes(env: Env, metrics: Metrics, state: AdminState) -> Router {
     let pages = Pages::new(env, metrics, state, None);
     let routes = minio_open().merge(minio_buckets()).layer(from_fn_with_state(pages.clone(), guard));
@@ -61,22 +61,22 @@ fn minio_buckets() -> Router<Arc<Pages>> {
     Router::new().route("/minio/v2/metrics/bucket", get(minio_bucket))
 }
 
-/// Lets those pass who may see names.
+/// Rejects requests that are not authorized to see bucket names.
 async fn guard(State(pages): State<Arc<Pages>>, request: Request, next: Next) -> Response {
     #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
     let now = pages.observer.clock().now().0 as f64 / 1000.0;
     if pages.readers.may_see_names(request.headers(), request.extensions(), now) {
         return next.run(request).await;
     }
-    let reason = "these metrics need a token: `stonecrop admin metrics-token` prints one, and Prometheus shows it by \
-                  `authorization: {credentials: TOKEN}`\n";
+    let reason = "these metrics require a token: create one with `stonecrop admin metrics-token`, and configure \
+                  Prometheus with `authorization: {credentials: TOKEN}`\n";
     (StatusCode::FORBIDDEN, reason).into_response()
 }
 
 async fn node(State(pages): State<Arc<Pages>>) -> Response {
     let seen = pages.observer.look().await;
     let now = text_of(catalogue::describe, || gauges::set_all(&seen));
-    // Recorders count whole numbers only, and take what has fractions for a gauge.
+    // Counters in the recorder are integers, so this fractional counter is recorded as a gauge.
     let now = now.replace("# TYPE process_cpu_seconds_total gauge", "# TYPE process_cpu_seconds_total counter");
     page(now + &pages.metrics.render())
 }
