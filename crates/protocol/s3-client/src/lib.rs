@@ -15,6 +15,7 @@ mod histories;
 mod keys;
 mod listing;
 pub mod load;
+mod load_bodies;
 mod objects;
 mod paced_body;
 mod pool;

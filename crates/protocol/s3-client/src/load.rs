@@ -4,17 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::Env;
 use futures_util::future::BoxFuture;
-use http::{HeaderValue, Method};
-use md5::{Digest, Md5};
+use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
+use crate::load_bodies::Bodies;
 use crate::{Connection, Endpoint, Error, Keep, Result};
 
 /// The operation that a load repeats. Object `n` has the key `prefix/n`, zero-padded.
@@ -104,9 +102,11 @@ pub fn run<'a>(env: &'a Env, endpoint: &'a Endpoint, load: &'a Load) -> BoxFutur
 }
 
 async fn measure(env: &Env, endpoint: &Endpoint, load: &Load) -> Result<Report> {
-    let body = pseudorandom(body_size(load));
-    let content_md5 = HeaderValue::try_from(STANDARD.encode(Md5::digest(&body))).expect("base64 is ASCII");
+    let mut nonce = [0; 8];
+    env.entropy.fill(&mut nonce);
+    let bodies = Bodies::new(body_size(load), u64::from_le_bytes(nonce));
     let next = Arc::new(AtomicU64::new(0));
+    let puts = Arc::new(AtomicU64::new(0));
     let (sender, mut receiver) = mpsc::channel(load.concurrency);
     let started = env.clock.monotonic();
     for _ in 0..load.concurrency {
@@ -114,8 +114,8 @@ async fn measure(env: &Env, endpoint: &Endpoint, load: &Load) -> Result<Report> 
             env: env.clone(),
             connection: Connection::open(env, endpoint).await?,
             load: load.clone(),
-            body: body.clone(),
-            content_md5: content_md5.clone(),
+            bodies: bodies.clone(),
+            puts: puts.clone(),
             next: next.clone(),
             list_from: None,
             started,
@@ -166,27 +166,13 @@ fn body_size(load: &Load) -> usize {
     }
 }
 
-/// Returns incompressible bytes (an xorshift sequence; Marsaglia 2003).
-fn pseudorandom(size: usize) -> Bytes {
-    let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut bytes = Vec::with_capacity(size + 8);
-    while bytes.len() < size {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        bytes.extend_from_slice(&state.to_le_bytes());
-    }
-    bytes.truncate(size);
-    bytes.into()
-}
-
 struct Worker {
     env: Env,
     connection: Connection,
     load: Load,
-    body: Bytes,
-    /// The digest of the body.
-    content_md5: HeaderValue,
+    bodies: Bodies,
+    /// The number of PUTs that all workers have started.
+    puts: Arc<AtomicU64>,
     next: Arc<AtomicU64>,
     /// Token of the next page; `None` at the start of a listing.
     list_from: Option<String>,
@@ -219,7 +205,8 @@ impl Worker {
         let (method, path, body) = match self.load.operation {
             Operation::CreateBucket => (Method::PUT, format!("/{bucket}"), Bytes::new()),
             Operation::Put => {
-                return Ok(self.connection.put(&path, self.body.clone(), &self.content_md5).await?.body_size);
+                let (body, content_md5) = self.bodies.distinct(self.puts.fetch_add(1, Ordering::Relaxed));
+                return Ok(self.connection.put(&path, body, &content_md5).await?.body_size);
             }
             Operation::Get => (Method::GET, path, Bytes::new()),
             Operation::Head => (Method::HEAD, path, Bytes::new()),
@@ -248,7 +235,7 @@ impl Worker {
             .ok_or(Error::Answer { operation: "CreateMultipartUpload", what: "UploadId" })?;
         let mut listed = String::new();
         for (position, start) in (0..self.load.object_size).step_by(part_size).enumerate() {
-            let part = self.body.slice(..part_size.min(self.load.object_size - start));
+            let part = self.bodies.part(part_size.min(self.load.object_size - start));
             let number = position + 1;
             let part_path = format!("{path}?partNumber={number}&uploadId={upload_id}");
             let answer = self.connection.send(Method::PUT, &part_path, part, Keep::Nothing).await?;
