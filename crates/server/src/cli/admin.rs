@@ -11,7 +11,7 @@ const ADMIN_URL: &str = "http://127.0.0.1:9001";
 
 #[derive(Debug, Args)]
 pub(crate) struct AdminArguments {
-    /// The admin address of any node.
+    /// Connect to this admin address. Any node of the cluster can be used.
     #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = ADMIN_URL)]
     #[arg(global = true, help_heading = CONNECTION)]
     pub(crate) endpoint: String,
@@ -19,7 +19,7 @@ pub(crate) struct AdminArguments {
     #[command(flatten)]
     pub(crate) signing: Signing,
 
-    /// Print the answer as one JSON object.
+    /// Print the response as one JSON object.
     #[arg(long, global = true)]
     pub(crate) json: bool,
 
@@ -30,14 +30,14 @@ pub(crate) struct AdminArguments {
 /// Flags of `stonecrop reclaim`, which is short for `stonecrop admin reclaim`.
 #[derive(Debug, Args)]
 pub(crate) struct ReclaimArguments {
-    /// The admin address of any node.
+    /// Connect to this admin address. Any node of the cluster can be used.
     #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = ADMIN_URL, help_heading = CONNECTION)]
     endpoint: String,
 
     #[command(flatten)]
     signing: Signing,
 
-    /// Print the answer as one JSON object.
+    /// Print the response as one JSON object.
     #[arg(long)]
     json: bool,
 }
@@ -48,63 +48,64 @@ impl From<ReclaimArguments> for AdminArguments {
     }
 }
 
-/// Whether a question is asked again and again.
+/// The flag that repeats a query.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct Watch {
-    /// Ask again every 2 seconds, or as many as are given, until Ctrl-C.
+    /// Repeat the query until Ctrl-C, at an interval of 1 to 3600 seconds (2 if no value is given).
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, require_equals = true, default_missing_value = "2")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub(crate) watch: Option<u64>,
 }
 
-/// Whether an order is waited for.
+/// The flag that waits for an operation.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct Wait {
-    /// Wait until it is done, and tell how far it is.
+    /// Wait until the operation is complete, and report progress on standard error.
     #[arg(long)]
     pub(crate) wait: bool,
 }
 
-/// Which requests are shown.
+/// Flags of `stonecrop admin trace`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TraceArguments {
-    /// Only those that were refused or have failed.
+    /// Show only requests that were rejected or failed.
     #[arg(long)]
     pub(crate) errors: bool,
 
-    /// Only those for this bucket.
+    /// Show only requests for this bucket.
     #[arg(long, value_name = "NAME")]
     pub(crate) bucket: Option<String>,
 
-    /// Only those that took at least so long, such as 500ms or 2s.
+    /// Show only requests that took at least this long, such as 500ms or 2s. The units are ms, s and min.
     #[arg(long, value_name = "TIME", value_parser = read_time)]
     pub(crate) slower: Option<Duration>,
 
-    /// The admin addresses of the other nodes, where they do not have the same port.
+    /// Also trace the nodes at these comma-separated admin addresses. Needed for nodes whose admin port differs from
+    /// that of --endpoint.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     pub(crate) also: Vec<String>,
 }
 
-/// What is measured, and how.
+/// Flags of `stonecrop admin speedtest`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct SpeedtestArguments {
-    /// Measure only these parts.
+    /// Run only these comma-separated parts of the test [default: all].
     #[arg(long, value_name = "PART", value_delimiter = ',')]
     pub(crate) only: Vec<SpeedtestPart>,
 
-    /// Size of the objects, up to 1GiB.
+    /// Set the object size, from 1 byte to 1GiB.
     #[arg(long, value_name = "SIZE", default_value = "4MiB", value_parser = read_object_size)]
     pub(crate) size: usize,
 
-    /// How long objects are written at each step.
+    /// Write objects for this many seconds in each step, 1 to 60.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub(crate) seconds: u64,
 
-    /// Most connections to each S3 address.
+    /// Limit the number of connections to each S3 address, 1 to 1024.
     #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub(crate) connections: u16,
 
-    /// S3 addresses to put the load on [default: that of the node that is asked].
+    /// Send the load to these comma-separated S3 URLs [default: that of the queried node].
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     pub(crate) s3: Vec<String>,
 }
@@ -112,167 +113,177 @@ pub(crate) struct SpeedtestArguments {
 /// A part of a speed test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum SpeedtestPart {
+    /// Write and read up to 128 MiB on each disk.
     Disks,
+    /// Send data between all pairs of nodes.
     Links,
+    /// Write and read objects with an increasing number of connections.
     Objects,
 }
 
-/// What is asked of the cluster.
+/// The subcommands of `stonecrop admin`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
-    /// Nodes, disks, health and moves under way on one screen.
+    /// Show the health status, nodes, disks, capacity and background work.
     Info(Watch),
-    /// Print a token with which nodes can join for a day.
+    /// Print a join token for new nodes. The token is valid for one day.
     Token,
-    /// Print a token with which Prometheus may read metrics that name buckets, until the root secret is changed.
+    /// Print a token for reading the metrics that contain bucket names. The token is valid until the root secret
+    /// changes.
     MetricsToken,
-    /// Tell requests, errors and latency of this node in the last hour, and when the cluster will be full.
+    /// Show this node's requests, errors and latency in the last hour, and when the cluster will be full.
     Activity,
-    /// List the certificates that this node shows its clients.
+    /// List the TLS certificates that this node presents to clients.
     Certificates,
-    /// Make and remove accounts: each owns buckets, and has a root user and users of its own.
+    /// Manage accounts. Each account has its own buckets, root user and users.
     #[command(subcommand)]
     Account(AccountAction),
     /// Replace the root secret on all nodes, without a restart.
     RotateRootSecret {
-        /// The file with the new secret. If it does not exist, a secret is generated and written to it first.
+        /// File that contains the new secret. If the file does not exist, the command first generates a secret and
+        /// writes the file. Use a new file for each rotation.
         file: PathBuf,
     },
     #[command(flatten)]
     Identity(IdentityCommand),
-    /// Change which disks there are, and what they are used for.
+    /// Add, drain and remove disks, or take them offline.
     #[command(subcommand)]
     Disk(DiskAction),
-    /// Change which nodes are members, and what they are used for.
+    /// Drain and remove nodes.
     #[command(subcommand)]
     Node(NodeAction),
-    /// What is missing, and its repair.
+    /// Show or control the repair of missing shards.
     #[command(subcommand)]
     Heal(HealAction),
-    /// What is moved to where it belongs.
+    /// Show or control rebalancing, which moves data to its assigned disks.
     #[command(subcommand)]
     Rebalance(RebalanceAction),
-    /// What is reread to find damage early.
+    /// Show or control scrubbing, which rereads all data to detect corruption.
     #[command(subcommand)]
     Scrub(ScrubAction),
-    /// Free the space that only deleted snapshots took, now and not within minutes.
+    /// Start garbage collection now, to free the space that only deleted snapshots used.
     Reclaim,
-    /// Which snapshots keep how much on the disks that their buckets no longer have.
+    /// Show how much disk space snapshots retain for data that their buckets no longer have.
     Held,
-    /// Which release each node runs as far as the data goes, and when the older one cannot be put back any more.
+    /// Show or finish a rolling upgrade.
     #[command(subcommand)]
     Upgrade(UpgradeAction),
-    /// Show requests of clients as they end, until Ctrl-C.
+    /// Show client requests as they complete, until Ctrl-C.
     Trace(TraceArguments),
-    /// Measure disks, links between nodes, and objects under a rising load; name the slowest disk and link.
+    /// Measure the throughput of disks, network links and objects.
+    ///
+    /// The command reports the slowest disk and the slowest network link. The test slows down clients while it runs.
+    /// The exit code is 1 if a measurement failed.
     Speedtest(SpeedtestArguments),
-    /// What buckets hold, and may hold.
+    /// Show bucket usage, and manage quotas and shadow buckets.
     #[command(subcommand)]
     Bucket(BucketAction),
-    /// Where the events of buckets go, and what waits.
+    /// Show and test notification targets, and discard queued events.
     #[command(subcommand)]
     Notify(NotifyAction),
-    /// Which disks hold the shards of each group.
+    /// Inspect the placement table.
     #[command(subcommand)]
     Table(TableAction),
-    /// Whether clients would notice if a node were stopped now. Exit code 0: they would not; 1: they would.
+    /// Check whether a node can be stopped now without affecting clients.
+    ///
+    /// The exit code is 0 if the node can be stopped. Otherwise the command prints the reasons and exits with code 1.
     SafeToStop {
-        /// Its number [default: that of the node that is asked].
+        /// Node number [default: the queried node].
         node: Option<u64>,
     },
 }
 
-/// What to do with accounts.
+/// The subcommands of `stonecrop admin account`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccountAction {
-    /// Make an account, and print its ids and the keys of its root user; they are shown only now.
+    /// Create an account, and print its ids and root credentials. The secret key is shown only once.
     Create {
-        /// Its name.
+        /// Account name.
         name: String,
-        /// Its mail address, by which access control lists may name it.
+        /// Set the email address by which access control lists can refer to the account.
         #[arg(long, value_name = "ADDRESS")]
         email: Option<String>,
     },
-    /// All accounts with their ids.
+    /// List all accounts with their ids.
     List,
-    /// Remove an account that owns no bucket and has no users, groups, roles or policies any more.
+    /// Remove an account. The account must have no buckets, users, groups, roles or policies.
     Remove {
-        /// Its name.
+        /// Account name.
         name: String,
     },
 }
 
-/// What to do with a disk, named by the first digits of its identity.
+/// The subcommands of `stonecrop admin disk`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DiskAction {
-    /// Make a directory of a running node one of its disks.
+    /// Add a directory of a running node as a disk.
     Add {
-        /// The node's number.
+        /// Node number.
         node: u64,
-        /// The directory there, from the root: blank, missing, or a disk that was removed.
+        /// Absolute path on that node. The directory must be empty, missing, or a disk that was removed.
         path: PathBuf,
-        /// Add it to a store without parity without asking.
+        /// Do not prompt for confirmation if the store has no parity.
         #[arg(long)]
         yes: bool,
 
         #[command(flatten)]
         wait: Wait,
     },
-    /// Move what it holds elsewhere.
+    /// Move all data off a disk.
     Drain {
-        /// First digits of its identity.
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
 
         #[command(flatten)]
         wait: Wait,
     },
-    /// Give it its share again.
+    /// Cancel a drain, so that the disk receives its share of the data again.
     Undrain {
-        /// First digits of its identity.
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
 
         #[command(flatten)]
         wait: Wait,
     },
-    /// Use it no more for now. After 15 minutes others take over what it held.
+    /// Take a disk offline. After 15 minutes, its data is rebuilt on other disks.
     Offline {
-        /// First digits of its identity.
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
     },
-    /// Use it again.
+    /// Return an offline disk to service.
     Online {
-        /// First digits of its identity.
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
     },
-    /// Use it no more for good, once it is empty or others have taken over what it held.
+    /// Remove a disk permanently. The disk must be drained (`empty`), or its data rebuilt on other disks (`out`).
     Remove {
-        /// First digits of its identity.
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
     },
 }
 
-/// What to do with a node.
+/// The subcommands of `stonecrop admin node`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeAction {
-    /// Move what its disks hold elsewhere; it goes on serving.
+    /// Move all data off the disks of a node. The node continues to serve requests.
     Drain {
-        /// Its number.
+        /// Node number.
         node: u64,
 
         #[command(flatten)]
         wait: Wait,
     },
-    /// Give its disks their share again, and have it stay if it was told to leave.
+    /// Cancel a drain or a pending removal, so that the node's disks receive their share of the data again.
     Undrain {
-        /// Its number.
+        /// Node number.
         node: u64,
 
         #[command(flatten)]
         wait: Wait,
     },
-    /// Move what its disks hold elsewhere, then let it go for good.
+    /// Drain all disks of a node, and then remove the node permanently.
     Remove {
-        /// Its number.
+        /// Node number.
         node: u64,
 
         #[command(flatten)]
@@ -280,69 +291,73 @@ pub(crate) enum NodeAction {
     },
 }
 
-/// What to do with the repair of shards.
+/// The subcommands of `stonecrop admin heal`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum HealAction {
-    /// What waits, how fast it goes, when it will be done, and what is lost.
+    /// Show the repair backlog, the rate, the remaining time and any lost data.
     Status(Watch),
-    /// List the objects that have lost more shards than their parity. The exit code is 1 if there are any.
+    /// List the objects that have lost more shards than their parity.
+    ///
+    /// The exit code is 1 if there are any, or if the list is incomplete.
     Lost,
-    /// Go on after a stop; all nodes look for what is missing now.
+    /// Resume repair, and make all nodes search for missing shards now.
     Start(Wait),
-    /// Repair and rebuild nothing in the background until told to go on, not even after a restart.
+    /// Stop all background repair and rebuilding until `heal start`. The setting persists across restarts.
     Stop,
 }
 
-/// What to do with the moves of shards to other disks.
+/// The subcommands of `stonecrop admin rebalance`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RebalanceAction {
-    /// What is left to move, how fast it goes, and when it will be done.
+    /// Show the data that remains to be moved, the rate and the remaining time.
     Status(Watch),
-    /// Move nothing until told to go on, not even after a restart. New objects go where they belong.
+    /// Pause rebalancing until `rebalance resume`.
+    ///
+    /// The setting persists across restarts. New objects are still written to their assigned disks.
     Pause,
-    /// Go on moving.
+    /// Resume rebalancing.
     Resume(Wait),
 }
 
-/// What to do with the rereading of disks.
+/// The subcommands of `stonecrop admin scrub`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ScrubAction {
-    /// How far each disk is, what was found, and when its next pass is due.
+    /// Show each disk's scrub progress, its findings and the time of its next scrub.
     Status(Watch),
-    /// Reread all disks of all nodes from their beginning now, as fast as they can.
+    /// Scrub all disks of all nodes now, from the beginning and at full speed.
     Start,
 }
 
-/// What to do with the upgrade of all nodes to another release.
+/// The subcommands of `stonecrop admin upgrade`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UpgradeAction {
-    /// The level of the data, and the highest one that each node reaches.
+    /// Show the cluster's feature level, and the highest level that each node supports.
     Status,
-    /// Raise the level to the highest that all nodes reach. The older release cannot be put back afterwards.
+    /// Raise the feature level to the highest that all nodes support. A downgrade is impossible afterwards.
     Finish,
 }
 
-/// What to do with a bucket.
+/// The subcommands of `stonecrop admin bucket`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BucketAction {
-    /// All buckets with what they hold, exact at this moment.
+    /// List all buckets with their exact current usage and their quotas.
     List(Watch),
-    /// Have it answer for a bucket of an old store at once, and take the objects over meanwhile.
+    /// Serve a bucket from a migration source while its objects are copied.
     Shadow(ShadowArguments),
-    /// Show how much it may hold and holds, or set how much it may.
+    /// Show a bucket's usage and quota, or set its quota. To set both limits, pass them in one command.
     Quota {
-        /// Its name.
+        /// Bucket name.
         name: String,
 
-        /// Bytes of all versions of its objects, such as 10GiB.
+        /// Limit the total size of all object versions, in bytes or with a unit, such as 10GiB.
         #[arg(long, value_name = "SIZE", value_parser = read_size)]
         bytes: Option<u64>,
 
-        /// Objects, each key once.
+        /// Limit the number of objects. Each key is counted once, regardless of its versions.
         #[arg(long, value_name = "COUNT")]
         objects: Option<u64>,
 
-        /// Have it hold whatever there is space for.
+        /// Remove both limits.
         #[arg(long, conflicts_with_all = ["bytes", "objects"])]
         none: bool,
     },
@@ -353,12 +368,12 @@ fn read_time(text: &str) -> Result<Duration, String> {
     const UNITS: [(&str, u64); 3] = [("ms", 1), ("min", 60_000), ("s", 1000)];
     let unit = UNITS.iter().find_map(|(name, millis)| Some((text.strip_suffix(name)?, millis)));
     let millis = unit.and_then(|(number, millis)| number.trim().parse::<u64>().ok()?.checked_mul(*millis));
-    millis.map(Duration::from_millis).ok_or_else(|| "a time is a whole number with ms, s or min".to_owned())
+    millis.map(Duration::from_millis).ok_or_else(|| "expected a whole number with the unit ms, s or min".to_owned())
 }
 
 fn read_object_size(text: &str) -> Result<usize, String> {
     let size = usize::try_from(read_size(text)?).ok().filter(|size| (1..=1 << 30).contains(size));
-    size.ok_or_else(|| "objects have 1 byte to 1GiB".to_owned())
+    size.ok_or_else(|| "the object size must be between 1 byte and 1GiB".to_owned())
 }
 
 /// Parses a number of bytes with an optional unit.
@@ -379,14 +394,14 @@ pub(crate) fn read_size(text: &str) -> Result<u64, String> {
     let (number, unit) = unit.unwrap_or((text, 1));
     let size = number.trim().parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
     size.ok_or_else(|| {
-        "a size is a whole number of bytes, perhaps with KiB, MiB, GiB, TiB, PiB, KB, MB, ...".to_owned()
+        "expected a whole number of bytes, optionally with KiB, MiB, GiB, TiB, PiB, KB, MB, GB, TB or PB".to_owned()
     })
 }
 
-/// What to do with the placement table.
+/// The subcommands of `stonecrop admin table`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TableAction {
-    /// Groups, their epochs and the state of their slots.
+    /// Show each placement group with its epoch, its disks and the state of its slots.
     Show,
 }
 

@@ -6,10 +6,10 @@ use super::{CONNECTION, Signing};
 
 #[derive(Debug, Args)]
 pub(crate) struct BenchArguments {
-    /// What each operation does. `get`, `head` and `delete` work on what `put` with the same prefix wrote.
+    /// Operation to measure. `get`, `head` and `delete` use the objects that `put` wrote with the same prefix.
     pub(crate) operation: BenchOperation,
 
-    /// The S3 endpoint.
+    /// Send requests to this S3 endpoint.
     #[arg(long, value_name = "URL", env = "AWS_ENDPOINT_URL", default_value = "http://127.0.0.1:9000")]
     #[arg(help_heading = CONNECTION)]
     pub(crate) endpoint: String,
@@ -17,32 +17,32 @@ pub(crate) struct BenchArguments {
     #[command(flatten)]
     pub(crate) signing: Signing,
 
-    /// Bucket to work in.
+    /// Use this bucket.
     #[arg(long, value_name = "NAME", default_value = "stonecrop-bench")]
     pub(crate) bucket: String,
 
-    /// First part of each key.
+    /// Start each key with this prefix.
     #[arg(long, value_name = "TEXT", default_value = "load")]
     pub(crate) prefix: String,
 
-    /// Size of each object, in bytes.
+    /// Set the size of each object, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 4096)]
     pub(crate) size: usize,
 
-    /// Size of each part of a multipart upload, in bytes.
+    /// Set the size of each part of a multipart upload, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 16 * 1024 * 1024)]
     pub(crate) part_size: usize,
 
-    /// Number of operations in all.
+    /// Set the total number of operations.
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(crate) count: u64,
 
-    /// Go on for so long. `get` and `head` then read any of `--count` objects again and again, and `put` writes
-    /// further ones.
+    /// Run for this many seconds, 1 to 86400. `get` and `head` then read the `--count` objects repeatedly, and `put`
+    /// keeps writing new objects.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) seconds: Option<u64>,
 
-    /// Connections that work side by side.
+    /// Set the number of concurrent connections.
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub(crate) concurrency: usize,
 
@@ -51,18 +51,18 @@ pub(crate) struct BenchArguments {
     pub(crate) json: bool,
 }
 
-/// What each operation of a load does.
+/// The operation that a benchmark measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum BenchOperation {
     /// Create the bucket.
     CreateBucket,
     /// Write objects.
     Put,
-    /// Read objects whole.
+    /// Read whole objects.
     Get,
-    /// Ask for objects' headers.
+    /// Read object metadata with HEAD requests.
     Head,
-    /// List the objects, 1000 keys an operation.
+    /// List the objects, 1000 keys per operation.
     List,
     /// Delete objects.
     Delete,

@@ -47,6 +47,6 @@ mod tests {
             assert_eq!(words.join(" ".as_ref()), expected, "{line}");
         }
         let words: Vec<OsString> = ["stonecrop", "server", "server"].map(OsString::from).to_vec();
-        assert_eq!(without_repetition(words.clone(), true), words, "a directory of this name is a disk");
+        assert_eq!(without_repetition(words.clone(), true), words, "an existing directory named `server` is a disk");
     }
 }

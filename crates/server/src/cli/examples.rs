@@ -4,7 +4,7 @@ use clap::Command;
 
 use crate::exit;
 
-/// Commands, and how they are used. A test reads all of them as the program does.
+/// The path and the examples of each command. A test checks that every example parses.
 const EXAMPLES: &[(&str, &[&str])] = &[
     ("", &["server ./data", "admin info", "help admin disk add"]),
     (
@@ -184,7 +184,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("manual", &["manual /usr/local/share/man/man1"]),
 ];
 
-/// `command`, which is at `path`, and all below it with their examples.
+/// Adds the examples to `command`, whose path is `path`, and to all its subcommands.
 pub(super) fn add(command: Command, path: &str) -> Command {
     let command = command.mut_subcommands(|below| {
         let path = format!("{path} {}", below.get_name());
@@ -224,7 +224,7 @@ mod tests {
         for (path, examples) in EXAMPLES {
             for example in *examples {
                 assert!(example.len() + "  stonecrop ".len() <= 80, "{example}");
-                assert!(example.starts_with(path) || path.is_empty(), "{example} is no example of {path}");
+                assert!(example.starts_with(path) || path.is_empty(), "{example} is not an example of {path}");
                 let words = example.split(['>', '&']).next().unwrap_or_default().split_whitespace();
                 let read = Cli::described().try_get_matches_from(std::iter::once("stonecrop").chain(words));
                 let is_help = read.as_ref().is_err_and(|error| error.kind() == clap::error::ErrorKind::DisplayHelp);

@@ -4,172 +4,172 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-/// What is done with the identities of the caller's account.
+/// The subcommands that manage the identities of the caller's account.
 #[derive(Debug, Subcommand)]
 pub(crate) enum IdentityCommand {
-    /// Make, list and remove users.
+    /// Manage users.
     #[command(subcommand)]
     User(UserAction),
-    /// Make groups of users, and change who is in them.
+    /// Manage groups and their members.
     #[command(subcommand)]
     Group(GroupAction),
-    /// Make policies, and give them to users and groups.
+    /// Manage policies, and attach them to users and groups.
     #[command(subcommand)]
     Policy(PolicyAction),
-    /// Make, switch off and remove access keys of users.
+    /// Manage the access keys of users.
     #[command(subcommand)]
     Key(AccessKeyAction),
 }
 
-/// What to do with users.
+/// The subcommands of `stonecrop admin user`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserAction {
-    /// Make a user, who may do nothing until a policy allows it.
+    /// Create a user. The user has no permissions until a policy grants them.
     Create {
-        /// Its name.
+        /// User name.
         name: String,
     },
-    /// All users.
+    /// List all users.
     List,
-    /// The groups, policies and keys of a user.
+    /// Show the groups, policies and access keys of a user.
     Show {
-        /// Its name.
+        /// User name.
         name: String,
     },
-    /// Remove a user with their keys, inline policies and memberships.
+    /// Remove a user with their access keys, inline policies and group memberships.
     Remove {
-        /// Its name.
+        /// User name.
         name: String,
     },
 }
 
-/// What to do with groups.
+/// The subcommands of `stonecrop admin group`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupAction {
-    /// Make a group.
+    /// Create a group.
     Create {
-        /// Its name.
+        /// Group name.
         name: String,
     },
-    /// All groups.
+    /// List all groups.
     List,
-    /// The members and policies of a group.
+    /// Show the members and policies of a group.
     Show {
-        /// Its name.
+        /// Group name.
         name: String,
     },
-    /// Put a user into a group.
+    /// Add a user to a group.
     AddUser {
-        /// The group.
+        /// Group name.
         group: String,
-        /// The user.
+        /// User name.
         user: String,
     },
-    /// Take a user out of a group.
+    /// Remove a user from a group.
     RemoveUser {
-        /// The group.
+        /// Group name.
         group: String,
-        /// The user.
+        /// User name.
         user: String,
     },
     /// Remove a group that has no members.
     Remove {
-        /// Its name.
+        /// Group name.
         name: String,
     },
 }
 
-/// What to do with policies.
+/// The subcommands of `stonecrop admin policy`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PolicyAction {
-    /// Make a policy.
+    /// Create a policy.
     Create {
-        /// Its name.
+        /// Policy name.
         name: String,
-        /// Its document, in JSON.
+        /// File that contains the policy document, in JSON.
         file: PathBuf,
     },
-    /// Give a policy another document. The four before it are kept as versions.
+    /// Replace the document of a policy. The four previous documents are kept as versions.
     Update {
-        /// Its name.
+        /// Policy name.
         name: String,
-        /// The document, in JSON.
+        /// File that contains the new policy document, in JSON.
         file: PathBuf,
     },
-    /// All policies, built-in ones too.
+    /// List all policies, including the built-in policies.
     List,
     /// Print the document of a policy.
     Show {
-        /// Its name.
+        /// Policy name.
         name: String,
     },
-    /// Give a policy to a user or a group.
+    /// Attach a policy to a user or a group.
     #[command(override_usage = "stonecrop admin policy attach <NAME> <--user <NAME>|--group <NAME>>")]
     Attach {
-        /// Its name.
+        /// Policy name.
         name: String,
         #[command(flatten)]
         holder: Holder,
     },
-    /// Take a policy from a user or a group.
+    /// Detach a policy from a user or a group.
     #[command(override_usage = "stonecrop admin policy detach <NAME> <--user <NAME>|--group <NAME>>")]
     Detach {
-        /// Its name.
+        /// Policy name.
         name: String,
         #[command(flatten)]
         holder: Holder,
     },
-    /// Remove a policy that nobody has.
+    /// Remove a policy that is not attached to any identity.
     Remove {
-        /// Its name.
+        /// Policy name.
         name: String,
     },
 }
 
-/// What to do with access keys.
+/// The subcommands of `stonecrop admin key`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccessKeyAction {
-    /// Make a key and print it; its secret is shown only now.
+    /// Create an access key and print it. The secret key is shown only once.
     Create {
-        /// The user.
+        /// User name.
         user: String,
     },
-    /// The keys of a user.
+    /// List the access keys of a user.
     List {
-        /// The user.
+        /// User name.
         user: String,
     },
-    /// Refuse requests with a key for now.
+    /// Disable an access key. Requests signed with it are rejected until it is enabled.
     Disable {
-        /// The user.
+        /// User name.
         user: String,
-        /// The access key.
+        /// Access key id.
         key: String,
     },
-    /// Accept them again.
+    /// Enable a disabled access key.
     Enable {
-        /// The user.
+        /// User name.
         user: String,
-        /// The access key.
+        /// Access key id.
         key: String,
     },
-    /// Remove a key for good.
+    /// Remove an access key permanently.
     Remove {
-        /// The user.
+        /// User name.
         user: String,
-        /// The access key.
+        /// Access key id.
         key: String,
     },
 }
 
-/// Who has a policy.
+/// The user or group to which a policy is attached.
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Holder {
-    /// A user.
+    /// Apply the change to this user.
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<String>,
-    /// A group.
+    /// Apply the change to this group.
     #[arg(long, value_name = "NAME")]
     pub(crate) group: Option<String>,
 }

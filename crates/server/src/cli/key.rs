@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 
 use super::With;
 
-/// Named keys for encryption with `aws:kms`.
+/// Arguments of `stonecrop key`, which manages the named keys for SSE-KMS.
 #[derive(Debug, Args)]
 pub(crate) struct KeyArguments {
     #[command(subcommand)]
@@ -15,16 +15,16 @@ pub(crate) struct KeyArguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeyAction {
-    /// Add a fresh key to a key file. Servers know it once they are started again.
+    /// Add a new key to a key file. Servers load the key at their next start.
     Create {
-        /// What the key is called, as clients name it in `x-amz-server-side-encryption-aws-kms-key-id`.
+        /// Key name, which clients send in `x-amz-server-side-encryption-aws-kms-key-id`.
         name: String,
 
-        /// The file, which is made if there is none.
+        /// Add the key to this file. A missing file is created.
         #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE")]
         key_file: PathBuf,
 
-        /// Print one JSON object.
+        /// Print the result as one JSON object.
         #[arg(long)]
         json: bool,
     },
@@ -34,6 +34,6 @@ pub(crate) enum KeyAction {
 
 #[derive(Debug, Args)]
 pub(crate) struct UsageArguments {
-    /// List only what needs this key.
+    /// Name of the key to report on [default: all keys].
     pub(crate) name: Option<String>,
 }

@@ -6,16 +6,16 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct LoginArguments {
-    /// Address of the console.
+    /// URL of the console.
     #[arg(value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = "http://127.0.0.1:9001")]
     pub(crate) url: String,
-    /// The alias that gets the keys.
+    /// Store the credentials under this alias.
     #[arg(long, value_name = "NAME", default_value = "sso")]
     pub(crate) alias: String,
-    /// Keep nothing, and print the variables of AWS for a shell to evaluate.
+    /// Print the credentials as AWS environment variables for a shell to evaluate, instead of storing them.
     #[arg(long, conflicts_with = "alias")]
     pub(crate) export: bool,
-    /// File with certificates (PEM) of further authorities that may vouch for the console.
+    /// Trust the CA certificates (PEM) in this file, in addition to the system trust store.
     #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE")]
     pub(crate) ca_bundle: Option<OsString>,
 }

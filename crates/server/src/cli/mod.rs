@@ -72,40 +72,47 @@ impl Cli {
 pub(crate) enum Command {
     /// Serve S3 from one or more storage directories, one per disk.
     Server(Box<ServerArguments>),
-    /// Check every object against every shard and back. The server must be stopped.
+    /// Check that objects and shards are consistent. The server must be stopped.
     Fsck(FsckArguments),
-    /// Make one node decide alone, after a majority of the nodes that vote was lost for good. The node must be stopped.
+    /// Recover a cluster that has permanently lost quorum. The node must be stopped.
+    ///
+    /// Without --take-over, the command only prints the node's last Raft term and index. See
+    /// docs/operate/failure-recovery.md for the procedure.
     Recover(RecoverArguments),
-    /// Ask how the cluster is, and have it changed.
+    /// Inspect and manage a running server or cluster.
+    ///
+    /// Requests are signed with the root credentials. `user`, `group`, `policy` and `key` also accept other credentials
+    /// with IAM permissions. On the server's machine, the command can read the credentials that the first start
+    /// generated.
     Admin(AdminArguments),
-    /// Get temporary keys by logging in to the console: with OpenID Connect, LDAP or a key.
+    /// Get temporary credentials by logging in to the console with OpenID Connect, LDAP or an access key.
     Login(LoginArguments),
-    /// Create encryption keys, and list what needs them.
+    /// Create encryption keys and show their usage.
     Key(KeyArguments),
-    /// Put a measured load on an S3 endpoint (this server or any other) and print how it answered.
+    /// Benchmark any S3 endpoint, and print its throughput and latency.
     Bench(Box<BenchArguments>),
     #[command(flatten)]
     Shell(Box<ShellCommand>),
-    /// Name other stores that buckets are replicated to.
+    /// Manage the remote sites to which buckets are replicated.
     #[command(subcommand)]
     Site(Box<SiteCommand>),
-    /// Keep a copy of a bucket at a site, and tell how it stands.
+    /// Replicate a bucket to a site, or manage its replication.
     Replicate(Box<ReplicateArguments>),
-    /// Print a hash of all versions of a bucket. Replicas and restored backups have the same.
+    /// Print a digest of all versions in a bucket, to compare it with a replica or a restored backup.
     Digest(Box<With<DigestArguments>>),
-    /// Save buckets and identities into a directory or any S3 service, and restore them.
+    /// Back up buckets and identities to a directory or any S3 service, and restore them.
     #[command(subcommand)]
     Backup(Box<BackupCommand>),
-    /// Free the space that only deleted snapshots took, now and not within minutes.
+    /// Start garbage collection now, to free the space that only deleted snapshots used.
     Reclaim(admin::ReclaimArguments),
-    /// Print what a shell needs to complete commands and flags.
+    /// Print a shell completion script.
     Completions {
-        /// The shell.
+        /// Shell for which to print the script.
         shell: clap_complete::Shell,
     },
-    /// Write the manual pages, one for each command.
+    /// Write a man page for each command.
     Manual {
-        /// An existing directory, such as /usr/local/share/man/man1.
+        /// Existing output directory, such as /usr/local/share/man/man1.
         directory: PathBuf,
     },
 }
@@ -116,11 +123,11 @@ pub(crate) struct FsckArguments {
     #[arg(value_name = "DISK", required = true)]
     pub(crate) disks: Vec<PathBuf>,
 
-    /// Check the encrypted objects against the named keys in this file.
+    /// Check encrypted objects against the named keys in this file.
     #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE")]
     pub(crate) key_file: Option<PathBuf>,
 
-    /// Print the whole report as one JSON object.
+    /// Print the full report as one JSON object.
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -131,36 +138,36 @@ pub(crate) struct RecoverArguments {
     #[arg(value_name = "DISK", required = true)]
     pub(crate) disks: Vec<PathBuf>,
 
-    /// Make this node the only one that votes. Without it, only tell what the node knows.
+    /// Make this node the only voter. Without this flag, only the node's Raft state is printed.
     #[arg(long)]
     pub(crate) take_over: bool,
 
-    /// Print one JSON object.
+    /// Print the result as one JSON object.
     #[arg(long)]
     pub(crate) json: bool,
 }
 
-/// How requests are signed, and whose answers count.
+/// The flags for signing requests and verifying the endpoint's certificate.
 #[derive(Debug, Args)]
 pub(crate) struct Signing {
-    /// Region to sign for.
+    /// Sign requests for this region.
     #[arg(long, value_name = "NAME", env = "AWS_DEFAULT_REGION", default_value = "us-east-1")]
     #[arg(global = true, help_heading = CONNECTION)]
     region: String,
 
-    /// Access key to sign with.
+    /// Sign requests with this access key.
     #[arg(long, value_name = "KEY", env = "AWS_ACCESS_KEY_ID", hide_env_values = true)]
     #[arg(global = true, help_heading = CONNECTION)]
     access_key: Option<String>,
 
-    /// Secret key to sign with. Prefer the environment variable: other users of a machine can read flags.
+    /// Sign requests with this secret key. Prefer the environment variable, because other users of the machine can read
+    /// flags.
     #[arg(long, value_name = "SECRET", env = "AWS_SECRET_ACCESS_KEY", hide_env_values = true)]
     #[arg(global = true, help_heading = CONNECTION)]
     secret_key: Option<String>,
 
-    /// File with certificates (PEM) of authorities that may vouch for an `https` endpoint, besides those that the
-    /// machine trusts.
-    // Not a path: none may be empty, as the variable of somebody who wants no file is.
+    /// Trust the CA certificates (PEM) in this file, in addition to the system trust store.
+    // Not a `PathBuf`, because clap rejects an empty path. An empty variable means no file.
     #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE", global = true, help_heading = CONNECTION)]
     ca_bundle: Option<OsString>,
 }

@@ -17,8 +17,8 @@ pub(crate) struct ServerArguments {
 
 impl Args for ServerArguments {
     fn augment_args(command: Command) -> Command {
-        let help =
-            "Configuration file in TOML: the long flags as keys, with `_` for `-`; flags and environment override it";
+        let help = "Read settings from this TOML file. Its keys are the long flags, with `_` instead of `-`. Flags \
+                    take precedence over environment variables, which take precedence over the file";
         let config = Arg::new("config").long("config").value_name("FILE").env("STONECROP_CONFIG").help(help);
         Settings::augment_args(command.arg(config.value_parser(value_parser!(PathBuf))))
     }

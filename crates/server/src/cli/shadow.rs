@@ -6,34 +6,37 @@ use super::{Wait, read_size};
 
 #[derive(Debug, Args)]
 pub(crate) struct ShadowArguments {
-    /// The bucket here.
+    /// Name of the bucket in this store.
     pub(crate) name: String,
-    /// What to do with a shadow that has begun [default: status].
+    /// Action on an existing shadow [default: status].
     #[arg(conflicts_with = "from")]
     pub(crate) action: Option<ShadowAction>,
-    /// Begin: the address of the old bucket, or ALIAS/BUCKET. The keys for an address are in
-    /// STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY.
+    /// Start a shadow of this source bucket, given as a URL or as ALIAS/BUCKET.
+    ///
+    /// The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY. The bucket
+    /// in this store must be empty, and is created if it does not exist. On an existing shadow, the flag changes the
+    /// URL and the credentials.
     #[arg(long, value_name = "URL")]
     pub(crate) from: Option<String>,
-    /// Begin without the background copy, as clients still write to the old store.
+    /// Start without the background copy. Use this while clients still write to the migration source.
     #[arg(long, requires = "from", conflicts_with = "wait")]
     pub(crate) paused: bool,
-    /// Most bytes a second of the background copy, such as 100MiB; 0 is without limit.
+    /// Limit the background copy to this many bytes per second, such as 100MiB. 0 means no limit.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     pub(crate) rate: Option<u64>,
     #[command(flatten)]
     pub(crate) wait: Wait,
 }
 
-/// What to do with a shadow.
+/// An action on an existing shadow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ShadowAction {
-    /// Tell how far it is. Exit code 0: nothing is missing.
+    /// Show the progress. The exit code is 0 if the shadow has ended and nothing is missing.
     Status,
-    /// Copy only what clients ask for.
+    /// Pause the background copy. Objects that clients request are still copied.
     Pause,
-    /// Go on with the background copy.
+    /// Resume the background copy.
     Resume,
-    /// End it now: what is not copied yet stays in the old store alone.
+    /// End the shadow now. Objects that are not yet copied remain only in the migration source.
     Abandon,
 }

@@ -2,21 +2,26 @@
 
 use clap::Subcommand;
 
-/// What is asked about the targets of notifications.
+/// The subcommands of `stonecrop admin notify`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum NotifyAction {
-    /// List the targets with their ARNs, and what waits for each. Exit code 1: one takes no events.
+    /// List the targets with their ARNs and queued events.
+    ///
+    /// The exit code is 1 if a target does not accept events.
     Status,
-    /// Connect to a target, and send it a test event unless it is a database. Exit code 1: it does not work.
+    /// Connect to a target and send a test event.
+    ///
+    /// A database receives no test event. The exit code is 1 if the test fails.
     Test {
-        /// NAME, or NAME:kind.
+        /// Target, as NAME or NAME:kind.
         name: String,
     },
-    /// Drop the oldest events that wait for a target. They are never delivered.
+    /// Discard the oldest queued events of a target. They are never delivered.
     Discard {
-        /// NAME, or NAME:kind.
+        /// Target, as NAME or NAME:kind.
         name: String,
-        /// How many: 1 for an event that the target refuses, or all that `status` shows.
+        /// Discard this many events. Use 1 for an event that the target rejects, or the count from `status` to empty
+        /// the queue.
         #[arg(long, value_name = "N")]
         count: usize,
     },

@@ -8,19 +8,20 @@ use super::span::read_span;
 
 #[derive(Debug, Args)]
 pub(crate) struct CopyArguments {
-    /// What to copy, one or several, and where to: a folder if it ends with a slash, or if there are several sources.
+    /// One or more sources, followed by the target. Each is s3://BUCKET/KEY, ALIAS/BUCKET/KEY or a local path. The
+    /// target is a folder if it ends with a slash, or if there are several sources.
     #[arg(value_names = ["SOURCE", "TARGET"], num_args = 2.., required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Copy folders with all that is in them: it goes right below the target.
+    /// Include all contents of folders. The contents of a single source folder are placed directly below the target.
     #[arg(long, short)]
     pub(crate) recursive: bool,
 
-    /// Only tell what would be done.
+    /// Show what would be done, without changing anything.
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Tell of each file.
+    /// Print each file.
     #[arg(long, short)]
     pub(crate) verbose: bool,
 
@@ -28,15 +29,15 @@ pub(crate) struct CopyArguments {
     pub(crate) filter: FilterArguments,
 }
 
-/// Which files of a folder are meant. `*` stands for anything and `?` for one character; a pattern without a slash is
-/// about the last part of a name. `--exclude NAME/` leaves out everything below that folder.
+/// The patterns that select files within a folder.
 #[derive(Debug, Args)]
 pub(crate) struct FilterArguments {
-    /// Leave out what is called so.
+    /// Skip files that match this pattern. Repeatable. `*` matches any text and `?` one character. A pattern without a
+    /// slash matches the last component of a name. `NAME/` skips everything below that folder.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
 
-    /// Take only what is called so.
+    /// Process only files that match this pattern, which has the same wildcards as in --exclude. Repeatable.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) include: Vec<String>,
 }
@@ -46,7 +47,7 @@ pub(crate) struct SyncArguments {
     #[command(flatten)]
     pub(crate) folders: FolderArguments,
 
-    /// Delete what is only in the target.
+    /// Delete files that exist only in the target.
     #[arg(long, group = "deletes")]
     pub(crate) delete: bool,
 }
@@ -56,33 +57,34 @@ pub(crate) struct MirrorArguments {
     #[command(flatten)]
     pub(crate) folders: FolderArguments,
 
-    /// Delete what is only in the target.
+    /// Delete files that exist only in the target.
     #[arg(long, group = "deletes")]
     pub(crate) remove: bool,
 
-    /// Replace what differs in the target.
+    /// Replace files in the target that differ from the source.
     #[arg(long)]
     pub(crate) overwrite: bool,
 
-    /// Go on until stopped, and copy what is new or changes.
+    /// Keep running until stopped, and copy new and changed files.
     #[arg(long, short)]
     pub(crate) watch: bool,
 
-    /// How long to wait between two looks. Looking takes at most a tenth of the time.
+    /// Wait this long between two scans of --watch. The units are d, h, m and s. The interval is extended so that
+    /// scanning takes at most a tenth of the time.
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = read_span)]
     pub(crate) interval: Duration,
 }
 
-/// Two folders that become alike.
+/// The arguments that `sync` and `mirror` share.
 #[derive(Debug, Args)]
 pub(crate) struct FolderArguments {
-    /// The folder to copy.
+    /// Source folder: s3://BUCKET/FOLDER, ALIAS/BUCKET/FOLDER or a local path.
     pub(crate) source: String,
 
-    /// The folder that becomes like it.
+    /// Target folder, in the same notation.
     pub(crate) target: String,
 
-    /// Compare files of one size by their checksums instead of their dates.
+    /// Compare files of equal size by checksum instead of modification time.
     #[arg(long)]
     pub(crate) checksum: bool,
 
@@ -90,15 +92,15 @@ pub(crate) struct FolderArguments {
     #[arg(long, requires = "deletes")]
     pub(crate) allow_empty_source: bool,
 
-    /// Delete nothing, and fail, if there are more files than this to delete.
+    /// Fail without deleting anything if more than this many files would be deleted.
     #[arg(long, value_name = "COUNT", requires = "deletes")]
     pub(crate) max_delete: Option<u64>,
 
-    /// Only tell what would be done.
+    /// Show what would be done, without changing anything.
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Tell of each file.
+    /// Print each file.
     #[arg(long, short)]
     pub(crate) verbose: bool,
 

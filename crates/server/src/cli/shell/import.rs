@@ -11,45 +11,48 @@ use crate::cli::read_size;
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArguments {
-    /// The old store: its address or an alias. The keys for an address are in STONECROP_SOURCE_ACCESS_KEY and
+    /// Migration source, as a URL or an alias. The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and
     /// STONECROP_SOURCE_SECRET_KEY.
     #[arg(value_name = "URL")]
     pub(crate) from: String,
-    /// Only this bucket; may be repeated [default: all buckets, and the identities of a MinIO].
+    /// Import only this bucket. Repeatable. Identities are then imported only with --iam [default: all buckets, and the
+    /// identities if the source is MinIO].
     #[arg(long, value_name = "NAME")]
     bucket: Vec<String>,
-    /// Go on until stopped, and copy what is new. A last run without it sets policies and lifecycle rules.
+    /// Keep running until stopped, and copy new objects. Run a final import without this flag to copy policies and
+    /// lifecycle rules.
     #[arg(long, conflicts_with_all = ["verify", "dry_run", "no_objects"])]
     follow: bool,
-    /// How long to wait between two passes of --follow.
+    /// Wait this long between two passes of --follow. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = read_span)]
     interval: Duration,
-    /// Read every version from both stores in the end, and compare bytes, metadata, tags and locks.
+    /// Read every version from both stores after the import, and compare content, metadata, tags and locks.
     #[arg(long, conflicts_with = "no_objects")]
     verify: bool,
-    /// Change nothing, and print the table of differences.
+    /// Print the table of differences, without changing anything.
     #[arg(long)]
     dry_run: bool,
-    /// Delete the versions that only the new store has, and replace the objects and settings that differ.
+    /// Delete versions that exist only in the target, and replace objects and settings that differ.
     #[arg(long)]
     exact: bool,
-    /// Let --exact delete all versions of a bucket that is empty in the old store.
+    /// Allow --exact to delete all versions of a bucket that is empty in the source.
     #[arg(long, requires = "exact")]
     allow_empty_source: bool,
-    /// Only buckets, their settings and identities: what a shadow does not bring.
+    /// Import only buckets, their settings and identities. Use this with shadow buckets, which copy only objects.
     #[arg(long)]
     no_objects: bool,
-    /// Most bytes a second to read from the old store, such as 100MiB.
+    /// Limit reads from the source to this many bytes per second, such as 100MiB. 0 means no limit.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     rate: Option<u64>,
-    /// What `mc admin cluster iam export` has written [default: asked of a MinIO].
+    /// Read identities from this output file of `mc admin cluster iam export` [default: request them from MinIO].
     #[arg(long, value_name = "FILE")]
     iam: Option<PathBuf>,
-    /// What `mc admin cluster bucket export` has written [default: asked of the old store].
+    /// Read bucket settings from this output file of `mc admin cluster bucket export` [default: request them from the
+    /// source].
     #[arg(long, value_name = "FILE")]
     bucket_metadata: Option<PathBuf>,
-    /// The admin address of the new store, for identities and quotas [default: that of the server on this machine, if
-    /// it is the new store].
+    /// Use this admin address of the target for identities and quotas [default: that of the server on this machine, if
+    /// it is the target].
     #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL")]
     admin_endpoint: Option<String>,
 }

@@ -24,52 +24,59 @@ pub(crate) use past::{PastCommand, SnapshotCommand};
 pub(crate) use sites::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand};
 pub(crate) use span::read_span;
 
-/// What is done with buckets, objects and files. `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` and paths name them.
+/// The client commands. Their paths are `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` or local paths.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ShellCommand {
-    /// List buckets, or what is in one.
+    /// List buckets or objects.
     Ls(With<ListArguments>),
-    /// Copy files and objects, in either direction or between services.
+    /// Copy files and objects: upload, download, or transfer between services.
     Cp(With<CopyArguments>),
     /// Move files and objects: copy them, then delete the originals.
     Mv(With<CopyArguments>),
     /// Delete objects.
     Rm(With<RemoveArguments>),
-    /// Copy what is new or has changed.
+    /// Copy new and changed files from one folder to another.
     Sync(With<SyncArguments>),
-    /// Keep a copy, as `mc mirror` does: what differs is replaced only with --overwrite.
+    /// Synchronize a folder like `mc mirror`. Files that differ are replaced only with --overwrite.
     Mirror(With<MirrorArguments>),
-    /// Bring buckets, versions, settings and users over from MinIO or any S3. Exit code 1: differences are left.
+    /// Import buckets, versions, settings and users from MinIO or any S3 service.
+    ///
+    /// The exit code is 1 if differences remain.
     Import(With<ImportArguments>),
     /// Write objects to standard output.
     Cat(With<CatArguments>),
-    /// Write a file or standard input to an object.
+    /// Upload a file or standard input as an object.
     Put(With<PutArguments>),
     /// Write the first lines of objects to standard output.
     Head(With<HeadArguments>),
-    /// Tell what is known of objects and buckets.
+    /// Show the metadata of objects and buckets.
     Stat(With<StatArguments>),
     /// Find objects by name, age and size.
     Find(With<FindArguments>),
-    /// Tell how much there is below a name.
+    /// Show the space usage of buckets and folders.
     Du(With<UsageArguments>),
-    /// Tell how two folders differ: < is only in the first, > only in the second, ! in both. Exit code 1: they do.
+    /// Compare two folders.
+    ///
+    /// The output marks a file with `<` if it is only in the first folder, with `>` if it is only in the second, and
+    /// with `!` if it differs. The exit code is 1 if there are differences.
     Diff(With<DiffArguments>),
-    /// Make buckets.
+    /// Create buckets.
     Mb(With<MakeBucketArguments>),
-    /// Remove buckets.
+    /// Delete buckets.
     Rb(With<RemoveBucketArguments>),
-    /// Print links with which anybody can read or write an object for a while.
+    /// Print presigned URLs, which allow anyone to download or upload an object until they expire.
     Share(With<ShareArguments>),
-    /// Tell or set what anybody may do with a bucket.
+    /// Show or set anonymous access to a bucket.
     Public(With<PublicArguments>),
-    /// List the versions of objects, and what was deleted.
+    /// List object versions and delete markers.
     Versions(With<VersionsArguments>),
-    /// List every place that still holds the data of a key: versions, snapshots, forks and known copies.
+    /// List the locations that still hold a key's data: versions, snapshots, forks and known copies.
     Locate(With<LocateArguments>),
-    /// Bring objects back to what they were before their last change.
+    /// Revert the last change to objects in a versioned bucket.
+    ///
+    /// The previous version is restored as a new version.
     Undo(With<UndoArguments>),
-    /// Give services short names.
+    /// Manage aliases, which are short names for S3 services and their credentials.
     Alias(With<AliasArguments>),
     #[command(flatten)]
     Past(PastCommand),
@@ -106,7 +113,7 @@ impl ShellCommand {
     }
 }
 
-/// The arguments of one command, and those that all have.
+/// A command's own arguments, and the arguments that all client commands share.
 #[derive(Debug, Args)]
 pub(crate) struct With<T: Args> {
     #[command(flatten)]
@@ -116,32 +123,35 @@ pub(crate) struct With<T: Args> {
     pub(crate) service: ServiceArguments,
 }
 
-/// Which service `s3://` is, and as whom it is asked. What is not said comes from the variables of AWS and `~/.aws`.
+/// The endpoint and credentials for `s3://`. The defaults come from the AWS environment variables and `~/.aws`.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Service")]
 pub(crate) struct ServiceArguments {
-    /// The service behind `s3://` [default: $AWS_ENDPOINT_URL, else the server on this machine].
+    /// Use this endpoint for `s3://` paths [default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, the profile's
+    /// endpoint_url, or the server on this machine, in this order].
     #[arg(long, value_name = "URL")]
     pub(crate) endpoint: Option<String>,
 
-    /// Region to sign for [default: $AWS_REGION, else us-east-1].
+    /// Sign requests for this region [default: $AWS_REGION, $AWS_DEFAULT_REGION, the profile's region, or us-east-1, in
+    /// this order].
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<String>,
 
-    /// Profile of ~/.aws/credentials to ask as [default: $AWS_PROFILE].
+    /// Use this profile of ~/.aws/credentials and ~/.aws/config. The flag takes precedence over credentials in
+    /// environment variables [default: $AWS_PROFILE].
     #[arg(long, value_name = "NAME")]
     pub(crate) profile: Option<String>,
 
-    /// Ask without credentials, for what is public.
+    /// Send anonymous requests, for public buckets.
     #[arg(long)]
     pub(crate) no_sign_request: bool,
 
-    /// File with certificates (PEM) of authorities that may vouch for `https`, besides those that the machine trusts.
-    // Not a path: none may be empty, as the variable of somebody who wants no file is.
+    /// Trust the CA certificates (PEM) in this file, in addition to the system trust store.
+    // Not a `PathBuf`, because clap rejects an empty path. An empty variable means no file.
     #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE")]
     pub(crate) ca_bundle: Option<OsString>,
 
-    /// Accept any certificate. Whoever intercepts the connection can then read and change the data.
+    /// Accept any certificate. An attacker who intercepts the connection can then read and change the data.
     #[arg(long)]
     pub(crate) insecure: bool,
 
@@ -149,7 +159,7 @@ pub(crate) struct ServiceArguments {
     #[arg(long)]
     pub(crate) opaque_etags: bool,
 
-    /// Print JSON, one object a line.
+    /// Print one JSON object per line.
     #[arg(long)]
     pub(crate) json: bool,
 }

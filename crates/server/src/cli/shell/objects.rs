@@ -10,22 +10,22 @@ use super::span::read_span;
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
-    /// A bucket, or how the names in it begin; without it all buckets are listed.
+    /// Bucket or key prefix, as s3://BUCKET/PREFIX or ALIAS/BUCKET/PREFIX. Without a bucket, all buckets are listed.
     #[arg(default_value = "s3://")]
     pub(crate) place: String,
 
-    /// List everything below, not only the next level.
+    /// List all objects below the prefix, not only the next level.
     #[arg(long, short)]
     pub(crate) recursive: bool,
 
-    /// List all versions, and what was deleted.
+    /// List all versions and delete markers.
     #[arg(long)]
     pub(crate) versions: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct VersionsArguments {
-    /// An object, or how the names of several begin.
+    /// Object or key prefix, as s3://BUCKET/PREFIX or ALIAS/BUCKET/PREFIX.
     pub(crate) place: String,
 }
 
@@ -37,15 +37,15 @@ pub(crate) struct LocateArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArguments {
-    /// What to delete.
+    /// Objects to delete, or folders with --recursive.
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Delete everything below a name.
+    /// Delete all objects below each folder.
     #[arg(long, short)]
     pub(crate) recursive: bool,
 
-    /// Delete all versions for good. Without it a bucket with versions keeps them.
+    /// Delete all versions permanently. Without this flag, a versioned bucket keeps them.
     #[arg(long)]
     pub(crate) versions: bool,
 
@@ -53,11 +53,11 @@ pub(crate) struct RemoveArguments {
     #[arg(long)]
     pub(crate) force: bool,
 
-    /// Only tell what would be deleted.
+    /// Show what would be deleted, without deleting it.
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Tell of each object.
+    /// Print each object.
     #[arg(long, short)]
     pub(crate) verbose: bool,
 
@@ -67,70 +67,71 @@ pub(crate) struct RemoveArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct CatArguments {
-    /// The objects.
+    /// Objects, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// A version other than the newest.
+    /// Read this version instead of the latest.
     #[arg(long, value_name = "ID")]
     pub(crate) version_id: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PutArguments {
-    /// The file, or `-` for standard input, and the object; the object alone takes standard input.
+    /// Source file, followed by the target object. If the file is `-` or omitted, standard input is read.
     #[arg(value_name = "FILE|TARGET", num_args = 1..=2, required = true)]
     pub(crate) places: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct HeadArguments {
-    /// The objects.
+    /// Objects, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Number of lines.
+    /// Print this many lines.
     #[arg(long, short = 'n', value_name = "N", default_value_t = 10)]
     pub(crate) lines: u64,
 
-    /// A version other than the newest.
+    /// Read this version instead of the latest.
     #[arg(long, value_name = "ID")]
     pub(crate) version_id: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct StatArguments {
-    /// Objects or buckets.
+    /// Objects or buckets, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// A version other than the newest.
+    /// Read this version instead of the latest.
     #[arg(long, value_name = "ID")]
     pub(crate) version_id: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct FindArguments {
-    /// Where to look.
+    /// Bucket or folder to search.
     pub(crate) place: String,
 
-    /// Names, with `*` for anything and `?` for one character.
+    /// Match names against this pattern. Repeatable. `*` matches any text and `?` one character. A pattern without a
+    /// slash matches the last component of a name.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) name: Vec<String>,
 
-    /// Written longer ago than this, such as 7d.
+    /// Match objects that are older than this, such as 7d. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", alias = "older-than", value_parser = read_span)]
     pub(crate) older: Option<Duration>,
 
-    /// Written later than so long ago.
+    /// Match objects that are newer than this, such as 12h. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", alias = "newer-than", value_parser = read_span)]
     pub(crate) newer: Option<Duration>,
 
-    /// Larger than this, such as 10MiB.
+    /// Match objects that are larger than this size, in bytes or with a unit, such as 10MiB.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     pub(crate) larger: Option<u64>,
 
-    /// Smaller than this.
+    /// Match objects that are smaller than this size, in bytes or with a unit, such as 10MiB.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     pub(crate) smaller: Option<u64>,
 }
@@ -141,135 +142,136 @@ pub(crate) struct UsageArguments {
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Tell of the folders in it, too, so many levels deep.
+    /// Also show the usage of subfolders, down to this depth.
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub(crate) depth: usize,
 
-    /// Of a fork, count only the objects that were written since it was made.
+    /// Count only the objects that were written to a fork after its creation.
     #[arg(long = "own")]
     pub(crate) is_own: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArguments {
-    /// A folder.
+    /// First folder, bucket or snapshot.
     pub(crate) first: String,
 
-    /// Another one.
+    /// Second folder, bucket or snapshot.
     pub(crate) second: String,
 
-    /// Compare files of one size by their checksums.
+    /// Compare files of equal size by checksum.
     #[arg(long)]
     pub(crate) checksum: bool,
 
-    /// Have the server tell what was added, replaced and deleted between a bucket and its snapshots or forks. Exact,
-    /// and takes time only for what has changed.
+    /// Request the added, replaced and deleted keys between a bucket and its snapshots or forks from the server. The
+    /// result is exact, and the run time depends only on the number of changes.
     #[arg(long, conflicts_with = "checksum")]
     pub(crate) changes: bool,
 
-    /// As --changes, and show a deleted and an added key with the same content as a rename.
+    /// Compare as with --changes, and show a deleted key and an added key with the same content as a rename.
     #[arg(long, conflicts_with = "checksum")]
     pub(crate) renames: bool,
 
-    /// As --changes, but write them below s3://BUCKET/FOLDER as an S3 Inventory report. Exit code 0: it is written.
+    /// Compare as with --changes, and write the result below s3://BUCKET/FOLDER as an S3 Inventory report. The exit
+    /// code is 0 if the report was written.
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["checksum", "renames"])]
     pub(crate) inventory: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct MakeBucketArguments {
-    /// The buckets.
+    /// Buckets, as s3://BUCKET or ALIAS/BUCKET.
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Keep what is overwritten and deleted.
+    /// Enable versioning, which keeps overwritten and deleted objects.
     #[arg(long)]
     pub(crate) with_versioning: bool,
 
-    /// Allow objects to be locked, which keeps versions, too.
+    /// Enable object lock, which also enables versioning.
     #[arg(long)]
     pub(crate) with_lock: bool,
 
-    /// Do nothing if the bucket is there already.
+    /// Do nothing if the bucket already exists.
     #[arg(long, short = 'p')]
     pub(crate) ignore_existing: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveBucketArguments {
-    /// The buckets.
+    /// Buckets, as s3://BUCKET or ALIAS/BUCKET.
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Delete all that is in them first, with all versions.
+    /// Delete all objects and versions in the buckets first.
     #[arg(long)]
     pub(crate) force: bool,
 
-    /// Have the server remove them with all that is in them, in one step.
+    /// Delete each bucket with all its contents in one step on the server. Stonecrop only.
     #[arg(long, conflicts_with = "force")]
     pub(crate) with_objects: bool,
 
-    /// Tell what would be deleted, and delete nothing.
+    /// Show what would be deleted, without deleting it.
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Do not ask before a snapshot is removed, or a bucket with --with-objects.
+    /// Do not prompt for confirmation before deleting a snapshot, or a bucket with --with-objects.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ShareArguments {
-    /// The objects.
+    /// Objects, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
     #[arg(required = true)]
     pub(crate) places: Vec<String>,
 
-    /// How long the link holds: seven days at most.
+    /// Set how long the URL is valid, at most 7d. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", default_value = "7d", value_parser = read_span)]
     pub(crate) expire: Duration,
 
-    /// A link to write the object, with a PUT, instead of one to read it.
+    /// Create a URL for uploading the object with PUT, instead of for downloading it.
     #[arg(long)]
     pub(crate) upload: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PublicArguments {
-    /// A bucket, or how the names in it begin.
+    /// Bucket or key prefix, as s3://BUCKET/PREFIX or ALIAS/BUCKET/PREFIX.
     pub(crate) place: String,
 
-    /// What anybody may do from now on; without it the command tells what they may.
+    /// New access level for anonymous requests. If omitted, the current level is shown.
     pub(crate) openness: Option<Openness>,
 }
 
-/// What anybody may do.
+/// An access level for anonymous requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Openness {
-    /// Nothing.
+    /// Allow no anonymous access.
     #[value(alias = "private")]
     None,
-    /// Read objects whose name they know.
+    /// Allow reading objects, but not listing them.
     Download,
-    /// Write objects, and overwrite them.
+    /// Allow writing and overwriting objects.
     Upload,
-    /// List, read and write.
+    /// Allow listing, reading and writing objects.
     Public,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct UndoArguments {
-    /// The object, or with --recursive a folder.
+    /// Object, or a folder with --recursive.
     pub(crate) place: String,
 
-    /// How many changes of each object to undo.
+    /// Revert this many changes of each object.
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) last: usize,
 
-    /// Undo the last change of everything below a name.
+    /// Revert all objects below the folder.
     #[arg(long, short)]
     pub(crate) recursive: bool,
 
-    /// Only tell what would be done.
+    /// Show what would be done, without changing anything.
     #[arg(long)]
     pub(crate) dry_run: bool,
 }
@@ -282,27 +284,27 @@ pub(crate) struct AliasArguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AliasAction {
-    /// Give a service a name, once it has accepted the keys.
+    /// Create or replace an alias. The service must accept the credentials.
     Set {
-        /// The name: letters, digits, `-` and `_`.
+        /// Alias name, consisting of letters, digits, `-` and `_`.
         name: String,
 
-        /// Where the service is.
+        /// URL of the S3 service.
         url: String,
 
-        /// Who asks there. Without it both keys are asked for, or read from standard input.
+        /// Access key. If omitted, the command prompts for both keys or reads them from standard input.
         access_key: Option<String>,
 
-        /// What proves it. Other users of a machine can read arguments: prefer to be asked.
+        /// Secret key. Prefer the prompt, because other users of the machine can read arguments.
         secret_key: Option<String>,
     },
-    /// All names, and the files or variables that they are kept in.
+    /// List all aliases, and the files or environment variables that define them.
     #[command(alias = "ls")]
     List,
-    /// Forget a name.
+    /// Remove an alias.
     #[command(alias = "rm")]
     Remove {
-        /// The name.
+        /// Alias name.
         name: String,
     },
 }

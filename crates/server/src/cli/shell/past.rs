@@ -9,16 +9,18 @@ use super::{ServiceArguments, With};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PastCommand {
-    /// Keep a bucket as it is now, once or by a schedule.
+    /// Manage snapshots, which are read-only point-in-time copies of a bucket.
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
-    /// Put a bucket, a folder or a key back to what it was in a snapshot.
+    /// Restore a bucket, a folder or a key to its state in a snapshot.
     Restore(With<RestoreArguments>),
-    /// Make a writable copy of a bucket at once, which takes space only for what changes.
+    /// Create an instant writable copy of a bucket. Only changes use additional space.
     Fork(With<ForkArguments>),
-    /// Give a bucket what has changed in a fork of it.
+    /// Apply the changes of a fork to a bucket.
     Merge(With<MergeArguments>),
-    /// Tell the changes of a bucket in order. They are recorded from the first call on, and kept for 8 days.
+    /// Print the change feed of a bucket.
+    ///
+    /// Changes are printed in order. They are recorded from the first request for the feed on, and kept for 8 days.
     Changes(With<ChangesArguments>),
 }
 
@@ -26,10 +28,10 @@ pub(crate) enum PastCommand {
 pub(crate) struct ChangesArguments {
     /// BUCKET, or BUCKET/PREFIX.
     pub(crate) bucket: String,
-    /// Begin behind the change with this cursor [default: at the oldest one; with --follow, now].
+    /// Start after the change with this cursor [default: at the oldest change; with --follow, at the current time].
     #[arg(long, value_name = "CURSOR")]
     pub(crate) after: Option<String>,
-    /// Tell further changes as they happen, until Ctrl-C.
+    /// Print new changes as they occur, until Ctrl-C.
     #[arg(long, short)]
     pub(crate) follow: bool,
 }
@@ -38,15 +40,15 @@ pub(crate) struct ChangesArguments {
 pub(crate) enum SnapshotCommand {
     /// Take a snapshot. Every S3 client can read it as the bucket BUCKET--at-NAME.
     Create(With<CreateArguments>),
-    /// List the snapshots of a bucket, and what deleting each would free.
+    /// List the snapshots of a bucket, and the space that deleting each would free.
     List(With<ListArguments>),
     /// Delete snapshots.
     Delete(With<DeleteArguments>),
-    /// Keep everybody from deleting a snapshot for a time, the root user too.
+    /// Lock a snapshot for a period, so that no user can delete it, including the root user.
     Lock(With<LockArguments>),
-    /// Set when a snapshot is deleted.
+    /// Set the expiry time of a snapshot, and remove the snapshot from its schedule.
     Expire(With<ExpireArguments>),
-    /// Tell or set when snapshots are taken, and how many are kept.
+    /// Show or set the snapshot schedule of a bucket.
     Schedule(With<ScheduleArguments>),
 }
 
@@ -71,106 +73,110 @@ impl PastCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
-    /// The bucket.
+    /// Bucket name.
     #[arg(required_unless_present = "deleted")]
     pub(crate) bucket: Option<String>,
 
-    /// List what deleted buckets of this name, or of any, have left.
+    /// List the snapshots of deleted buckets with this name, or of all deleted buckets if no name is given.
     #[arg(long)]
     pub(crate) deleted: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// Up to 40 of a-z, 0-9 and - [default: the time in UTC].
+    /// Set the snapshot name: up to 40 characters from `a-z`, `0-9` and `-` [default: the time in UTC].
     #[arg(long)]
     pub(crate) name: Option<String>,
 
-    /// Keep everybody from deleting it for so long, such as 30d.
+    /// Lock the snapshot against deletion for this long, such as 30d. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) lock: Option<Duration>,
 
-    /// Have it deleted after so long.
+    /// Delete the snapshot automatically after this long, such as 90d. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) expire: Option<Duration>,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// The snapshots.
+    /// Names of the snapshots to delete.
     #[arg(required_unless_present = "older_than")]
     pub(crate) names: Vec<String>,
 
-    /// All of at least this age that are not locked, such as 7d.
+    /// Delete all unlocked snapshots of at least this age, such as 7d. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span, conflicts_with = "names")]
     pub(crate) older_than: Option<Duration>,
 
-    /// Only tell what would change.
+    /// Show what would change, without changing anything.
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct LockArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// The snapshot.
+    /// Snapshot name.
     pub(crate) name: String,
 
-    /// For how long from now, such as 30d. A lock can only be made longer.
+    /// Duration of the lock from now, such as 30d. The units are d, h, m and s. A lock can only be extended.
     #[arg(value_parser = read_span)]
     pub(crate) time: Duration,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ExpireArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// The snapshot.
+    /// Snapshot name.
     pub(crate) name: String,
 
-    /// How long from now, such as 30d.
+    /// Time from now until the snapshot is deleted, such as 30d. The units are d, h, m and s.
     #[arg(value_parser = read_span, required_unless_present = "never")]
     pub(crate) time: Option<Duration>,
 
-    /// Keep it until somebody deletes it, also if a schedule took it.
+    /// Keep the snapshot until it is deleted manually, even if a schedule created it.
     #[arg(long, conflicts_with = "time")]
     pub(crate) never: bool,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ScheduleArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// Any of hourly:N, daily:N, weekly:N, monthly:N, every:PERIOD:SPAN and lock:SPAN; or off.
+    /// Schedule rules, or `off` to remove the schedule. If omitted, the current schedule is shown.
+    ///
+    /// hourly:N, daily:N, weekly:N and monthly:N keep the first snapshot of each of the last N periods, in UTC.
+    /// every:PERIOD:SPAN, such as every:1m:24h, does the same for any period. lock:SPAN, such as lock:7d, locks each
+    /// snapshot for that duration.
     pub(crate) rules: Vec<String>,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
@@ -180,15 +186,16 @@ pub(crate) struct RestoreArguments {
     /// BUCKET, BUCKET/FOLDER/ or BUCKET/KEY.
     pub(crate) place: String,
 
-    /// The name of a snapshot, or a time in UTC such as "2026-12-18 14:55" for the last snapshot up to it.
+    /// Restore from the snapshot with this name, or from the last snapshot up to this time in UTC, such as "2026-12-18
+    /// 14:55".
     #[arg(long, value_name = "SNAPSHOT", required_unless_present = "undo")]
     pub(crate) to: Option<String>,
 
-    /// Go back to before the last restore or merge of these keys.
+    /// Revert the last restore or merge of these keys.
     #[arg(long, conflicts_with = "to")]
     pub(crate) undo: bool,
 
-    /// Leave lifecycle rules enabled, which may expire the objects of a restored bucket again.
+    /// Leave lifecycle rules enabled, although they may expire the restored objects again.
     #[arg(long)]
     pub(crate) keep_lifecycle: bool,
 
@@ -196,42 +203,42 @@ pub(crate) struct RestoreArguments {
     #[arg(long)]
     pub(crate) allow_unreadable: bool,
 
-    /// Only tell what would change.
+    /// Show what would change, without changing anything.
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ForkArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// The new bucket.
+    /// Name of the new bucket.
     pub(crate) fork: String,
 
-    /// Begin with this snapshot of the bucket, not with the present.
+    /// Fork from this snapshot of the bucket instead of its current state.
     #[arg(long, value_name = "SNAPSHOT")]
     pub(crate) at: Option<String>,
 
-    /// The bucket is deleted: begin with the last snapshot that it has left, unless --at names another.
+    /// Fork a deleted bucket from its last snapshot, or from the snapshot that --at selects.
     #[arg(long)]
     pub(crate) deleted: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct MergeArguments {
-    /// The fork, or a snapshot of it.
+    /// Fork, or a snapshot of the fork, whose changes are merged.
     pub(crate) source: String,
 
-    /// The bucket that gets its changes.
+    /// Bucket that receives the changes.
     pub(crate) target: String,
 
-    /// Which side wins where both have changed a key: source, target, newest, or one of the two buckets. Without it
-    /// nothing is merged then.
+    /// Choose the winner for keys that both sides have changed: source, target, newest, or the name of either bucket.
+    /// Without this flag, a conflict stops the merge before it starts.
     #[arg(long, value_name = "SIDE")]
     pub(crate) conflicts: Option<String>,
 
@@ -239,7 +246,7 @@ pub(crate) struct MergeArguments {
     #[arg(long)]
     pub(crate) allow_unreadable: bool,
 
-    /// Only tell what would change.
+    /// Show what would change, without changing anything.
     #[arg(long)]
     pub(crate) dry_run: bool,
 }

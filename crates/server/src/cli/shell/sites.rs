@@ -11,54 +11,58 @@ use crate::cli::read_size;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SiteCommand {
-    /// Add another Stonecrop or any S3 service, or replace the site of this name.
+    /// Add a Stonecrop cluster or any S3 service as a site, or replace the site with this name.
     Add(With<AddArguments>),
-    /// List the sites. Exit code 1: one does not answer, or lacks the identities.
+    /// List the sites.
+    ///
+    /// The exit code is 1 if a site does not respond, or lacks the identities that are replicated to it.
     List(ServiceArguments),
-    /// Forget a site. It keeps what it has.
+    /// Remove a site. The data at the site is kept.
     Remove(With<SiteName>),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArguments {
-    /// Up to 40 of a-z, 0-9 and -.
+    /// Site name: up to 40 characters from `a-z`, `0-9` and `-`.
     pub(crate) name: String,
 
-    /// Its S3 address, or an alias, whose keys and region are taken too.
+    /// S3 URL of the site, or an alias. An alias also supplies the credentials and the region.
     pub(crate) url: String,
 
-    /// The access key for the site. Its secret is asked for, or read from standard input.
+    /// Use this access key for the site. The command prompts for the secret key or reads it from standard input.
     #[arg(long, value_name = "KEY")]
     pub(crate) access_key: Option<String>,
 
-    /// The region of the site.
+    /// Sign requests to the site for this region.
     #[arg(long, value_name = "NAME", default_value = "us-east-1")]
     pub(crate) site_region: String,
 
-    /// Send at most so much, such as 200MiB/s; or between two times in UTC, such as 22:00-06:00=2GiB/s.
+    /// Limit the bandwidth, such as 200MiB/s, or limit it between two times in UTC, such as 22:00-06:00=2GiB/s.
+    /// Repeatable.
     #[arg(long, value_name = "RATE", value_parser = read_limit)]
     pub(crate) limit: Vec<Limit>,
 
-    /// The pause between two rounds.
+    /// Wait this long between two replication rounds. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span, default_value = "10s")]
     pub(crate) every: Duration,
 
-    /// Keep the snapshot of the last round for so long while the site is away.
+    /// Keep the pinned snapshot of the last round for at most this long while the site is unreachable. The units are d,
+    /// h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span, default_value = "30d")]
     pub(crate) hold: Duration,
 
-    /// Also send accounts, users, groups, roles, policies and access keys. Needs the root key of the site.
+    /// Also replicate accounts, users, groups, roles, policies and access keys. Requires the site's root credentials.
     #[arg(long, conflicts_with = "plain")]
     pub(crate) identities: bool,
 
-    /// Treat a Stonecrop as any S3 service: its buckets get current objects only, and stay writable.
+    /// Treat a Stonecrop site as a generic S3 service. Its buckets receive only current objects, and stay writable.
     #[arg(long)]
     pub(crate) plain: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SiteName {
-    /// The site.
+    /// Site name.
     pub(crate) name: String,
 }
 
@@ -68,35 +72,37 @@ pub(crate) struct ReplicateArguments {
     #[command(subcommand)]
     pub(crate) command: Option<ReplicateCommand>,
 
-    /// The bucket.
+    /// Bucket name.
     #[arg(required = true)]
     pub(crate) bucket: Option<String>,
 
-    /// The site.
+    /// Site name.
     #[arg(required = true)]
     pub(crate) site: Option<String>,
 
-    /// The bucket at the site, which is made if it is missing [default: of the same name].
+    /// Replicate to this bucket at the site. A missing bucket is created [default: the name of the source bucket].
     #[arg(long, value_name = "BUCKET")]
     pub(crate) to: Option<String>,
 
-    /// Send no deletions and no delete markers.
+    /// Do not replicate deletions and delete markers.
     #[arg(long)]
     pub(crate) keep_deleted: bool,
 
-    /// Replace the objects and settings of an existing bucket. A Stonecrop keeps the objects in a snapshot for 7 days.
+    /// Replace the objects and settings of an existing bucket at the site. A Stonecrop site keeps the replaced objects
+    /// in a snapshot for 7 days.
     #[arg(long)]
     pub(crate) overwrite: bool,
 
-    /// Keep the site's bucket writable, and bring its changes here too. Each side gets what the other has.
+    /// Replicate in both directions, and keep the bucket at the site writable. Each side also receives the other side's
+    /// existing objects.
     #[arg(long, conflicts_with_all = ["keep_deleted", "overwrite"])]
     pub(crate) two_way: bool,
 
-    /// Allow --two-way without versioning: of two writes to a key that have not seen each other, the newer stays.
+    /// Allow --two-way without versioning. If both sites write a key concurrently, the older write is discarded.
     #[arg(long, requires = "two_way")]
     pub(crate) last_writer_wins: bool,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 
@@ -106,56 +112,59 @@ pub(crate) struct ReplicateArguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReplicateCommand {
-    /// Ask both sides how they stand. Exit code 0: every target has everything.
-    Status(With<StatusArguments>),
-    /// List the writes that have lost against one at the other site, and where they are kept.
-    Conflicts(With<BucketName>),
-    /// End the replication to a site, which keeps what it has.
-    Stop(With<StopArguments>),
-    /// Make a replica or a paired bucket an ordinary one, and shut the other site out. Run it where that bucket is.
+    /// Query both sides for the replication status.
     ///
-    /// A replica gets the policy, lifecycle rules and other settings of its source. The differences are listed.
+    /// The exit code is 0 if every target is up to date.
+    Status(With<StatusArguments>),
+    /// List the writes that lost a conflict with a write at the other site, and where they are kept.
+    Conflicts(With<BucketName>),
+    /// Stop replicating a bucket to a site. The data at the site is kept.
+    Stop(With<StopArguments>),
+    /// Promote a replica or a paired bucket to an ordinary bucket, and fence the other site.
+    ///
+    /// Run the command against the site that has the bucket. A replica receives the policy, lifecycle rules and other
+    /// settings of its source. The command lists the differences.
     Promote(With<PromoteArguments>),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct StatusArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// Wait for at most so long until every target has everything.
+    /// Wait at most this long, such as 5m, until every target is up to date. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) wait: Option<Duration>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct BucketName {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct StopArguments {
-    /// The bucket.
+    /// Bucket name.
     pub(crate) bucket: String,
 
-    /// The site.
+    /// Site name.
     pub(crate) site: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PromoteArguments {
-    /// The replica.
+    /// Name of the replica or paired bucket.
     pub(crate) bucket: String,
 
-    /// Do not ask.
+    /// Do not prompt for confirmation.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct DigestArguments {
-    /// A bucket, or a snapshot as BUCKET--at-NAME.
+    /// Bucket name, or a snapshot as BUCKET--at-NAME.
     pub(crate) bucket: String,
 }
 
@@ -167,6 +176,6 @@ fn read_limit(text: &str) -> Result<Limit, String> {
     };
     let range = |hours: &str| hours.split_once('-').and_then(|(from, until)| minute(from).zip(minute(until)));
     let (hours, rate) = text.split_once('=').map_or((None, text), |(hours, rate)| (Some(hours), rate));
-    let minutes = hours.map(|hours| range(hours).ok_or("times of day are written as 22:00-06:00")).transpose()?;
+    let minutes = hours.map(|hours| range(hours).ok_or("expected a time range such as 22:00-06:00")).transpose()?;
     Ok(Limit { rate: read_size(rate.strip_suffix("/s").unwrap_or(rate))?, minutes })
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Parses a sequence of integers with the units `d`, `h`, `m` and `s`.
 pub(crate) fn read_span(text: &str) -> Result<Duration, String> {
-    let wrong = || "a time is a number with d, h, m or s, such as 7d, 12h or 1h30m".to_owned();
+    let wrong = || "expected a duration with the units d, h, m or s, such as 7d, 12h or 1h30m".to_owned();
     let (mut seconds, mut rest) = (0_u64, text);
     while !rest.is_empty() {
         let end = rest.find(|letter: char| !letter.is_ascii_digit()).ok_or_else(wrong)?;
