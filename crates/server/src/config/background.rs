@@ -17,31 +17,43 @@ const DAY_SECONDS: u32 = 86_400;
 #[command(next_help_heading = "Background work")]
 #[serde(default)]
 pub(super) struct BackgroundSettings {
-    /// Days in which each disk is reread once to find damage early [default: 14].
+    /// Scrub each disk once in this many days, 1 to 365 [default: 14].
+    ///
+    /// Scrubbing rereads all data to detect corruption.
     #[arg(long, value_name = "DAYS", env = "STONECROP_SCRUB_DAYS", value_parser = whole_number)]
     scrub_days: Option<u32>,
 
-    /// Schedule of snapshots for all buckets without one of their own, such as "hourly:24 daily:30" [default: off].
+    /// Set the snapshot schedule for buckets without their own, such as "hourly:24 daily:30" [default: off].
+    ///
+    /// The schedule does not apply to forks. Use the same value on all nodes, because the leader's value applies.
     #[arg(long, value_name = "RULES", env = "STONECROP_SNAPSHOTS")]
     snapshots: Option<String>,
 
-    /// Age at which the status calls a backup overdue, such as 26h, or off [default: 8d].
+    /// Report a backup as overdue at this age, such as 26h [default: 8d].
+    ///
+    /// The range is 1s to 35d, with the units d, h, m and s. `off` disables the warning. If an age is set, the server
+    /// also warns while no bucket has a backup. Use the same value on all nodes.
     #[arg(long, value_name = "TIME", env = "STONECROP_BACKUP_MAX_AGE")]
     backup_max_age: Option<String>,
 
-    /// Seconds that rules of lifecycles take for a day, to try them out [default: 86400].
+    /// Set the length of a day for lifecycle rules and inventories, in seconds [default: 86400].
+    ///
+    /// The range is 1 to 86400. Use a shorter day only for testing.
     #[arg(long, value_name = "SECONDS", env = "STONECROP_LIFECYCLE_DAY", value_parser = whole_number)]
     lifecycle_day: Option<u32>,
 
-    /// Seconds after which the lines of a bucket's access log are delivered to its target [default: 300].
+    /// Deliver buffered access log lines to their target bucket after this many seconds, 1 to 86400 [default: 300].
     #[arg(long, value_name = "SECONDS", env = "STONECROP_ACCESS_LOG_DELIVERY", value_parser = whole_number)]
     access_log_delivery: Option<u32>,
 
-    /// Accept replicated and restored version ids that are up to this many hours in the future [default: 1].
+    /// Accept replicated and restored version ids that are up to this many hours in the future, at least 1 [default:
+    /// 1].
     #[arg(long, value_name = "HOURS", env = "STONECROP_VERSION_ID_LEAD_HOURS", value_parser = whole_number)]
     version_id_lead_hours: Option<u32>,
 
-    /// Do not verify the objects of shadows by their ETags. Use this for `minio server --no-compat`.
+    /// Do not verify the objects of shadow buckets against their ETags.
+    ///
+    /// Use this if the migration source runs as `minio server --no-compat`.
     #[arg(long, env = "STONECROP_SHADOW_OPAQUE_ETAGS")]
     shadow_opaque_etags: bool,
 }
@@ -66,7 +78,8 @@ impl BackgroundSettings {
 }
 
 fn check_schedule(rules: &str) -> Result<Option<Schedule>, Error> {
-    const TAKES: &str = "--snapshots takes off, or rules such as \"hourly:24 daily:30\" that keep at most 1800";
+    const TAKES: &str =
+        "--snapshots takes off, or rules such as \"hourly:24 daily:30\" that keep at most 1800 snapshots";
     match rules.trim() {
         "" | "off" => Ok(None),
         _ => Schedule::parse(&rules.replace(',', " ")).map(Some).map_err(|_| Error::value(TAKES, rules)),
@@ -74,7 +87,7 @@ fn check_schedule(rules: &str) -> Result<Option<Schedule>, Error> {
 }
 
 fn check_backup_age(text: &str) -> Result<Duration, Error> {
-    const TAKES: &str = "--backup-max-age takes off, or a time from 1s to 35d such as 26h";
+    const TAKES: &str = "--backup-max-age takes off, or a duration from 1s to 35d such as 26h";
     // The snapshot that records a backup expires after 35 days.
     let is_valid = |age: &Duration| (1..=35 * u64::from(DAY_SECONDS)).contains(&age.as_secs());
     if text == "off" {

@@ -17,30 +17,41 @@ use super::ranges::expand;
 #[command(next_help_heading = "Basics")]
 #[serde(default)]
 pub(super) struct BasicSettings {
-    /// Storage directories, one per disk; `/mnt/disk{1...6}` are six. Created when missing. The order does not matter
-    /// after the first start. `http://node{1...4}:9000/mnt/disk{1...6}` are those of four machines, each of which is
-    /// started with the same words and the same root credentials.
+    /// Storage directories, one per disk. `/mnt/disk{1...6}` expands to six directories.
+    ///
+    /// Missing directories are created. The order does not matter after the first start. The key in the configuration
+    /// file is `disks`. In the variable, commas separate the directories.
+    ///
+    /// `http://node{1...4}:9000/mnt/disk{1...6}` specifies the disks of four machines. Start each machine with the same
+    /// arguments and the same root credentials.
     #[arg(value_name = "DISK", env = "STONECROP_DISKS", value_delimiter = ',', display_order = 0)]
     disks: Option<Vec<PathBuf>>,
 
-    /// Address to serve S3 on; `:9000` is that port at all addresses [default: 127.0.0.1:9000].
+    /// Listen for S3, IAM and STS on this address [default: 127.0.0.1:9000].
+    ///
+    /// `:9000` listens on all interfaces.
     #[arg(long, value_name = "IP:PORT", env = "STONECROP_ADDRESS")]
     address: Option<String>,
 
-    /// Address for the console, metrics and `stonecrop admin`; `off` serves none [default: 127.0.0.1:9001].
+    /// Listen for the console, metrics and `stonecrop admin` on this address [default: 127.0.0.1:9001].
+    ///
+    /// `off` disables the listener.
     #[arg(long, alias = "console-address", value_name = "IP:PORT|off", env = "STONECROP_ADMIN_ADDRESS")]
     admin_address: Option<String>,
 
-    /// URL at which clients reach S3, if a proxy or a port mapping is in between; the start tells it [default: that of
-    /// --address].
+    /// Set the URL at which clients reach S3 through a proxy or a port mapping [default: derived from --address].
+    ///
+    /// The URL must have no path. The server prints it at startup, also in the snippet for the aws CLI.
     #[arg(long, value_name = "URL", env = "STONECROP_PUBLIC_URL")]
     public_url: Option<String>,
 
-    /// Write the URL at which this machine reaches S3 to this file, for health checks and scripts.
+    /// Write the server's local S3 URL to this file, for health checks and scripts.
     #[arg(long, value_name = "FILE", env = "STONECROP_URL_FILE")]
     pub(super) url_file: Option<PathBuf>,
 
-    /// Data and parity shards of each stripe, `k+m` [default: by the number of disks; fixed at the first start].
+    /// Set the number of data and parity shards, such as 4+2 [default: depends on the number of disks and nodes].
+    ///
+    /// The value is fixed at the first start. See docs/operate/planning.md.
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]
     erasure: Option<String>,
 }
@@ -75,7 +86,7 @@ impl BasicSettings {
             public_url: self.public_url.map(check_public_url).transpose()?,
         };
         let takes =
-            "--erasure takes data and parity shards such as 4+2, with 1 to 255 data shards and at most 256 in all";
+            "--erasure takes data and parity shards such as 4+2, with 1 to 255 data shards and at most 256 in total";
         let profile = self.erasure.map(|value| value.parse().map_err(|_| Error::value(takes, value)));
         cluster.profile = profile.transpose()?;
         Ok(addresses)
@@ -84,7 +95,7 @@ impl BasicSettings {
 
 fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, Error> {
     if disks.is_empty() {
-        let message = "no storage directory given: name at least one, as in `stonecrop server ./data`";
+        let message = "no storage directory given: specify at least one, as in `stonecrop server ./data`";
         return Err(Error::Together(message));
     }
     // If this check fails, writes to the directory will fail too.

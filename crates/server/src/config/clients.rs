@@ -12,30 +12,35 @@ use super::Error;
 #[command(next_help_heading = "Clients")]
 #[serde(default)]
 pub(super) struct ClientSettings {
-    /// The only region that clients may sign for and buckets be in [default: any; buckets report us-east-1].
+    /// Allow only this region in signatures and for buckets [default: any region; buckets report us-east-1].
     #[arg(long, value_name = "NAME", env = "STONECROP_REGION")]
     region: Option<String>,
 
-    /// Domain whose subdomains name buckets (virtual-host style); may be given several times.
+    /// Accept virtual-hosted-style requests for this domain: `bucket.DOMAIN` addresses a bucket.
+    ///
+    /// Repeat the flag, or separate several domains with commas.
     #[arg(long, value_name = "DOMAIN", env = "STONECROP_DOMAIN", value_delimiter = ',')]
     domain: Option<Vec<String>>,
 
-    /// Domain whose subdomains name buckets whose websites browsers visit; may be given several times.
+    /// Serve static websites under this domain: `bucket.DOMAIN` serves the bucket's website.
+    ///
+    /// Repeat the flag, or separate several domains with commas.
     #[arg(long, value_name = "DOMAIN", env = "STONECROP_WEBSITE_DOMAIN", value_delimiter = ',')]
     website_domain: Option<Vec<String>>,
 
-    /// Accept all signatures of version 2, for clients that know no other, or none (`=false`) [default: links to
-    /// objects].
+    /// Accept all Signature Version 2 requests, or none with `=false` [default: only presigned URLs for one object].
     #[arg(long, value_name = "BOOL", env = "STONECROP_SIGNATURE_V2", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_parser = FalseyValueParser::new())]
     signature_v2: Option<bool>,
 
-    /// Let identity providers be at addresses that are not of the public internet, and without TLS.
+    /// Allow identity providers at private addresses and without TLS.
     #[arg(long, env = "STONECROP_PRIVATE_ISSUERS")]
     private_issuers: bool,
 
-    /// Proxies that may say who asks, for which host, and whether by TLS (`Forwarded`, `X-Forwarded-For` and its like):
-    /// addresses and ranges.
+    /// Trust the proxies at these IP addresses or ranges, such as 10.0.0.0/8.
+    ///
+    /// A trusted proxy can report the client's address, the host and the use of TLS in `Forwarded`, `X-Forwarded-For`
+    /// and related headers. Repeat the flag, or separate several values with commas.
     #[arg(long, value_name = "IP[/BITS]", env = "STONECROP_TRUSTED_PROXIES", value_delimiter = ',')]
     trusted_proxies: Option<Vec<String>>,
 }

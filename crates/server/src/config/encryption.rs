@@ -14,37 +14,43 @@ use super::Error;
 #[command(next_help_heading = "Encryption")]
 #[serde(default)]
 pub(super) struct EncryptionSettings {
-    /// Named keys for encryption with `aws:kms`, as `stonecrop key create` makes them.
+    /// Read the named keys for SSE-KMS (`aws:kms`) from this file.
+    ///
+    /// `stonecrop key create` creates the file and adds keys. This setting cannot be combined with --kms-vault-address.
     #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE", conflicts_with = "kms_vault_address")]
     key_file: Option<PathBuf>,
 
-    /// Vault (or OpenBao) whose transit engine has the keys for `aws:kms`, `http://HOST:PORT` or `https://HOST:PORT`.
+    /// Use the transit engine of this Vault or OpenBao server for SSE-KMS (`aws:kms`), instead of a key file.
+    ///
+    /// The URL is `http://HOST:PORT` or `https://HOST:PORT`. Requires --kms-vault-token-file.
     #[arg(long, value_name = "URL", env = "STONECROP_KMS_VAULT_ADDRESS")]
     kms_vault_address: Option<String>,
 
-    /// File with the token for the Vault.
+    /// Read the Vault token from this file.
     #[arg(long, value_name = "FILE", env = "STONECROP_KMS_VAULT_TOKEN_FILE")]
     kms_vault_token_file: Option<PathBuf>,
 
-    /// Where the transit engine is mounted [default: transit].
+    /// Set the mount path of Vault's transit engine [default: transit].
     #[arg(long, value_name = "PATH", env = "STONECROP_KMS_VAULT_MOUNT")]
     kms_vault_mount: Option<String>,
 
-    /// Certificates (PEM) of the authorities that vouch for a Vault with `https`.
+    /// Verify Vault's TLS certificate with the CA certificates (PEM) in this file.
     #[arg(long, value_name = "FILE", env = "STONECROP_KMS_VAULT_CA_FILE")]
     kms_vault_ca_file: Option<PathBuf>,
 
-    /// Named key for SSE-S3, and for `aws:kms` without a key id [default: the master key].
+    /// Use this named key for SSE-S3, and for SSE-KMS without a key id [default: the master key].
     #[arg(long, value_name = "NAME", env = "STONECROP_SSE_S3_KEY")]
     sse_s3_key: Option<String>,
 
-    /// Declare the key or root secret with this fingerprint lost, and start with another one. Objects that a lost key
-    /// encrypts stay unreadable. For a lost root secret, the access keys of all users are deleted. A refused start
-    /// prints the fingerprint.
+    /// Declare the key or root secret with this fingerprint lost, and start with another key or secret.
+    ///
+    /// Objects that were encrypted with a lost key stay unreadable. For a lost root secret, the access keys of all
+    /// users are deleted. The server prints the fingerprint when it refuses to start. Repeat the flag, or separate
+    /// several fingerprints with commas.
     #[arg(long, value_name = "FINGERPRINT", env = "STONECROP_REPLACE_LOST_KEY", value_delimiter = ',')]
     replace_lost_key: Option<Vec<String>>,
 
-    /// `NAME:BASE64`, the one key of a MinIO, where no other keys are named.
+    /// The value of `MINIO_KMS_SECRET_KEY`, as `NAME:BASE64`. It cannot be combined with other named keys.
     #[arg(skip)]
     #[serde(skip)]
     pub(super) key_of_minio: Option<Zeroizing<String>>,
@@ -80,8 +86,8 @@ impl EncryptionSettings {
             if self.key_file.is_some() || self.kms_vault_address.is_some() {
                 return Err(Error::UnappliedProtection {
                     name: "MINIO_KMS_SECRET_KEY".to_owned(),
-                    remedy: "it cannot be used beside a key file or a Vault. Add its key to the key file as \
-                             \"NAME\" = \"KEY\", and name a key with --sse-s3-key",
+                    remedy: "it cannot be combined with a key file or Vault. Add its key to the key file as \
+                             \"NAME\" = \"KEY\", and set the default key with --sse-s3-key",
                 });
             }
             return Ok(KeysConfig { lost_keys, ..check_key_of_minio(&key, s3_key)? });
@@ -90,7 +96,7 @@ impl EncryptionSettings {
         let named = |name: &String| service.is_some() && KeyName::parse(name).is_ok();
         match s3_key {
             Some(name) if !named(&name) => {
-                Err(Error::value("--sse-s3-key takes the name of a key of --key-file or of the Vault", name))
+                Err(Error::value("--sse-s3-key takes the name of a key in --key-file or in Vault", name))
             }
             s3_key => Ok(KeysConfig { service, s3_key, lost_keys }),
         }
@@ -101,7 +107,7 @@ impl EncryptionSettings {
         let (mount, authorities) = (self.kms_vault_mount, self.kms_vault_ca_file);
         match (self.key_file, self.kms_vault_address, self.kms_vault_token_file) {
             (Some(_), Some(_), _) => Err(Error::Together(
-                "named keys are in a key file (--key-file) or in a Vault (--kms-vault-address): choose one of them",
+                "--key-file and --kms-vault-address cannot be combined: choose one source of named keys",
             )),
             (None, Some(address), Some(token_file)) => {
                 let mount = mount.unwrap_or_else(|| "transit".to_owned());
@@ -109,8 +115,7 @@ impl EncryptionSettings {
             }
             (file, None, None) if mount.is_none() && authorities.is_none() => Ok(file.map(KeyServiceConfig::File)),
             _ => Err(Error::Together(
-                "a Vault needs --kms-vault-address and --kms-vault-token-file; \
-                 the other --kms-vault flags are about it",
+                "the Vault settings are incomplete: set both --kms-vault-address and --kms-vault-token-file",
             )),
         }
     }
@@ -119,15 +124,15 @@ impl EncryptionSettings {
 /// Parses `MINIO_KMS_SECRET_KEY`. As in MinIO, its key is used whenever no other key is named.
 fn check_key_of_minio(value: &str, s3_key: Option<String>) -> Result<KeysConfig, Error> {
     let refused = Error::Together(
-        "MINIO_KMS_SECRET_KEY takes NAME:KEY with 32 bytes in Base64; or make a key with \
-         `stonecrop key create NAME --key-file FILE`, and name the file with --key-file",
+        "MINIO_KMS_SECRET_KEY takes NAME:KEY with 32 bytes in Base64. Alternatively, create a key with \
+         `stonecrop key create NAME --key-file FILE`, and pass the file with --key-file",
     );
     let Some((name, key)) = value.trim().split_once(':') else { return Err(refused) };
     let text = Zeroizing::new(format!("[keys]\n\"{name}\" = \"{key}\"\n"));
     match KeyFile::parse(&text) {
         Ok(file) if file.keys.len() == 1 => match s3_key {
             Some(other) if other != name => {
-                Err(Error::value("--sse-s3-key takes the key of MINIO_KMS_SECRET_KEY", other))
+                Err(Error::value("--sse-s3-key must match the key name in MINIO_KMS_SECRET_KEY", other))
             }
             _ => {
                 let (service, s3_key) = (Some(KeyServiceConfig::Keys(file.keys)), Some(name.to_owned()));

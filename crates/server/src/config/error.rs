@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// A configuration error. Each message names the setting and its valid values.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("the arguments cannot be read")]
+    #[error("cannot parse the arguments")]
     Arguments(#[from] clap::Error),
     #[error("cannot read the configuration file {path:?}")]
     Read { path: PathBuf, source: std::io::Error },
@@ -14,16 +14,16 @@ pub(crate) enum Error {
     Parse { path: PathBuf, source: Box<toml::de::Error> },
     #[error("the configuration file {path:?} is in UTF-16: save it as UTF-8")]
     Utf16 { path: PathBuf },
-    #[error("cannot read the plan {path:?}")]
+    #[error("cannot read the provisioning file {path:?}")]
     ReadPlan { path: PathBuf, source: std::io::Error },
-    #[error("the plan {path:?} cannot be carried out, and nothing of it was done:\n  {faults}")]
+    #[error("the provisioning file {path:?} is not valid, and no part of it was applied:\n  {faults}")]
     Plan { path: PathBuf, faults: provision::Faults },
     #[error("--notify: {0}")]
     Target(notify::Error),
     #[error("--create-bucket: {reason}")]
     Bucket { reason: String },
     /// A near miss of a variable for credentials, keys or TLS.
-    #[error("unknown variable {name}: is {similar} meant? Correct the name, or unset the variable")]
+    #[error("unknown variable {name}: did you mean {similar}? Correct the name, or unset the variable")]
     MisspeltVariable { name: String, similar: String },
     /// Settings that conflict, or that lack a required companion.
     #[error("{0}")]
@@ -34,19 +34,18 @@ pub(crate) enum Error {
     #[error("the storage directory {path:?} is given twice: each disk needs a directory of its own")]
     RepeatedDisk { path: PathBuf },
     #[error(
-        "{path:?} is a disk of MinIO (it has .minio.sys), and is never written to: start with an empty directory, and \
-         copy the objects over the network from the running MinIO, with `rclone sync` or `mc mirror`"
+        "{path:?} is a MinIO disk (it contains .minio.sys), which Stonecrop never writes to: start with an empty \
+         directory, and copy the objects from the running MinIO server with `stonecrop import`, `rclone sync` or \
+         `mc mirror`"
     )]
     DiskOfMinio { path: PathBuf },
     /// A file that a setting names cannot be read.
     #[error("{0:#}")]
     File(anyhow::Error),
-    #[error(
-        "the access key and the secret key go together: set STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, or neither"
-    )]
+    #[error("the root credentials are incomplete: set both STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, or neither")]
     IncompleteKeyPair,
-    /// A setting of MinIO that asks for protection, and that this server cannot apply.
-    #[error("{name} asks for protection that this server would not apply: {remedy}. Then unset {name}")]
+    /// A MinIO setting that requests protection that this server cannot apply.
+    #[error("{name} requests protection that this server would not apply: {remedy}. Then unset {name}")]
     UnappliedProtection { name: String, remedy: &'static str },
     #[error("{path:?} starts with ~ or $, which only a shell expands: write the full path, or put ./ before it")]
     Tilde { path: PathBuf },

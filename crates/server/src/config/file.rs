@@ -18,7 +18,7 @@ pub(super) fn read(path: &Path, files: &dyn Files) -> Result<(Settings, BTreeSet
     let file = files.open(path, env::OpenMode::Read).map_err(read_error)?;
     let size = file.size().map_err(read_error)?;
     if FILE_SIZE_MAX < size {
-        return Err(read_error(std::io::Error::other("it is larger than 1 MiB")));
+        return Err(read_error(std::io::Error::other("the file is larger than 1 MiB")));
     }
     let mut bytes = vec![0; usize::try_from(size).unwrap_or(0)];
     file.read_exact_at(&mut bytes, 0).map_err(read_error)?;
@@ -36,8 +36,8 @@ fn without_urls(error: toml::de::Error, bytes: &[u8]) -> toml::de::Error {
     }
     let start = error.span().map_or(0, |span| span.start);
     let line = 1 + bytes.iter().take(start).filter(|byte| **byte == b'\n').count();
-    let reason = if error.message().contains("://") { "a value of the wrong kind" } else { error.message() };
-    serde::de::Error::custom(format!("line {line}, not shown as it has a URL: {reason}"))
+    let reason = if error.message().contains("://") { "the value has the wrong type" } else { error.message() };
+    serde::de::Error::custom(format!("line {line} (not shown because it contains a URL): {reason}"))
 }
 
 /// Parses the file once per group. `serde` could flatten the groups, but its errors would then lack line numbers.

@@ -18,12 +18,17 @@ const FILE_SIZE_MAX: u64 = 16 * 1024 * 1024;
 #[command(next_help_heading = "First start")]
 #[serde(default)]
 pub(super) struct FirstStartSettings {
-    /// Bucket to make once, such as `photos` or `photos:public,versioned`; may be given several times. Behind the colon
-    /// are private, download, upload, public, versioned and locked.
+    /// Create this bucket once, such as `photos` or `photos:public,versioned`.
+    ///
+    /// The options are private (the default), download, upload, public, versioned and locked. Repeat the flag, or
+    /// separate several buckets with spaces. Manual changes and deletions are never reverted.
     #[arg(long, value_name = "BUCKET[:OPTIONS]", env = "STONECROP_CREATE_BUCKET", value_delimiter = ' ')]
     create_bucket: Option<Vec<String>>,
 
-    /// File (TOML, JSON or YAML) with buckets, users, groups and policies to make once.
+    /// Create the buckets, users, groups and policies in this provisioning file (TOML, JSON or YAML).
+    ///
+    /// Each item is created once, so the setting can stay in place. Manual changes and deletions are never reverted.
+    /// See docs/operate/provisioning.md.
     #[arg(long, value_name = "FILE", env = "STONECROP_PROVISION")]
     provision: Option<PathBuf>,
 }

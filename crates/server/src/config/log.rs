@@ -9,12 +9,13 @@ use serde::Deserialize;
 #[command(next_help_heading = "Log")]
 #[serde(default)]
 pub(crate) struct LogSettings {
-    /// Form of log lines on standard error [default: text on a terminal, else json].
+    /// Set the format of the log on standard error [default: text on a terminal, otherwise json].
     #[arg(long, value_name = "FORM", env = "STONECROP_LOG_FORMAT")]
     pub(crate) log_format: Option<LogFormat>,
 
-    /// Log filter, for example `warn,s3=debug` [default: info,openraft=off; as text without what disks and cluster do
-    /// in order].
+    /// Filter the log by level and crate, such as `warn,s3=debug` [default: info,openraft=off].
+    ///
+    /// In text format, the default also includes `disk=warn,cluster=warn`.
     #[arg(long, value_name = "FILTER", env = "STONECROP_LOG")]
     log: Option<String>,
 }
@@ -28,12 +29,12 @@ impl LogSettings {
     }
 }
 
-/// Form of log lines.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum LogFormat {
-    /// For people.
+    /// Write human-readable lines.
     Text,
-    /// One JSON object a line.
+    /// Write one JSON object per line.
     Json,
 }

@@ -14,50 +14,58 @@ use super::{Error, secret};
 #[command(next_help_heading = "Single sign-on")]
 #[serde(default)]
 pub(super) struct LoginSettings {
-    /// OpenID Connect provider with which users log in.
+    /// Enable single sign-on with the OpenID Connect provider at this URL.
+    ///
+    /// The URL must use HTTPS, unless its host is a loopback address. Requires --oidc-client-id.
     #[arg(long, value_name = "URL", env = "STONECROP_OIDC_ISSUER")]
     oidc_issuer: Option<String>,
-    /// The client that this server is there.
+    /// Set the client id of this server at the OpenID Connect provider.
     #[arg(long, value_name = "ID", env = "STONECROP_OIDC_CLIENT_ID")]
     oidc_client_id: Option<String>,
-    /// Its secret, unless it is a public client. Prefer the environment variable: other users of a machine can read
-    /// flags.
+    /// Set the OpenID Connect client secret. A public client needs none.
+    ///
+    /// Prefer the environment variable, because other users of the machine can read flags.
     #[arg(long, value_name = "SECRET", env = "STONECROP_OIDC_CLIENT_SECRET", hide_env_values = true)]
     oidc_client_secret: Option<String>,
-    /// File with that secret.
+    /// Read the OpenID Connect client secret from this file, unless --oidc-client-secret is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_OIDC_CLIENT_SECRET_FILE")]
     oidc_client_secret_file: Option<PathBuf>,
-    /// Scopes to ask for besides `openid` [default: profile email].
+    /// Request these scopes in addition to `openid`, separated by spaces or commas [default: profile email].
     #[arg(long, value_name = "SCOPES", env = "STONECROP_OIDC_SCOPES")]
     oidc_scopes: Option<String>,
-    /// Claim of the ID token that names the user's policies [default: policy].
+    /// Read the user's policy names from this claim of the ID token [default: policy].
     #[arg(long, value_name = "NAME", env = "STONECROP_OIDC_POLICY_CLAIM")]
     oidc_policy_claim: Option<String>,
-    /// LDAP server with which users log in: `ldaps://HOST`, or `ldap://HOST` for StartTLS.
+    /// Enable single sign-on with this LDAP server: `ldaps://HOST`, or `ldap://HOST` for StartTLS.
+    ///
+    /// Requires --ldap-group-base, and either --ldap-user-dn or --ldap-user-base.
     #[arg(long, value_name = "URL", env = "STONECROP_LDAP_URL")]
     ldap_url: Option<String>,
-    /// Service account that searches for users and groups.
+    /// Search for LDAP users and groups as this service account. Requires --ldap-bind-password or its file.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_BIND_DN")]
     ldap_bind_dn: Option<String>,
-    /// Its password. Prefer the environment variable: other users of a machine can read flags.
+    /// Set the password of the LDAP service account.
+    ///
+    /// Prefer the environment variable, because other users of the machine can read flags.
     #[arg(long, value_name = "SECRET", env = "STONECROP_LDAP_BIND_PASSWORD", hide_env_values = true)]
     ldap_bind_password: Option<String>,
-    /// File with that password.
+    /// Read the password of the LDAP service account from this file, unless --ldap-bind-password is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_LDAP_BIND_PASSWORD_FILE")]
     ldap_bind_password_file: Option<PathBuf>,
-    /// DN of a user, with `%s` for the name, in place of a search.
+    /// Build a user's DN from this template instead of searching for the user. `%s` is the user name.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_USER_DN")]
     ldap_user_dn: Option<String>,
-    /// Where to search for users.
+    /// Search for users below this base DN.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_USER_BASE")]
     ldap_user_base: Option<String>,
-    /// Finds the user with the name `%s` [default: (uid=%s)].
+    /// Find a user with this filter. `%s` is the user name [default: (uid=%s)].
     #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_USER_FILTER")]
     ldap_user_filter: Option<String>,
-    /// Where to search for groups, whose common names name the user's policies.
+    /// Search for groups below this base DN. The groups' common names are the names of the user's policies.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_GROUP_BASE")]
     ldap_group_base: Option<String>,
-    /// Finds the groups of the user with the DN `%d` and the name `%s` [default: (|(member=%d)(uniqueMember=%d))].
+    /// Find a user's groups with this filter. `%d` is the user's DN and `%s` the user name [default:
+    /// (|(member=%d)(uniqueMember=%d))].
     #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_GROUP_FILTER")]
     ldap_group_filter: Option<String>,
 }
@@ -84,7 +92,7 @@ impl LoginSettings {
         let (issuer, client_id) =
             needed.ok_or(Error::Together("OpenID Connect needs --oidc-issuer and --oidc-client-id"))?;
         if !is_confidential(&issuer) {
-            return Err(Error::value("--oidc-issuer takes an https:// URL, or an http:// one of this machine", issuer));
+            return Err(Error::value("--oidc-issuer takes an https:// URL, or a loopback http:// URL", issuer));
         }
         let given = self.oidc_scopes.as_deref().unwrap_or("profile email").split([' ', ',']);
         let scopes: Vec<_> =
@@ -105,7 +113,7 @@ impl LoginSettings {
             (Some(dn), Some(password)) if !password.is_empty() => {
                 Some(ServiceAccount { dn, password: password.into() })
             }
-            _ => return Err(Error::Together("--ldap-bind-dn and --ldap-bind-password need each other")),
+            _ => return Err(Error::Together("--ldap-bind-dn and --ldap-bind-password must be set together")),
         };
         let all = [
             &self.ldap_url,

@@ -38,7 +38,7 @@ impl Machines {
         if texts.is_empty() {
             return Ok(None);
         }
-        let takes = "directories of several machines are written as in http://node{1...4}:9000/mnt/disk{1...4}";
+        let takes = "the disks of several machines must all be URLs such as http://node{1...4}:9000/mnt/disk{1...4}";
         let mut directories: BTreeMap<(String, u16), Vec<PathBuf>> = BTreeMap::new();
         let mut order = Vec::new();
         for text in disks.iter().map(|disk| disk.to_string_lossy()) {
@@ -93,8 +93,8 @@ fn parse(url: &str) -> Option<((String, u16), PathBuf)> {
 }
 
 const UNCLEAR: Error = Error::Together(
-    "it is not clear which of the machines listed this one is: its own name has to be among them, with the port of \
-     --address if they are URLs; otherwise say it with --node-address HOST:PORT",
+    "cannot identify this machine among the listed hosts: the list must contain its name, with the port of \
+     --address if the disks are URLs; with --join, you can set --node-address HOST:PORT instead",
 );
 
 /// How a listed host name refers to this machine.
@@ -158,7 +158,7 @@ mod tests {
         let read = |text: &str, port| Machines::read(&[text.into()], port);
         assert_eq!(read("/mnt/disk{1...4}", 9000).unwrap(), None);
         let machines = read("http://127.0.0.{1...2}:{9100...9101}/mnt/disk{1...2}", 9101);
-        assert!(machines.is_err(), "two of them are here");
+        assert!(machines.is_err(), "two of the hosts are local");
         let machines = read("http://127.0.0.1:910{1...3}/mnt/{1...2}/disk{1...2}", 9102).unwrap().unwrap();
         assert_eq!(machines.listed, ["127.0.0.1:9103", "127.0.0.1:9104", "127.0.0.1:9105"]);
         assert_eq!(machines.own, "127.0.0.1:9104");
@@ -184,9 +184,9 @@ mod tests {
         assert_eq!(own_address(&listed).unwrap(), "127.0.0.1:9002");
         assert!(own_address(&listed[..1]).is_err());
         let two = ["127.0.0.1:9002", "127.0.0.1:9003"].map(str::to_owned);
-        assert!(own_address(&two).is_err(), "two nodes of this machine");
+        assert!(own_address(&two).is_err(), "two nodes on this machine");
         let names = ["127.0.0.1:9002", "localhost:9002"].map(str::to_owned);
-        assert_eq!(own_address(&names).unwrap(), "127.0.0.1:9002", "two names of it");
+        assert_eq!(own_address(&names).unwrap(), "127.0.0.1:9002", "two names for the same node");
     }
 
     #[test]

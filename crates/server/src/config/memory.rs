@@ -13,11 +13,18 @@ const MIB: usize = 1024 * 1024;
 #[command(next_help_heading = "Memory")]
 #[serde(default)]
 pub(super) struct MemorySettings {
-    /// Memory for everything together, such as 512MiB [default: 1GiB with one disk, or what the control group allows].
+    /// Limit the server's total memory, such as 4GiB [default: 1GiB, plus 256MiB per additional disk].
+    ///
+    /// The minimum is 256MiB. If the control group has a lower limit than the default, that limit applies. Without this
+    /// setting, the read cache can grow beyond the default, until the server uses a quarter of the memory of the
+    /// machine or its control group.
     #[arg(long, value_name = "SIZE", env = "STONECROP_MEMORY")]
     memory: Option<String>,
 
-    /// Of that, memory that object bodies in flight may hold, in MiB [default: an eighth].
+    /// Limit the memory for request and response bodies in flight, in MiB [default: an eighth of --memory].
+    ///
+    /// The range is 32 to 65536. This memory is part of --memory. The metric `stonecrop_body_memory_used_bytes` reports
+    /// its use.
     #[arg(long, value_name = "MIB", env = "STONECROP_BODY_MEMORY_MIB", value_parser = whole_number)]
     body_memory_mib: Option<u32>,
 }

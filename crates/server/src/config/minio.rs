@@ -92,7 +92,7 @@ pub(super) fn fill(
     for id in Settings::names() {
         let is_ours = is_set(&id) || (CREDENTIALS.contains(&id.as_str()) && CREDENTIALS.iter().any(|id| is_set(id)));
         if is_ours {
-            given.try_clear_id(&id).expect("it is the name of a setting");
+            given.try_clear_id(&id).expect("the id is the name of a setting");
         }
     }
     found.give_credentials = CREDENTIALS.iter().any(|id| given.contains_id(id));

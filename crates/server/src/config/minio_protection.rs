@@ -1,4 +1,4 @@
-//! Refuses a start whose MinIO variables ask for protection that this server would not apply.
+//! Refuses a start whose MinIO variables request protection that this server would not apply.
 //!
 //! Other unknown `MINIO_…` variables only cause a warning. Ignoring one of these would store plain text, keep less
 //! parity than the operator expects, or grant access that MinIO denied.
@@ -11,7 +11,7 @@ use super::variables::is_of_kubernetes;
 struct Protection {
     /// The variable. MinIO appends `_NAME` to it for each of several targets.
     variable: &'static str,
-    /// Whether a value asks for the protection.
+    /// Whether a value requests the protection.
     is_requested: fn(&str) -> bool,
     /// Our settings that provide the protection instead. One of them is enough.
     replaced_by: &'static [&'static str],
@@ -19,7 +19,7 @@ struct Protection {
 }
 
 const fn key_service(variable: &'static str) -> Protection {
-    let remedy = "name the keys with --key-file or --kms-vault-address, and the default key with --sse-s3-key";
+    let remedy = "configure keys with --key-file or --kms-vault-address, and the default key with --sse-s3-key";
     // `sse_s3_key` is rejected without named keys, so it implies them.
     Protection { variable, is_requested: |_| true, replaced_by: &["sse_s3_key"], remedy }
 }
@@ -29,7 +29,7 @@ const fn policy_service(variable: &'static str) -> Protection {
 }
 
 const fn audit(variable: &'static str) -> Protection {
-    let remedy = "name the receiver with --audit-webhook";
+    let remedy = "set the audit endpoint with --audit-webhook";
     Protection { variable, is_requested: |value| !is_off(value), replaced_by: &["audit_webhook"], remedy }
 }
 
@@ -38,14 +38,14 @@ const PROTECTIONS: [Protection; 11] = [
         variable: "MINIO_CONFIG_ENV_FILE",
         is_requested: |_| true,
         replaced_by: &[],
-        remedy: "its file is not read, so load it into the environment, with EnvironmentFile= of systemd or env_file \
-                 of Compose",
+        remedy: "the file is not read, so load it into the environment with systemd's EnvironmentFile= or \
+                 Compose's env_file",
     },
     Protection {
         variable: "MINIO_KMS_AUTO_ENCRYPTION",
         is_requested: |value| !is_off(value),
         replaced_by: &[],
-        remedy: "give each bucket a default encryption, with `encryption` in the file of --provision or with \
+        remedy: "set default encryption on each bucket, with `encryption` in the --provision file or with \
                  PutBucketEncryption",
     },
     key_service("MINIO_KMS_KES_ENDPOINT"),
@@ -57,7 +57,7 @@ const PROTECTIONS: [Protection; 11] = [
         variable: "MINIO_API_ROOT_ACCESS",
         is_requested: is_off,
         replaced_by: &[],
-        remedy: "the root user cannot be disabled here, so give it a long random secret key",
+        remedy: "the root user cannot be disabled, so give it a long random secret key",
     },
     audit("MINIO_AUDIT_WEBHOOK_ENABLE"),
     audit("MINIO_AUDIT_KAFKA_ENABLE"),
@@ -74,7 +74,7 @@ pub(super) fn is_off(value: &str) -> bool {
     ["off", "false", "f", "0", "disabled"].iter().any(|word| value.trim().eq_ignore_ascii_case(word))
 }
 
-/// Fails for the first of `variables` whose protection is missing. `is_set` tells which of our settings have a value.
+/// Fails for the first of `variables` whose protection is missing. `is_set` returns whether a setting has a value.
 pub(super) fn check(variables: &BTreeMap<String, String>, is_set: impl Fn(&str) -> bool) -> Result<(), Error> {
     for (name, value) in variables.iter().filter(|(name, value)| !value.is_empty() && !is_of_kubernetes(name)) {
         for Protection { variable, is_requested, replaced_by, remedy } in PROTECTIONS {

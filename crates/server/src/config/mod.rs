@@ -172,8 +172,8 @@ impl Settings {
         let tls = self.tls.check()?;
         if needs_tls && tls.is_none() {
             return Err(Error::Together(
-                "disks that are written as https://… need a certificate: name one with --certs-dir or --tls-cert, or \
-                 write http://… to serve plain HTTP",
+                "disks with https:// URLs need a certificate: set --certs-dir or --tls-cert, or use http:// URLs to \
+                 serve plain HTTP",
             ));
         }
         let memory = self.memory.check()?;

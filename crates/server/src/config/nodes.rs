@@ -19,37 +19,47 @@ const CLUSTER_SECRET_SIZE_MIN: usize = 12;
 #[command(next_help_heading = "Several nodes")]
 #[serde(default)]
 pub(super) struct NodeSettings {
-    /// Address for other nodes, and where they reach this one: makes it one of several.
+    /// Run as a cluster node that other nodes reach at this address.
     #[arg(long, value_name = "HOST:PORT", env = "STONECROP_NODE_ADDRESS")]
     node_address: Option<String>,
 
-    /// Begin a cluster that other nodes can join; prints a join token. For the first start of the first node.
+    /// Create a cluster that other nodes can join, and print a join token.
+    ///
+    /// Use this only for the first start of the first node. Requires --node-address.
     #[arg(long, conflicts_with_all = ["join", "token", "token_file"])]
     init: bool,
 
-    /// Node addresses of members: a new node joins through them, with a token, and a member finds the others there
-    /// after all have moved. One of them is enough.
+    /// Join the cluster through the members at these node addresses.
+    ///
+    /// A new node also needs a join token or the cluster secret. With a token, one address is enough. An existing
+    /// member uses the addresses to find the other members after all addresses have changed. Repeat the flag, or
+    /// separate several addresses with commas.
     #[arg(long, value_name = "HOST:PORT", env = "STONECROP_JOIN", value_delimiter = ',')]
     join: Option<Vec<String>>,
 
-    /// Token to join with, as the first node or `stonecrop admin token` printed it. Prefer the environment variable.
+    /// Join with this token, which the first node or `stonecrop admin token` prints.
+    ///
+    /// Prefer the environment variable, because other users of the machine can read flags.
     #[arg(long, value_name = "TOKEN", env = "STONECROP_JOIN_TOKEN", hide_env_values = true)]
     token: Option<String>,
 
-    /// File with the token, as containers get secrets.
+    /// Read the join token from this file, such as a container secret, unless --token is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_JOIN_TOKEN_FILE")]
     token_file: Option<PathBuf>,
 
-    /// What only the machines of the cluster know: with it all of them are started by the same command, with --join and
-    /// the node addresses of all. The first one listed begins the cluster once every other has answered.
+    /// Admit nodes by this shared secret of at least 12 characters, instead of by join tokens.
+    ///
+    /// Start all machines with the same command, and list the node addresses of all in --join. The first listed node
+    /// creates the cluster once all others have responded. Prefer the environment variable, because other users of the
+    /// machine can read flags.
     #[arg(long, value_name = "SECRET", env = "STONECROP_CLUSTER_SECRET", hide_env_values = true)]
     cluster_secret: Option<String>,
 
-    /// File with the cluster secret.
+    /// Read the cluster secret from this file, unless --cluster-secret is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_CLUSTER_SECRET_FILE")]
     cluster_secret_file: Option<PathBuf>,
 
-    /// What fails together with this node: the name of its rack, room or zone.
+    /// Set the failure domain of this node: the name of its rack, room or zone, up to 64 bytes.
     #[arg(long, value_name = "NAME", env = "STONECROP_RACK")]
     rack: Option<String>,
 }
@@ -59,12 +69,12 @@ impl NodeSettings {
     /// credentials.
     pub(super) fn gather(&mut self, machines: Machines, root: Option<&KeyPair>) -> Result<(), Error> {
         if self.node_address.is_some() || self.join.is_some() || self.init {
-            let message = "http://… says where all machines are: leave out --node-address, --join and --init";
+            let message = "disk URLs already specify all node addresses: omit --node-address, --join and --init";
             return Err(Error::Together(message));
         }
         if self.cluster_secret.is_none() && self.cluster_secret_file.is_none() {
             let root = root.ok_or(Error::Together(
-                "machines that are to become a cluster by themselves need root credentials, the same for all: set \
+                "a cluster that is specified by disk URLs needs the same root credentials on all machines: set \
                  STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY",
             ))?;
             self.cluster_secret = Some(format!("{} {}", root.access_key.as_str(), root.secret_key.expose()));
@@ -81,12 +91,12 @@ impl NodeSettings {
         let token = secret(files, self.token, self.token_file)?;
         let shared = secret(files, self.cluster_secret, self.cluster_secret_file)?;
         if shared.as_ref().is_some_and(|secret| secret.chars().count() < CLUSTER_SECRET_SIZE_MIN) {
-            let takes = "--cluster-secret takes 12 characters or more, such as `openssl rand -hex 32` prints";
-            return Err(Error::value(takes, "fewer"));
+            let message = "--cluster-secret takes 12 characters or more: generate a secret with `openssl rand -hex 32`";
+            return Err(Error::Together(message));
         }
         if shared.is_some() && self.join.is_none() && !self.init {
-            let message = "--cluster-secret is for machines that look for each other: add --join with the node \
-                           addresses of all, as in --join node1:9002,node2:9002";
+            let message = "--cluster-secret needs the node addresses of all machines: add --join, as in \
+                           --join node1:9002,node2:9002";
             return Err(Error::Together(message));
         }
         let address = match (self.node_address, &shared, &self.join) {
@@ -95,7 +105,7 @@ impl NodeSettings {
         };
         let Some(address) = address else {
             let is_alone = !self.init && self.join.zip(token).is_none() && rack.is_empty();
-            let message = "--init, --join and --rack are for a node that others reach: add --node-address HOST:PORT";
+            let message = "--init, --join and --rack apply only to a cluster node: add --node-address HOST:PORT";
             return if is_alone { Ok(None) } else { Err(Error::Together(message)) };
         };
         check_node_address(&address)?;
@@ -106,7 +116,7 @@ impl NodeSettings {
         seeds.iter().try_for_each(|seed| check_node_address(seed))?;
         let entry = match token {
             Some(_) if self.init && !seeds.is_empty() => {
-                let message = "a node either begins a cluster (--init) or joins one (--join): choose one of them";
+                let message = "a node either creates a cluster (--init) or joins a cluster (--join): choose one";
                 return Err(Error::Together(message));
             }
             _ if self.init => Entry::Init,

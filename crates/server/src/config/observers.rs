@@ -21,20 +21,26 @@ const TRACES_PATH: &str = "/v1/traces";
 #[command(next_help_heading = "Audit and traces")]
 #[serde(default)]
 pub(super) struct ObserverSettings {
-    /// Send an event for each request to this address. Events wait on disk until it has taken them.
+    /// Send an audit event for each request to this webhook.
+    ///
+    /// Events are queued on disk until the webhook accepts them.
     #[arg(long, value_name = "URL", env = "STONECROP_AUDIT_WEBHOOK", hide_env_values = true)]
     audit_webhook: Option<String>,
 
-    /// Bearer token for the webhook, or a whole Authorization header such as `Basic …`. Prefer the environment
-    /// variable: other users of a machine can read flags.
+    /// Authenticate to the audit webhook with this bearer token, or with a full Authorization header value such as
+    /// `Basic …`.
+    ///
+    /// Prefer the environment variable, because other users of the machine can read flags.
     #[arg(long, value_name = "TOKEN", env = "STONECROP_AUDIT_TOKEN", hide_env_values = true)]
     audit_token: Option<String>,
 
-    /// File with that token.
+    /// Read the token for the audit webhook from this file, unless --audit-token is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_AUDIT_TOKEN_FILE")]
     audit_token_file: Option<PathBuf>,
 
-    /// Disk space for events that wait; further ones are dropped [default: 256MiB].
+    /// Limit the disk space for queued audit events, 1MiB to 64GiB [default: 256MiB].
+    ///
+    /// New events are dropped while the queue is full.
     #[arg(long, value_name = "SIZE", env = "STONECROP_AUDIT_QUEUE_SIZE")]
     audit_queue_size: Option<String>,
 
@@ -42,7 +48,9 @@ pub(super) struct ObserverSettings {
     #[arg(long, value_name = "URL", env = "STONECROP_OTLP_ENDPOINT")]
     otlp_endpoint: Option<String>,
 
-    /// Header for the collector, with a percent-encoded value; may be repeated.
+    /// Send this header to the trace collector. The value is percent-encoded.
+    ///
+    /// Repeat the flag, or separate several headers with commas.
     #[arg(
         long,
         value_name = "NAME=VALUE",
@@ -52,7 +60,9 @@ pub(super) struct ObserverSettings {
     )]
     otlp_header: Option<Vec<String>>,
 
-    /// Share of requests to trace, from 0 to 1, where no traceparent header decides it [default: 1].
+    /// Trace this fraction of requests, from 0 to 1 [default: 1].
+    ///
+    /// The sampling decision in a request's `traceparent` header takes precedence.
     #[arg(long, value_name = "RATIO", env = "STONECROP_OTLP_SAMPLE")]
     otlp_sample: Option<f64>,
 }
@@ -76,7 +86,7 @@ impl ObserverSettings {
             return if token.is_some() || self.audit_queue_size.is_some() { Err(lacking) } else { Ok(None) };
         };
         let takes =
-            "--audit-webhook takes an http:// or https:// URL without a user name; --audit-token has credentials";
+            "--audit-webhook takes an http:// or https:// URL without a user name: pass credentials with --audit-token";
         let url = read_url(url).ok_or(Error::Together(takes))?;
         let mut headers = HeaderMap::new();
         if let Some(token) = token {
@@ -97,7 +107,7 @@ impl ObserverSettings {
             return if self.otlp_header.is_some() || self.otlp_sample.is_some() { Err(lacking) } else { Ok(None) };
         };
         let url = read_url(&format!("{}{TRACES_PATH}", base.trim_end_matches('/').trim_end_matches(TRACES_PATH)));
-        let takes = "--otlp-endpoint takes a URL without user name and query, such as http://localhost:4318";
+        let takes = "--otlp-endpoint takes a URL without a user name or a query, such as http://localhost:4318";
         let url = url.filter(|url| url.path().ends_with(TRACES_PATH)).ok_or(Error::Together(takes))?;
         let headers: Option<HeaderMap> = self.otlp_header.iter().flatten().map(|pair| read_header(pair)).collect();
         let headers = headers.ok_or(Error::Together("--otlp-header takes NAME=VALUE"))?;

@@ -18,7 +18,7 @@ pub(super) fn expand(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathB
             Some(text) => {
                 let names = variants(text).filter(|names| names.len() <= COUNT_MAX);
                 let names =
-                    names.ok_or_else(|| Error::value("a range of disks is written as in /mnt/disk{1...6}", &disk))?;
+                    names.ok_or_else(|| Error::value("a disk range must have the form /mnt/disk{1...6}", &disk))?;
                 expanded.extend(names.iter().map(|name| Path::new(name).to_owned()));
             }
         }

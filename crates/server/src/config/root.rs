@@ -13,28 +13,33 @@ use super::{Error, secret};
 #[command(next_help_heading = "Root credentials")]
 #[serde(default)]
 pub(super) struct RootSettings {
-    /// Access key of the root user; set together with the secret key, instead of the generated credentials.
+    /// Set the access key of the root user [default: generated at the first start].
+    ///
+    /// Set it together with the secret key.
     #[arg(long, value_name = "KEY", env = "STONECROP_ACCESS_KEY", hide_env_values = true)]
     access_key: Option<String>,
 
-    /// File with the access key, as containers get secrets.
+    /// Read the root access key from this file, such as a container secret, unless --access-key is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_ACCESS_KEY_FILE")]
     access_key_file: Option<PathBuf>,
 
-    /// Secret key of the root user. Prefer the environment variable: other users of a machine can read flags.
+    /// Set the secret key of the root user [default: generated at the first start].
+    ///
+    /// Prefer the environment variable, because other users of the machine can read flags.
     #[arg(long, value_name = "SECRET", env = "STONECROP_SECRET_KEY", hide_env_values = true)]
     secret_key: Option<String>,
 
-    /// File with the secret key.
+    /// Read the root secret key from this file, unless --secret-key is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_SECRET_KEY_FILE")]
     secret_key_file: Option<PathBuf>,
 
-    /// The root user's former secret key: for the first start after it was changed, so that secrets of other users can
-    /// be read.
+    /// Supply the previous root secret key at the first start after a change.
+    ///
+    /// The server needs it to decrypt the secret keys of other users. See docs/use/root-secret.md.
     #[arg(long, value_name = "SECRET", env = "STONECROP_PREVIOUS_SECRET_KEY", hide_env_values = true)]
     previous_secret_key: Option<String>,
 
-    /// File with the former secret key.
+    /// Read the previous root secret key from this file, unless --previous-secret-key is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_PREVIOUS_SECRET_KEY_FILE")]
     previous_secret_key_file: Option<PathBuf>,
 }

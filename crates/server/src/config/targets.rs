@@ -10,8 +10,12 @@ use super::Error;
 #[command(next_help_heading = "Notifications")]
 #[serde(default)]
 pub(super) struct TargetSettings {
-    /// A target for the events of buckets: an http(s), kafka, nats, amqp, mqtt, redis, postgresql or elasticsearch
-    /// URL. May be repeated, or separated by spaces. For URLs with passwords prefer the environment variable.
+    /// Define a target for bucket notifications.
+    ///
+    /// The target is an HTTP or HTTPS webhook, or a kafka, nats, amqp, mqtt, redis, postgresql or elasticsearch URL.
+    /// See docs/use/notifications.md. Repeat the flag, or separate several targets with spaces. The targets must be the
+    /// same on all nodes. For a URL with a password, prefer the environment variable, because other users of the
+    /// machine can read flags.
     #[arg(long, value_name = "NAME=URL", env = "STONECROP_NOTIFY", hide_env_values = true)]
     notify: Option<Vec<String>>,
 }
@@ -22,7 +26,7 @@ impl TargetSettings {
         let targets: Vec<Target> = given.map(Target::parse).collect::<Result<_, _>>().map_err(Error::Target)?;
         for id in targets.iter().map(|target| target.id().to_owned()) {
             if s3.notification_targets.contains(&id) {
-                return Err(Error::value("--notify takes each name once for a kind of target", id));
+                return Err(Error::value("--notify needs a unique name for each target of the same kind", id));
             }
             s3.notification_targets.push(id);
         }

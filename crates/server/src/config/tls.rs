@@ -14,36 +14,43 @@ use super::clients::check_domains;
 #[command(next_help_heading = "TLS")]
 #[serde(default)]
 pub(super) struct TlsSettings {
-    /// Certificate (PEM) of this server, followed by those of the authorities between it and one that clients trust:
-    /// both addresses speak HTTPS then, and nothing else.
+    /// Serve HTTPS with the certificate (PEM) in this file.
+    ///
+    /// The file contains the server certificate, followed by any intermediate CA certificates. The S3 and admin
+    /// addresses then serve only HTTPS. Requires --tls-key.
     #[arg(long, value_name = "FILE", env = "STONECROP_TLS_CERT")]
     tls_cert: Option<PathBuf>,
 
-    /// Private key (PEM) of the certificate.
+    /// Read the private key (PEM) of --tls-cert from this file.
     #[arg(long, value_name = "FILE", env = "STONECROP_TLS_KEY")]
     tls_key: Option<PathBuf>,
 
-    /// Directory with `public.crt` and `private.key`, and with directories that have a pair for other names each, in
-    /// place of the two files. Authorities in its directory `CAs` vouch for the servers that this one asks. `off`
-    /// ignores the default [default: ~/.minio/certs, if it has `public.crt` and no other certificate is named].
+    /// Serve HTTPS with the certificates in this directory, instead of --tls-cert and --tls-key [default:
+    /// ~/.minio/certs, if it has `public.crt` and no other certificate is configured].
+    ///
+    /// The directory contains `public.crt` and `private.key`. Each subdirectory can contain such a pair for other host
+    /// names. The CA certificates in the subdirectory `CAs` are trusted for outgoing connections. `off` ignores the
+    /// default directory.
     #[arg(long, value_name = "DIR", env = "STONECROP_CERTS_DIR")]
     certs_dir: Option<PathBuf>,
 
-    /// Authorities (PEM) whose certificates let clients call AssumeRoleWithCertificate: the common name is that of a
-    /// policy.
+    /// Accept client certificates signed by the CAs (PEM) in this file for AssumeRoleWithCertificate.
+    ///
+    /// The common name of a client certificate is the name of the client's policy. Requires a server certificate.
     #[arg(long, value_name = "FILE", env = "STONECROP_TLS_CLIENT_CA")]
     tls_client_ca: Option<PathBuf>,
 
-    /// Name of this server for which Let's Encrypt issues a certificate, on whose terms you agree by this; may be given
-    /// several times. It must reach this server by port 443.
+    /// Obtain a certificate for this domain name from Let's Encrypt. By setting this, you accept its terms of service.
+    ///
+    /// The name must reach this server on port 443. Repeat the flag, or separate several names with commas.
     #[arg(long, value_name = "DOMAIN", env = "STONECROP_TLS_ACME", value_delimiter = ',')]
     tls_acme: Option<Vec<String>>,
 
-    /// Where it may write to about the certificate.
+    /// Set the contact email address of the ACME account.
     #[arg(long, value_name = "ADDRESS", env = "STONECROP_TLS_ACME_EMAIL")]
     tls_acme_email: Option<String>,
 
-    /// Directory of another ACME server [default: that of Let's Encrypt].
+    /// Use the ACME server with this directory URL [default: Let's Encrypt].
     #[arg(long, value_name = "URL", env = "STONECROP_TLS_ACME_DIRECTORY")]
     tls_acme_directory: Option<String>,
 }
@@ -102,9 +109,9 @@ impl TlsSettings {
         let client_authorities = self.tls_client_ca.take();
         self.certs_dir.take_if(|directory| directory.as_os_str() == "off");
         match self.check_source()? {
-            None if client_authorities.is_some() => {
-                Err(Error::Together("--tls-client-ca needs a certificate of the server: --tls-cert or another"))
-            }
+            None if client_authorities.is_some() => Err(Error::Together(
+                "--tls-client-ca needs a server certificate: set --tls-cert, --certs-dir or --tls-acme",
+            )),
             certificates => Ok(certificates.map(|certificates| TlsConfig { certificates, client_authorities })),
         }
     }
@@ -118,15 +125,15 @@ impl TlsSettings {
                 Ok(Some(CertificateSource::Acme(AcmeConfig { domains, email: self.tls_acme_email, directory })))
             }
             (_, _, _, None) if self.tls_acme_email.is_some() || self.tls_acme_directory.is_some() => {
-                Err(Error::Together("the other --tls-acme flags need --tls-acme, which names the server"))
+                Err(Error::Together("--tls-acme-email and --tls-acme-directory need --tls-acme DOMAIN"))
             }
             (None, None, None, None) => Ok(None),
             (Some(certificate), Some(key), None, None) => files(CertificateFiles::Pair { certificate, key }),
             (None, None, Some(directory), None) => files(CertificateFiles::Directory(directory)),
-            (_, _, None, None) => Err(Error::Together("TLS needs both: --tls-cert and --tls-key")),
+            (_, _, None, None) => Err(Error::Together("TLS needs both --tls-cert and --tls-key")),
             _ => Err(Error::Together(
-                "certificates are in a directory (--certs-dir), in two files (--tls-cert, --tls-key), or issued \
-                 (--tls-acme): choose one",
+                "several certificate sources are set: choose one of --certs-dir, --tls-cert with --tls-key, or \
+                 --tls-acme",
             )),
         }
     }

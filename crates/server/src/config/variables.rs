@@ -33,7 +33,7 @@ pub(crate) struct UnknownVariable {
 impl UnknownVariable {
     /// Prints the warning when the start fails before logging has started. The variable may be the cause.
     pub(super) fn print(&self) {
-        let advice = self.similar.as_ref().map(|similar| format!(": is {similar} meant?")).unwrap_or_default();
+        let advice = self.similar.as_ref().map(|similar| format!(": did you mean {similar}?")).unwrap_or_default();
         eprintln!("stonecrop: unknown variable {} ignored{advice}", self.name);
     }
 }
@@ -95,8 +95,8 @@ fn is_of_others(rest: &str) -> bool {
     OTHERS.contains(&rest) || OTHER_GROUPS.iter().any(|group| rest.starts_with(group))
 }
 
-/// Whether Kubernetes sets `STONECROP_{rest}` in every container beside a service called `stonecrop` or `stonecrop-…`:
-/// `SERVICE_HOST`, `SERVICE_PORT_S3`, `PORT`, `PORT_9000_TCP_ADDR`. No setting is called so.
+/// Whether `STONECROP_{rest}` is a variable that Kubernetes sets for a service named `stonecrop` or `stonecrop-…`:
+/// `SERVICE_HOST`, `SERVICE_PORT_S3`, `PORT`, `PORT_9000_TCP_ADDR`. No setting has such a name.
 pub(super) fn is_of_kubernetes(rest: &str) -> bool {
     let rest = format!("_{rest}_");
     let numbered =
@@ -133,7 +133,9 @@ mod tests {
             ("TLS_KEY_PATH", "TLS_KEY"),
             ("CERT_DIR", "CERTS_DIR"),
         ] {
-            let Err(Error::MisspeltVariable { similar, .. }) = check_one(written) else { panic!("{written} passes") };
+            let Err(Error::MisspeltVariable { similar, .. }) = check_one(written) else {
+                panic!("{written} is accepted")
+            };
             assert_eq!(similar, format!("{PREFIX}{setting}"));
         }
     }

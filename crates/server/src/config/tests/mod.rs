@@ -49,7 +49,7 @@ fn wrong_settings_are_refused_by_name() {
         (&["a", "--erasure", "4"], "", "--erasure"),
         (&["a", "--erasure", "0+2"], "", "--erasure"),
         (&["a", "--region", "no spaces"], "", "--region"),
-        (&["a", "--access-key", "abc"], "", "go together"),
+        (&["a", "--access-key", "abc"], "", "root credentials are incomplete"),
         (&["a", "--access-key", "abc", "--secret-key", "short"], "", "8 to 128"),
         (&["a", "--address", "localhost"], "", "--address"),
         (&["a"], "admin_address = 'on'", "--admin-address"),
