@@ -23,7 +23,9 @@ pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
             (icon)
             div {
                 h2 { (word.to_lowercase()) }
-                @for clause in rest.split("; ") { p { (short(clause, 1000)) } }
+                @for clause in rest.split("; ").flat_map(|finding| finding.split_inclusive(". ")) {
+                    p { (short(clause.trim_end(), 1000)) }
+                }
                 // The status sentence already includes the first warning.
                 @for warning in verdict.warnings.iter().skip(1) { p { (short(warning, 1000)) } }
             }
