@@ -1,7 +1,7 @@
-//! Group commit: durable appends by 1, 16 and 64 writers at once, reads of what they wrote, and opening.
+//! Benchmarks group commit: durable appends by 1, 16 and 64 concurrent writers, reads, and opening a disk.
 //!
-//! Each row also prints the syncs an append took, counted by the disk. The files lie in the system's directory for
-//! temporary files; set `TMPDIR` to measure another device.
+//! Each row also prints the syncs per append, as counted by the disk. The files are in the system's temporary
+//! directory. Set `TMPDIR` to measure another device.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const IDENTITY: DiskIdentity = DiskIdentity { cluster_id: 1, disk_id: 2 };
 const SIZES: [usize; 2] = [4 << 10, 64 << 10];
 const WRITERS: [u64; 3] = [1, 16, 64];
 
-/// A fresh disk in a directory that goes away with it.
+/// A fresh disk in a temporary directory.
 struct Bench {
     directory: tempfile::TempDir,
     disk: Disk,
@@ -39,12 +39,12 @@ impl Bench {
     }
 
     fn identity(number: u64) -> ShardIdentity {
-        // Spread as random write ids are.
+        // Scatter the ids like random write ids.
         let write_id = u128::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
         ShardIdentity { write_id, stripe: 0, index: 0 }
     }
 
-    /// Appends `count` shards, each of `writers` waiting for its own before the next. Framing is not timed.
+    /// Appends `count` shards from `writers` writers, each with one append in flight. Framing is not timed.
     fn append(&mut self, count: u64, writers: u64, payload: &Bytes) -> Duration {
         let first = self.next;
         self.next += count;
@@ -114,7 +114,7 @@ fn read(criterion: &mut Criterion) {
     }
 }
 
-/// Opening a disk of a million small shards: with its checkpoint, and reading all records.
+/// Measures opening a disk of a million small shards, from its checkpoint and by scanning all records.
 fn open(criterion: &mut Criterion) {
     const SHARDS: u64 = 1_000_000;
     let mut bench = Bench::new();

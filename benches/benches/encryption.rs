@@ -1,4 +1,4 @@
-//! Encrypting and decrypting the bytes of objects: what AES-GCM costs, and wrapping a key.
+//! Benchmarks AES-GCM encryption and decryption of object data, and key wrapping.
 
 use std::hint::black_box;
 use std::time::Duration;

@@ -1,6 +1,6 @@
-//! The codec per kernel beside `reed-solomon-erasure` with its SIMD code, and the block framing beside plain BLAKE3.
+//! Compares each codec kernel with the SIMD code of `reed-solomon-erasure`, and block framing with plain BLAKE3.
 //!
-//! Throughput counts data bytes; for the framing, payload bytes.
+//! Throughput counts data bytes for the codec and payload bytes for the framing.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -45,7 +45,7 @@ fn encode(criterion: &mut Criterion) {
     }
 }
 
-/// One data shard missing, and as many as may be.
+/// Measures decoding with one data shard missing, and with the maximum number missing.
 fn decode(criterion: &mut Criterion) {
     for (data_count, parity_count) in GEOMETRIES {
         let geometry = Geometry::new(data_count, parity_count).expect("a geometry");

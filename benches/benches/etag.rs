@@ -1,7 +1,7 @@
-//! Entity tags of concurrent uploads, beside `md-5` on one thread.
+//! Compares the ETag computation for concurrent uploads with single-threaded `md-5`.
 //!
-//! What is measured is CPU time of the whole process, not the wall clock: the budget of a PUT is CPU seconds per GiB,
-//! and lanes exist to save those. The throughput is bytes of all streams per CPU second.
+//! The benchmark measures process CPU time instead of wall time, because the PUT budget is in CPU seconds per GiB and
+//! the hashing lanes exist to reduce it. Throughput is the bytes of all streams per CPU second.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -31,7 +31,7 @@ async fn upload(hasher: &EtagHasher, bodies: &[Vec<Bytes>]) {
         let mut stream = hasher.stream();
         for chunk in chunks {
             drop(stream.push(chunk.clone()));
-            // As if the next chunk came from a socket: other uploads get their turn.
+            // Yield to the other uploads, as a socket read would.
             tokio::task::yield_now().await;
         }
         black_box(stream.digest().await);
@@ -49,7 +49,7 @@ fn even(client: usize) -> Vec<Vec<Bytes>> {
     vec![body(client, std::iter::repeat_n(64 << 10, 64))]
 }
 
-/// Bodies of about 1 MiB in chunks of 16 to 80 KiB, no two clients alike: they start, stall and end out of step.
+/// Returns bodies of about 1 MiB in chunks of 16 to 80 KiB. The sizes differ by client, so uploads run out of step.
 fn uneven(client: usize) -> Vec<Vec<Bytes>> {
     let sizes =
         |number: usize| (0..21).map(move |chunk| 16_000 + (client * 7919 + number * 3571 + chunk * 10_477) % 64_000);

@@ -1,8 +1,8 @@
-//! An index that has outgrown its memory: bytes of memory and of writes a shard, reads a look-up.
+//! Benchmarks a shard index that exceeds its memory limit: memory and bytes written per shard, and reads per lookup.
 //!
-//! Shards without payload, since only the index is measured. Its memory is to a gibibyte as their number is to that of
-//! a disk of 20 TB full of shards of 26 KB, so that both have as many runs and filters as good. Reads and writes are
-//! those that the kernel counts for the process. The files lie in the system's directory for temporary files.
+//! The shards have no payload, because only the index is measured. The memory limit is scaled down from 1 GiB for a 20
+//! TB disk full of 26 KB shards, which preserves the number of runs and the filter accuracy. Reads and writes come from
+//! the kernel's process counters. The files are in the system's temporary directory.
 
 #![expect(clippy::unwrap_used, reason = "a benchmark that cannot run has nothing to say")]
 
@@ -15,21 +15,21 @@ use erasure::{FramedShard, ShardIdentity};
 
 const IDENTITY: DiskIdentity = DiskIdentity { cluster_id: 1, disk_id: 2 };
 const SHARDS: u64 = 10_000_000;
-/// Shards of 26 KB on a disk of 20 TB, and the memory for them.
+/// The number of 26 KB shards on a 20 TB disk, and the index memory for them in bytes.
 const FULL_DISK: (u64, u64) = (770_000_000, 1 << 30);
 const BATCH: u64 = 10_000;
 const LOOKUPS: u64 = 200_000;
 
 fn identity(number: u64) -> ShardIdentity {
-    // Spread as random write ids are.
+    // Scatter the ids like random write ids.
     let write_id = u128::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
     ShardIdentity { write_id, stripe: 0, index: 0 }
 }
 
-/// The number behind `name` in a file that the kernel makes of such lines.
+/// Returns the number after `name` in a `/proc` file.
 fn counted(env: &Env, path: &str, name: &str) -> u64 {
     let file = env.files.open(Path::new(path), OpenMode::Read).unwrap();
-    // Such files have no size, and end before the buffer does.
+    // `/proc` files report no size, so read one byte at a time.
     let mut text = Vec::new();
     let mut byte = [0];
     while file.read_exact_at(&mut byte, text.len() as u64).is_ok() {
@@ -60,7 +60,7 @@ async fn fill(disk: &Disk) {
     }
 }
 
-/// Reads for each of the shards from number `first` on, scattered over `among` of them.
+/// Returns the mean number of reads per lookup, for lookups scattered over `among` shards starting at `first`.
 async fn look_up(env: &Env, disk: &Disk, first: u64, among: u64) -> f64 {
     let own = reads(env);
     let own = reads(env) - own;
@@ -74,7 +74,7 @@ async fn look_up(env: &Env, disk: &Disk, first: u64, among: u64) -> f64 {
 
 fn main() {
     let (env, clock, directory) = (Env::real(), RealClock::new(), tempfile::tempdir().unwrap());
-    // Nobody else reads: a runtime without sockets waits without system calls that count.
+    // A runtime without I/O drivers makes no read calls that would distort the counters.
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     let index_bytes_max = usize::try_from(FULL_DISK.1 * SHARDS / FULL_DISK.0).unwrap();
     let config = DiskConfig { index_bytes_max, ..DiskConfig::new(IDENTITY.cluster_id) };

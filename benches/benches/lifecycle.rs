@@ -1,7 +1,7 @@
-//! What lifecycle rules cost the commands that put objects: time in `apply`, and bytes of edits.
+//! Measures the overhead of lifecycle rules on object puts: time in `apply`, and bytes of edits.
 //!
-//! Run with `cargo bench --bench lifecycle`. The edits of each case are printed first: they decide what the metadata
-//! writes. `docs/decisions/0008-index-of-what-is-due.md` holds the figures.
+//! Run with `cargo bench --bench lifecycle`. The edits of each case are printed first, because they determine the
+//! metadata write volume. `docs/decisions/0008-index-of-what-is-due.md` has the results.
 
 #![expect(clippy::unwrap_used, reason = "a benchmark that cannot run has nothing to say")]
 
@@ -27,7 +27,7 @@ struct World {
 }
 
 impl World {
-    /// A bucket with so many rules, the last of which is about every key.
+    /// Creates a bucket with `rule_count` rules. The last rule matches every key.
     fn new(rule_count: usize) -> Self {
         let mut world = Self { view: MemoryView::new(), bucket: BucketId(0), index: 0 };
         world.view.accept_groups(1).unwrap().unwrap();

@@ -1,7 +1,7 @@
-//! The metadata engine with a million objects: what requests and restarts cost.
+//! Benchmarks requests and restarts of the metadata engine with a million objects.
 //!
-//! Applying, looking up and listing are measured as CPU time of the whole process, so flushes in the background count.
-//! Restarts and appends to the log are measured by the clock. Three mirrors lie in one temporary directory.
+//! Applying, lookups and listings are measured in process CPU time, which includes background flushes. Restarts and log
+//! appends are measured in wall time. The three mirrors share one temporary directory.
 
 #![expect(clippy::unwrap_used, reason = "a benchmark that cannot run has nothing to say")]
 
@@ -80,7 +80,7 @@ impl Node {
         self.opened.engine.apply(id, UnixMillis(1_790_000_000_000 + index), commands).unwrap()
     }
 
-    /// Puts of objects that are not there yet, at scattered keys.
+    /// Returns put commands for new objects at scattered keys.
     fn new_objects(&self) -> Vec<Command> {
         let first = self.next_object.fetch_add(BATCH, Ordering::Relaxed);
         (first..first + BATCH).map(|number| put(self.bucket, number)).collect()

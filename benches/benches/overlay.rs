@@ -1,8 +1,8 @@
-//! The overlay's map beside `imbl::OrdMap`, at the sizes that an overlay has when it is folded.
+//! Compares the overlay's map with `imbl::OrdMap` at the sizes that an overlay reaches before a flush.
 //!
-//! A flush is due after 40 000 commands, which change a few records each, or when the overlay takes 32 MiB: 10 000
-//! records are an overlay half way, 100 000 a full one. Keys have 50 bytes. Printed is the least CPU time of the thread
-//! in some rounds, in nanoseconds a record; decision 0014 says what follows.
+//! A flush is due after 40 000 commands, which change a few records each, or when the overlay reaches 32 MiB. 10 000
+//! records represent a half-full overlay and 100 000 a full one. Keys are 50 bytes long. The output is the minimum
+//! thread CPU time over several rounds, in nanoseconds per record. Decision 0014 has the conclusions.
 
 use std::fmt::Write as _;
 use std::hint::black_box;
@@ -18,12 +18,12 @@ use map::{PersistentMap, Weigh, Weight};
 
 const SIZES: [usize; 2] = [10_000, 100_000];
 const ROUNDS: usize = 7;
-/// Records of a page of a listing.
+/// Records per listing page.
 const PAGE: usize = 1000;
-/// Steps that a round measures of what a map does again and again.
+/// Operations per round in the benchmarks of repeated operations.
 const STEPS: usize = 10_000;
 
-/// As large as the overlay's changes are.
+/// A value of the same size as an overlay change.
 #[derive(Clone, Default)]
 struct Change {
     value: Option<Bytes>,
@@ -36,7 +36,7 @@ impl Weigh for Change {
     }
 }
 
-/// What the engine asks of either map.
+/// The map operations that the engine uses.
 trait Map: Clone + Default {
     const NAME: &str;
 
@@ -44,7 +44,7 @@ trait Map: Clone + Default {
 
     fn find(&self, key: &[u8]) -> Option<&Change>;
 
-    /// Bytes of the values of a page that begins at `key`.
+    /// Returns the total value size of the page that starts at `key`.
     fn page(&self, key: &[u8]) -> usize;
 }
 
@@ -98,7 +98,7 @@ fn change() -> Change {
     Change { value: Some(vec![7; 300].into()), below: 0 }
 }
 
-/// The least CPU time of some rounds, in nanoseconds for each of `count`. What a round returns is dropped untimed.
+/// Returns the minimum CPU time over all rounds, in nanoseconds, divided by `count`. Drops results untimed.
 fn least<T>(count: usize, mut round: impl FnMut() -> T) -> f64 {
     let now = || clock_gettime(ClockId::ThreadCPUTime);
     let times = (0..ROUNDS).map(|_| {
@@ -121,7 +121,7 @@ fn measure<M: Map>(size: usize) -> String {
     let full = build();
     let some = || (0..STEPS).map(|step| &records[step * 7919 % size].0);
     let mut figures = vec![least(size, build)];
-    // As entries are applied: readers have the state before each.
+    // Mimic applying log entries: readers hold the state from before each entry.
     figures.push(least(STEPS, || {
         let mut map = full.clone();
         let mut published = map.clone();

@@ -1,7 +1,7 @@
-//! What snapshots, forks, restores, diffs and copies cost, in a small bucket and in a large one, and over a year.
+//! Benchmarks snapshots, forks, restores, diffs and copies in a small and a large bucket, and over a simulated year.
 //!
-//! One node with one disk in the temporary directory (`TMPDIR`), called as the front door calls it. Buckets are filled
-//! by commands to the metadata, with empty objects: requests would take an hour. Prints Markdown tables.
+//! One node with one disk in the temporary directory (`TMPDIR`) is called as the S3 layer calls it. Buckets are filled
+//! with empty objects by metadata commands, because requests would take an hour. Prints Markdown tables.
 //!
 //! `cargo bench --package benches --bench past [-- 100000 10000000 put copy year year-rewriting]`
 
@@ -30,7 +30,7 @@ use tempfile::TempDir;
 
 /// Commands that are proposed at once.
 const BATCH_SIZE: usize = 512;
-/// Times are the median and the worst of so many.
+/// Rounds per measurement. The median and the maximum are reported.
 const ROUNDS: usize = 11;
 const CHANGES: u64 = 10_000;
 const HOURS: u64 = 8760;
@@ -58,7 +58,7 @@ impl Node {
         node
     }
 
-    /// Puts objects, each by the number of its key and that of its content.
+    /// Puts objects, each given as a key number and a content number.
     async fn commit(&self, objects: impl Iterator<Item = (u64, u64)>) {
         let put = async |(key, content): (u64, u64)| {
             let write_id = WriteId(u128::from(content) << 64);
@@ -103,14 +103,14 @@ impl Node {
         );
     }
 
-    /// The sizes of the packs that there are now.
+    /// Returns the total size of the current packs, in bytes.
     fn pack_bytes(&self) -> u64 {
         let (files, packs) = (&self.env.files, self.directory.path().join("disk/meta/packs"));
         let size = |name| files.open(&packs.join(name), OpenMode::Read).ok()?.size().ok();
         files.list(&packs).unwrap().into_iter().filter_map(size).sum()
     }
 
-    /// Waits until the process is idle: a collection takes several steps, which must not count for the other node.
+    /// Waits until the process is idle, so that multi-step garbage collection is not charged to the other node.
     async fn settle(&self) {
         loop {
             let before = cpu_time();
@@ -134,7 +134,7 @@ fn cpu_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap()
 }
 
-/// The number behind `name` in a file of `/proc/self`.
+/// Returns the number after `name` in a file of `/proc/self`.
 #[expect(clippy::disallowed_methods, reason = "it is about this process")]
 fn own_figure(file: &str, name: &str) -> u64 {
     let text = std::fs::read_to_string(format!("/proc/self/{file}")).unwrap();
@@ -181,7 +181,8 @@ async fn copy() -> Node {
     node
 }
 
-/// Two nodes with the same history, one of which has kept it, take PUTs in turns. Flushes and collections count.
+/// Alternates PUTs between two nodes with the same history, of which only one keeps snapshots. The measurement includes
+/// flushes and garbage collection.
 async fn put() -> Node {
     const PUTS: u64 = 5000;
     const TURNS: u64 = 20;
@@ -218,7 +219,7 @@ async fn put() -> Node {
     plain
 }
 
-/// Each hour has 100 scattered changes, a snapshot and a flush. The snapshots of `hourly:24 daily:30` stay.
+/// Simulates a year. Each hour has 100 scattered changes, a snapshot and a flush. Retention is `hourly:24 daily:30`.
 async fn year(level: Level) -> Node {
     let node = Node::open(100_000, level).await;
     let (mut hourly, mut daily) = (VecDeque::new(), VecDeque::new());

@@ -1,4 +1,4 @@
-//! The planner: a whole placement, and what it costs when one disk or one node comes or goes.
+//! Benchmarks the planner: a complete placement, and replanning after one disk or node is added or removed.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -6,8 +6,7 @@ use std::time::Duration;
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use placement::{DiskId, DiskSpec, DiskState, NodeId, Profile, RackId, Table, plan};
 
-/// A fleet of `nodes` nodes with `disks_per_node` equal disks each, ten nodes a rack, and the groups it is planned
-/// with.
+/// A fleet of `nodes` nodes with `disks_per_node` equal disks each and ten nodes per rack, and its group count.
 struct Fleet {
     nodes: u64,
     disks_per_node: u64,
@@ -35,7 +34,7 @@ impl Fleet {
         (0..self.nodes).flat_map(|node| (0..self.disks_per_node).map(move |slot| disk(node, slot))).collect()
     }
 
-    /// A table without holders, with as many groups as this fleet shall have.
+    /// Returns a table with no disks assigned and at least this fleet's number of groups.
     fn vacant(&self) -> Table {
         let profile = Profile::new(8, 4).expect("a profile");
         let table =

@@ -1,7 +1,7 @@
-//! Decisions about requests: what one costs when the bucket's policy has twenty statements.
+//! Benchmarks the authorization of a request against a bucket policy of twenty statements.
 //!
-//! The policies are those that hurt: the statement that decides is the last one, patterns have several stars, and each
-//! condition reads a value of the request.
+//! The policies are worst cases: only the last statement matches, patterns have several wildcards, and each condition
+//! reads a request value.
 
 use std::hint::black_box;
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use iam::{
 
 const STATEMENTS: usize = 20;
 
-/// What the request has for the keys of the conditions below.
+/// The request's values for the condition keys below.
 struct Request {
     address: IpAddr,
 }
@@ -32,7 +32,7 @@ impl Context for Request {
     }
 }
 
-/// A policy whose statements all name the action, and of which only the last one fits the whole request.
+/// Returns a policy in which every statement matches the action, but only the last matches the whole request.
 fn policy(condition: &str) -> Policy {
     let statement = |number: usize| {
         let (team, last) = (number % 7, number + 1 == STATEMENTS);

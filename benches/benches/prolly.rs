@@ -1,9 +1,9 @@
-//! The prolly tree beside LMDB, on the same records in the same run.
+//! Compares the prolly tree with LMDB on the same records in the same run.
 //!
-//! A million records of 63-byte keys, scattered over 20 000 directories, and 200-byte values. What is measured is CPU
-//! time of the calling thread. Both write to the same file system, prolly through packs on one directory; a table of
-//! the bytes handed to write calls for each random batch is printed first. Set `STONECROP_BENCH_RECORDS` for another
-//! size.
+//! There are a million records with 63-byte keys, scattered over 20 000 directories, and 200-byte values. The benchmark
+//! measures the CPU time of the calling thread. Both write to the same file system, prolly through packs in one
+//! directory. A table of the bytes passed to write calls for each random batch is printed first. Set
+//! `STONECROP_BENCH_RECORDS` to change the number of records.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -152,7 +152,7 @@ impl PackStorage for Directory {
     }
 }
 
-/// Takes pages and forgets them: what remains is the tree's own work.
+/// A sink that discards pages, so that only the tree's own work is measured.
 struct Nowhere;
 
 impl PageSink for Nowhere {
@@ -248,7 +248,7 @@ fn measure(count: u64, mut work: impl FnMut()) -> Duration {
     cpu_time() - start
 }
 
-/// Runs `work`, and `undo` on what it made, which does not count.
+/// Measures `work`, and calls `undo` on each result without timing it.
 fn measure_undone<T>(count: u64, mut work: impl FnMut() -> T, mut undo: impl FnMut(T)) -> Duration {
     (0..count)
         .map(|_| {
@@ -398,7 +398,7 @@ fn inserts(criterion: &mut Criterion, base: (&Prolly, &Tree, &[SealedPack]), lmd
     group.finish();
 }
 
-/// What only the tree can do.
+/// Measures the operations that LMDB has no equivalent for.
 fn comparisons(criterion: &mut Criterion, prolly: &Prolly, tree: &Tree) {
     let mut random = Random(13);
     let mut group = criterion.benchmark_group("diff");

@@ -1,9 +1,8 @@
-//! What it costs to make a disk whole again: one that was emptied, one that missed shards while it was away, and one
-//! whose shards went to other disks meanwhile.
+//! Measures the repair of a disk that was wiped, that missed shards while offline, or whose shards were handed off.
 //!
-//! One node with 8+4, its background work as in the product, and no requests meanwhile. Prints a Markdown table: time,
-//! CPU and syncs for each GiB of shards written anew, commands and entries of the log for each of these shards, and how
-//! many bytes the disks read for each byte of them. The disks lie in the temporary directory (`TMPDIR`).
+//! One node runs 8+4 with its production background tasks and no concurrent requests. Prints a Markdown table: time,
+//! CPU and syncs per GiB of rebuilt shards, commands and log entries per rebuilt shard, and bytes read per rebuilt
+//! byte. The disks are in the temporary directory (`TMPDIR`).
 //!
 //! `cargo bench --package benches --bench repair [-- 1024KiB emptied]`
 
@@ -28,23 +27,23 @@ const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 const GIB: f64 = (1_u64 << 30) as f64;
 const PROFILE: &str = "8+4";
-/// Size of the objects, and how many there are.
+/// Object size in bytes, and object count.
 const CASES: [(usize, usize); 3] = [(MIB, 1500), (64 * KIB, 6000), (4 * KIB, 6000)];
-/// The disk that is harmed: one that holds the metadata too.
+/// The index of the disk that fails. It also stores metadata.
 const HARMED: usize = 0;
 const UPLOADS: usize = 8;
 /// Manifests read at a time.
 const PAGE_SIZE: usize = 256;
 const LOOK_PERIOD: Duration = Duration::from_millis(50);
 
-/// What happens to a disk.
+/// The kind of disk failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Harm {
-    /// All that it held is gone.
+    /// The disk lost all its data.
     Emptied,
-    /// It was away, and no other disk could take what it missed.
+    /// The disk was offline, and no handoff disk was available.
     Missed,
-    /// It was away, and other disks have what it missed.
+    /// The disk was offline, and its shards were handed off to other disks.
     Displaced,
 }
 
@@ -65,7 +64,7 @@ impl Harm {
     }
 }
 
-/// What all runs have in common.
+/// State shared by all runs.
 struct Bench {
     env: Env,
     counts: Arc<FileCounts>,
@@ -82,7 +81,7 @@ struct Node<'a> {
     disks: Vec<PathBuf>,
 }
 
-/// What had been used at some time.
+/// Resource counters at one point in time.
 struct Usage {
     time: Duration,
     cpu: Duration,
@@ -131,7 +130,7 @@ impl<'a> Node<'a> {
             .unwrap();
     }
 
-    /// Waits until `condition` holds, looking now and then.
+    /// Polls until `condition` holds.
     async fn wait(&self, condition: impl Fn() -> bool) {
         while !condition() {
             self.bench.env.clock.sleep(LOOK_PERIOD).await;
@@ -148,7 +147,7 @@ impl<'a> Node<'a> {
         self.disk_id(disk).is_some()
     }
 
-    /// Whether a disk has become another, and slots are that one's.
+    /// Returns whether the disk has a new id and slots are assigned to that id.
     fn has_replaced(&self, disk: usize, was: Option<u128>) -> bool {
         let id = self.disk_id(disk).filter(|id| Some(*id) != was).map(DiskId);
         let topology = self.cluster.topology();
@@ -160,7 +159,7 @@ impl<'a> Node<'a> {
         self.cluster.engine().mirrors().iter().filter(|mirror| mirror.in_service).count()
     }
 
-    /// Whether nothing waits for repair, and every shard is where it belongs.
+    /// Returns whether no repair is pending and every shard is on its assigned disk.
     async fn is_whole(&self) -> bool {
         let reading = self.cluster.consensus().read().await.unwrap();
         let view = reading.view.as_ref();
@@ -241,7 +240,7 @@ async fn measure(bench: &Bench, harm: Harm, (size, count): (usize, usize)) {
     }
     let after = node.usage();
 
-    // The counters of an emptied disk begin anew.
+    // The counters of a wiped disk restart at zero.
     let shards = after.shards - before.shards;
     let rebuilt = shards as f64 * size.div_ceil(8) as f64;
     let read = after.read.saturating_sub(before.read) as f64;
@@ -278,7 +277,7 @@ fn main() {
     for case in CASES {
         for harm in [Harm::Emptied, Harm::Missed, Harm::Displaced] {
             let names = [format!("{}KiB", case.0 / KIB), harm.name().to_owned()];
-            // Small objects are in the metadata: nothing of them can be missed.
+            // Small objects are stored inline in the metadata, so they have no shards to miss.
             let has_shards = StoreConfig::default().inline_size_max < case.0;
             if wanted.iter().all(|name| names.contains(name)) && (has_shards || harm == Harm::Emptied) {
                 runtime.block_on(measure(&bench, harm, case));

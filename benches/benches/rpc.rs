@@ -1,6 +1,5 @@
-//! The data plane between nodes: CPU of shards written to and read from a disk of another node, over what the same
-//! costs on a disk of one's own, beside what the kernel's loopback alone costs. Prints a Markdown table; both ends are
-//! in this process.
+//! Benchmarks the data plane: the CPU overhead of remote over local shard appends and reads, compared with the cost of
+//! plain loopback TCP. Both ends run in this process. Prints a Markdown table.
 //!
 //! `cargo bench --package benches --bench rpc`
 
@@ -19,7 +18,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 const MIB: usize = 1 << 20;
 const GIB: f64 = (1_u64 << 30) as f64;
-/// Bytes that one row moves.
+/// Bytes transferred per table row.
 const VOLUME: usize = 512 * MIB;
 const SIZES: [usize; 3] = [32 << 10, 128 << 10, MIB];
 const CONCURRENCY: [usize; 2] = [1, 8];
@@ -31,8 +30,7 @@ fn cpu() -> f64 {
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-/// CPU seconds a GiB of bytes that leave one socket and come out of another, in pieces of `size`, without anything
-/// else.
+/// Returns the CPU seconds per GiB of a plain loopback transfer in chunks of `size` bytes.
 fn loopback(size: usize) -> f64 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let mut sender = TcpStream::connect(listener.local_addr().expect("it listens")).expect("it answers");
@@ -64,7 +62,7 @@ fn identity(write_id: u128) -> ShardIdentity {
     ShardIdentity { write_id, stripe: 0, index: 0 }
 }
 
-/// Appends shards and reads them again; CPU seconds a GiB of each.
+/// Appends shards and reads them back. Returns the CPU seconds per GiB of each phase.
 async fn append_and_read(disk: &DiskHandle, first: u128, size: usize, concurrency: usize) -> (f64, f64) {
     let count = (VOLUME / size) as u128;
     let payload = Bytes::from(vec![7; size]);
@@ -90,7 +88,7 @@ async fn append_and_read(disk: &DiskHandle, first: u128, size: usize, concurrenc
 }
 
 async fn measure() {
-    // In memory, where the machine has it: the disk's own cost is the same on both sides.
+    // Use a memory file system if there is one. The disk's own cost is the same for local and remote access.
     let base =
         Some(Path::new("/dev/shm")).filter(|path| path.is_dir()).map_or_else(std::env::temp_dir, Path::to_path_buf);
     let directory = tempfile::tempdir_in(base).expect("a directory");

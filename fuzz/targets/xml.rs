@@ -1,4 +1,4 @@
-//! See `s3_wire::fuzzing::xml`, and what the crates above make of it.
+//! See `s3_wire::fuzzing::xml`. The input is also passed to the crates that interpret the parsed XML.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {

@@ -1,12 +1,11 @@
-//! Golden samples: what each release writes, byte by byte, as files that every later one has to write and read alike.
+//! Golden samples: the exact bytes that each release writes, which every later release must write and read identically.
 //!
-//! A test collects the samples of one kind in [`Samples`] and calls [`Samples::check`]. They lie in
-//! `samples/level-N/KIND.txt`, N being the level from which on they are written, a line each: its name, and its bytes
-//! as hexadecimal digits or as text. [`variants!`] lists those of an enum, so that a variant without one does not
-//! compile. `logs` has commands and what came of them, `published.txt` the hash of each file that belongs to a released
-//! level.
+//! A test collects the samples of one kind in [`Samples`] and calls [`Samples::check`]. They are stored in
+//! `samples/level-N/KIND.txt`, where N is the feature level that introduced them. Each line has a name and the bytes,
+//! in hexadecimal or as text. [`variants!`] lists the samples of an enum, and fails to compile if a variant has none.
+//! `logs` contains command logs and their results. `published.txt` has the hash of each file of a released level.
 //!
-//! `scripts/golden` writes the files. `docs/formats/compatibility.md` says what to do when a test fails.
+//! `scripts/golden` writes the files. `docs/formats/compatibility.md` explains what to do when a test fails.
 
 #![expect(clippy::disallowed_methods, reason = "reads and writes the repository itself, not anybody's data")]
 
@@ -18,7 +17,7 @@ use std::path::{Path, PathBuf};
 pub use published::check_published;
 pub use samples::Samples;
 
-/// What a developer does whose change makes a golden test fail.
+/// Instructions for a developer whose change fails a golden test.
 pub const ADVICE: &str = "
 Data that exists, and nodes of earlier releases, have it as it was. Keep that as it is, and add:
 * a command, an answer, a value of any enum: append a variant, and use it from its level on.
@@ -30,17 +29,17 @@ Data that exists, and nodes of earlier releases, have it as it was. Keep that as
 * a call between nodes: add a method, and go on answering the old one.
 The whole table: docs/formats/compatibility.md. Only what belongs to no release yet is written anew: `scripts/golden record`.";
 
-/// Whether a golden file is to be written instead of compared: `scripts/golden record` asks for all that belong to no
-/// release yet.
+/// Returns whether a golden file should be written instead of compared. `scripts/golden record` requests this for all
+/// unpublished files.
 pub fn is_recorded_now(path: &str) -> bool {
     std::env::var_os("STONECROP_GOLDEN_RECORD").is_some() && !published::is_listed(path)
 }
 
-/// The content of a golden file, by its path in the folder of this crate.
+/// Reads a golden file. `path` is relative to the directory of this crate.
 ///
 /// # Panics
 ///
-/// Panics if there is none.
+/// Panics if the file cannot be read.
 pub fn read(path: &str) -> Vec<u8> {
     std::fs::read(absolute(path)).unwrap_or_else(|error| panic!("{path}: {error}. {ADVICE}"))
 }

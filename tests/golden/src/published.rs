@@ -1,4 +1,4 @@
-//! The list of what was released: never edited again, and never missing.
+//! The list of published golden files, which must never change or be removed.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::{ADVICE, read};
 
 const LIST: &str = "published.txt";
 
-/// Hashes and paths, as `sha256sum` writes them.
+/// Returns the hashes and paths in the list, which has the `sha256sum` format.
 fn listed() -> Vec<(String, String)> {
     let list = String::from_utf8(read(LIST)).expect("the list is text");
     let entry = |line: &str| line.split_once("  ").map(|(hash, path)| (hash.to_owned(), path.to_owned()));
@@ -20,11 +20,11 @@ pub(crate) fn is_listed(path: &str) -> bool {
     listed().iter().any(|(_, listed)| listed == path)
 }
 
-/// Checks that every published file is as it was.
+/// Checks that every published file is unchanged.
 ///
 /// # Panics
 ///
-/// Panics if one is not, or is missing.
+/// Panics if a file has changed or is missing.
 pub fn check_published() {
     let listed = listed();
     for (hash, path) in &listed {

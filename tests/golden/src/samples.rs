@@ -7,34 +7,34 @@ use serde::de::DeserializeOwned;
 
 use crate::{ADVICE, is_recorded_now};
 
-/// What the code writes of one kind, by the level from which on it does.
+/// The encoded samples of one kind, grouped by the feature level that introduced them.
 pub struct Samples {
     kind: &'static str,
     levels: BTreeMap<u16, Vec<(String, Vec<u8>)>>,
 }
 
 impl Samples {
-    /// None yet.
+    /// Creates an empty set of samples.
     pub fn new(kind: &'static str) -> Self {
         Self { kind, levels: BTreeMap::new() }
     }
 
-    /// Adds what is written from `level` on.
+    /// Adds a sample that was introduced at feature level `level`.
     ///
     /// # Panics
     ///
-    /// Panics if there is one of this name.
+    /// Panics if that level already has a sample with this name.
     pub fn add(&mut self, level: u16, name: &str, bytes: impl Into<Vec<u8>>) {
         let samples = self.levels.entry(level).or_default();
         assert!(samples.iter().all(|(other, _)| other != name), "two samples are named {name}");
         samples.push((name.to_owned(), bytes.into()));
     }
 
-    /// Adds a value as postcard, which must be readable.
+    /// Adds the postcard encoding of a value, and checks that it round-trips.
     ///
     /// # Panics
     ///
-    /// Panics if it is read as something else.
+    /// Panics if the value does not round-trip.
     pub fn add_postcard<T: Serialize + DeserializeOwned>(&mut self, level: u16, name: &str, value: &T) {
         let bytes = postcard::to_stdvec(value).expect("it can be written");
         let read: T = postcard::from_bytes(&bytes).unwrap_or_else(|error| panic!("{name} cannot be read: {error}"));
@@ -42,7 +42,7 @@ impl Samples {
         self.add(level, name, bytes);
     }
 
-    /// Compares all of them with the files, or writes these.
+    /// Compares all samples with the golden files. In record mode, writes the unpublished files first.
     ///
     /// # Panics
     ///
@@ -59,12 +59,13 @@ impl Samples {
         }
     }
 
-    /// Returns what the files say in place of these, or writes them: of what is random in part, so that nobody writes
-    /// it again, but has to be read for ever.
+    /// Returns the stored samples without comparing them. In record mode, writes the unpublished files first.
+    ///
+    /// This is for partly random formats, which cannot be reproduced but must stay readable.
     ///
     /// # Panics
     ///
-    /// Panics with [`ADVICE`] if one is missing.
+    /// Panics with [`ADVICE`] if a sample is missing.
     pub fn keep(self) -> BTreeMap<String, Vec<u8>> {
         let files = self.files().into_iter().map(|(path, written)| golden(&path, &written));
         let kept: BTreeMap<_, _> = files.flat_map(|file| file.lines().map(parse).collect::<Vec<_>>()).collect();
@@ -74,7 +75,7 @@ impl Samples {
         kept
     }
 
-    /// By path: what the files would say.
+    /// Returns the path and the expected content of each golden file.
     fn files(&self) -> Vec<(String, String)> {
         let line = |(name, bytes): &(String, Vec<u8>)| format!("{name} {}\n", shown(bytes));
         let file = |(level, samples): (&u16, &Vec<_>)| {
@@ -84,7 +85,7 @@ impl Samples {
     }
 }
 
-/// What the file says, which is written first if that is asked for.
+/// Returns the content of a golden file. In record mode, writes an unpublished file first.
 fn golden(path: &str, written: &str) -> String {
     if is_recorded_now(path) {
         crate::write(path, written.as_bytes());
@@ -105,7 +106,7 @@ fn or_nothing(line: Option<&String>) -> &str {
     line.map_or("nothing else", String::as_str)
 }
 
-/// Digits; text in quotation marks, also behind a version byte.
+/// Formats bytes as quoted text if they are printable after an optional version byte, and otherwise in hexadecimal.
 fn shown(bytes: &[u8]) -> String {
     let start = bytes.iter().take_while(|byte| byte.is_ascii_control()).count().min(1);
     let (version, text) = bytes.split_at(start);

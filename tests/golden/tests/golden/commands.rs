@@ -1,4 +1,4 @@
-//! Every command.
+//! Golden samples of every command.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -320,7 +320,7 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
     samples
 }
 
-/// How many variants there are at `level`.
+/// Returns the number of command variants at feature level `level`.
 pub(crate) fn variant_count(level: u16) -> usize {
     let known = commands().into_iter().filter(|(_, command)| command.level() <= level);
     known.map(|(_, command)| postcard::to_stdvec(&command).unwrap()[0]).collect::<BTreeSet<_>>().len()
@@ -336,7 +336,7 @@ fn commands_are_written_as_ever() {
     samples.check();
 }
 
-/// Those within commands and answers.
+/// Covers the enums that are nested in commands and replies.
 #[test]
 fn enums_are_written_as_ever() {
     let mut samples = Samples::new("enums");

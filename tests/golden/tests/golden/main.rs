@@ -1,6 +1,6 @@
-//! What travels between nodes and lies in the log, byte by byte; and whole histories that every release decides alike.
+//! Golden tests of the wire and log encodings, and of command histories that every release must apply identically.
 //!
-//! What crates keep to themselves they compare beside their code, in `golden.rs`.
+//! Crates test their private formats in their own `golden.rs`.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

@@ -1,4 +1,4 @@
-//! Samples of what clusters of different releases say to each other, and of the digest that they compare.
+//! Samples of the messages between clusters of different releases, and of the digest that they compare.
 
 use golden::{Samples, variants};
 use replication_wire::protocol::*;

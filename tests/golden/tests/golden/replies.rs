@@ -1,4 +1,4 @@
-//! Every answer to a command, and every refusal.
+//! Golden samples of every command reply and every refusal.
 
 use golden::{Samples, variants};
 use meta::record::{BucketLock, BucketRecord, Etag, IntentEpoch, Quota, UnknownFields, VersionName, Versioning};
@@ -98,7 +98,7 @@ fn refusals() -> Vec<(String, Refusal)> {
     })
 }
 
-/// The level from which on there is this refusal.
+/// Returns the feature level that introduced `refusal`.
 fn since(refusal: &Refusal) -> u16 {
     match refusal {
         Refusal::IsSnapshot

@@ -1,4 +1,4 @@
-//! Values that samples are made of.
+//! Values shared by the samples.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub(crate) fn checksum() -> Checksum {
     Checksum::new(ChecksumAlgorithm::Crc32c, ChecksumKind::Composite, value).unwrap()
 }
 
-/// Two stripes; of the second one shard is missing, and one lies elsewhere.
+/// Returns a segment of two stripes. The second has one missing shard and one handed-off shard.
 pub(crate) fn segment() -> Segment {
     let slot = |group, epoch| StripeSlot { group: GroupId(group), epoch: Epoch(epoch) };
     let exception = StripeException { missing: [1].into(), since: TIME, overrides: [(5, DiskId(9))].into() };
@@ -51,7 +51,7 @@ pub(crate) fn part() -> PartRecord {
     }
 }
 
-/// An object with everything that one can have.
+/// Returns an object with all optional fields set.
 pub(crate) fn object() -> ObjectRecord {
     let retention = Retention { mode: RetentionMode::Compliance, until: env::UnixMillis(1_700_000_000_000) };
     ObjectRecord {
@@ -77,7 +77,7 @@ pub(crate) fn object() -> ObjectRecord {
     }
 }
 
-/// An object whose bytes are beside its record.
+/// Returns an object with an inline body.
 pub(crate) fn small_object() -> ObjectRecord {
     ObjectRecord::plain(4, Etag::Md5([0x33; 16]), Body::Inline(Bytes::from_static(b"body")))
 }

@@ -1,19 +1,19 @@
-//! Two coordinators overwrite one key while garbage is collected by intent epochs (I4, I6, I8).
+//! Models two coordinators that overwrite one key during garbage collection by intent epochs (I4, I6, I8).
 //!
-//! | step | stands for |
+//! | step | implementation |
 //! |---|---|
 //! | [`Action::Begin`] | `store::active::ActiveWrites::begin`: a write takes the epoch that its node knows |
-//! | [`Action::Append`] | a shard becomes durable on one disk, however late: a coordinator may sleep in between (a zombie) |
-//! | [`Action::Propose`], [`Action::Commit`] | `meta::apply::object::put`: with `check_intent_epoch`, and `check_segment`'s `WriteIdUsed`. What was proposed may be applied at any later time, and a second time |
-//! | [`Action::Forget`] | `Draft::remember` replaces the oldest result |
+//! | [`Action::Append`] | a shard becomes durable on one disk after any delay: the coordinator may stall (a zombie) |
+//! | [`Action::Propose`], [`Action::Commit`] | `meta::apply::object::put`, with `check_intent_epoch` and `check_segment`'s `WriteIdUsed`. A proposal may be applied at any later time, and twice |
+//! | [`Action::Forget`] | `Draft::remember` evicts the oldest result |
 //! | [`Action::Follow`], [`Action::Pin`] | `store::epochs::follow_epoch` and `apply::internal::pin_write` |
-//! | [`Action::GiveUp`] | the coordinator ends without an answer; `drop_void_pins` then unpins |
-//! | [`Action::Advance`] | `apply::internal::advance_intent_epoch`, by the leader alone |
-//! | [`Action::OrphanLook`], [`Action::OrphanDelete`] | `store::garbage::orphaned_writes`, and the deletion that follows any time later |
-//! | [`Action::Read`], [`Action::ReadEnd`] | a reader takes a manifest and fetches its shards until it is done |
+//! | [`Action::GiveUp`] | the coordinator stops without a response; `drop_void_pins` then unpins |
+//! | [`Action::Advance`] | `apply::internal::advance_intent_epoch`, proposed only by the leader |
+//! | [`Action::OrphanLook`], [`Action::OrphanDelete`] | `store::garbage::orphaned_writes`, and the deletion at any later time |
+//! | [`Action::Read`], [`Action::ReadEnd`] | a reader loads a manifest and fetches its shards |
 //! | [`Action::FreeLook`], [`Action::FreeDelete`] | `store::garbage::free_retired`, and `apply::internal::free_retired` |
 //!
-//! One shard of data and two of parity: two make a quorum.
+//! A stripe has one data shard and two parity shards. The write quorum is two.
 
 use stateright::{Model, Property};
 
@@ -34,14 +34,14 @@ fn has(set: Set, member: usize) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Writer {
     Idle,
-    /// It began in this epoch, and appends shards.
+    /// The write started in this epoch and is appending shards.
     Writing(u8),
-    /// The command is on its way; this many may still be applied.
+    /// The command is proposed. It may still be applied `copies` times.
     Proposed {
         epoch: u8,
         copies: u8,
     },
-    /// It waits no longer; this many commands may still be applied.
+    /// The coordinator has stopped waiting. The command may still be applied `copies` times.
     Ended {
         epoch: u8,
         copies: u8,
@@ -54,22 +54,22 @@ struct State {
     epoch: u8,
     epoch_min: u8,
     pinned: Set,
-    /// What the key names.
+    /// The write that the key references.
     current: Option<usize>,
     retired: Set,
-    /// Results that are remembered.
+    /// Writes whose results are remembered for deduplication.
     remembered: Set,
-    // The nodes, one a write.
+    // The nodes, one per write.
     known_epoch: [u8; WRITES],
     writers: [Writer; WRITES],
-    /// By write, the disks that have its shard.
+    /// For each write, the disks that have one of its shards.
     held: [Set; WRITES],
-    /// What a reader reads.
+    /// The write that is being read.
     reading: Option<usize>,
-    /// Writes whose shards are about to be deleted: as orphans, and as retired ones.
+    /// Orphaned writes whose shards are about to be deleted. `freeing` is the same for retired writes.
     orphans: Set,
     freeing: Set,
-    // What the properties ask.
+    // History variables for the properties.
     freed: Set,
     committed: Set,
     acknowledged: Set,
@@ -105,27 +105,27 @@ enum Action {
     FreeDelete(usize),
 }
 
-/// A rule that is left out.
+/// A protocol rule to disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mutation {
     None,
-    /// `check_intent_epoch` lets everything through.
+    /// `check_intent_epoch` accepts every epoch.
     CommitAnyEpoch,
     /// A commit of the epoch below the minimum is accepted.
     EpochMinOffByOne,
-    /// A collector takes writes of the minimum itself.
+    /// The collector also collects writes of the minimum epoch.
     CollectEpochMin,
-    /// A collector overlooks pins.
+    /// The collector ignores pins.
     CollectPinned,
-    /// A collector overlooks what is retired, which a reader may read.
+    /// The collector treats retired writes as orphans, although a reader may be using them.
     CollectRetired,
-    /// `free_retired` does not ask for readers.
+    /// `free_retired` does not check for readers.
     FreeUnderReader,
     /// A write is proposed before its quorum is durable.
     ProposeEarly,
     /// A write that was committed may be committed again.
     CommitTwice,
-    /// A pin of a write whose epoch has passed is accepted.
+    /// A write can be pinned after its epoch has expired.
     PinLate,
     /// Results are forgotten while the same command may still arrive.
     ForgetEarly,
@@ -142,7 +142,7 @@ impl Commit {
         self.mutation == mutation
     }
 
-    /// `check_intent_epoch`, `check_segment`, `replace`.
+    /// Models `check_intent_epoch`, `check_segment` and `replace`.
     fn commit(&self, state: &mut State, write: usize, epoch: u8) {
         if has(state.remembered, write) && !self.is(Mutation::CommitTwice) {
             return;
@@ -164,7 +164,7 @@ impl Commit {
         }
     }
 
-    /// `orphaned_writes`: what nothing names and nothing ever will.
+    /// Models `orphaned_writes`: returns whether the write is unreferenced and can never be committed.
     fn is_orphan(&self, state: &State, write: usize, epoch: u8) -> bool {
         let is_over = epoch < state.epoch_min + u8::from(self.is(Mutation::CollectEpochMin));
         let is_pinned = has(state.pinned, write) && !self.is(Mutation::CollectPinned);
@@ -181,7 +181,7 @@ impl Commit {
             }
             Writer::Writing(epoch) => {
                 let absent = (0..DISKS).filter(|disk| !has(state.held[write], *disk));
-                // Disks are alike: the first that has no shard yet will do.
+                // Disks are symmetric, so only the first one without a shard is explored.
                 actions.extend(absent.take(1).map(|disk| Action::Append(write, disk)));
                 if state.is_readable(write, QUORUM) || self.is(Mutation::ProposeEarly) {
                     actions.push(Action::Propose(write));
@@ -213,7 +213,7 @@ impl Commit {
                 Some(epoch)
             }
         };
-        // Of a node that ended, or that the leader takes for gone.
+        // The pin's node has stopped, or the leader considers it dead.
         if has(state.pinned, write) {
             actions.push(Action::Unpin(write));
         }

@@ -1,11 +1,11 @@
-//! Models of the protocols that no test of the code can exhaust, checked over every interleaving of a small scope.
+//! Model checks of protocols that ordinary tests cannot exhaust. Every interleaving of a small scope is explored.
 //!
-//! [`commit`] is PUT, overwrite and garbage collection by intent epochs; [`slot_move`] is a slot that changes its disk
-//! under writers, with fences and a census; [`multipart`] is the end of an upload. Each step names the function it
-//! stands for; each has mutations, rules left out, of which the checker must find the consequence: a model that cannot
-//! fail shows nothing.
+//! [`commit`] covers PUT, overwrite and garbage collection by intent epochs. [`slot_move`] covers a slot that changes
+//! disks during writes, with fences and a shard audit (census). [`multipart`] covers completing and aborting an upload.
+//! Each step names the function that it models. Each model has mutations that disable one rule. The checker must find a
+//! violation for each, which shows that the model can detect errors.
 //!
-//! The log is one sequence of entries here: that Raft makes one of many nodes is openraft's to prove.
+//! The log is modeled as a single sequence of entries. The correctness of Raft is left to openraft.
 
 mod commit;
 mod multipart;
@@ -16,14 +16,14 @@ use std::hash::Hash;
 
 use stateright::{Checker, HasDiscoveries, Model};
 
-/// Whether larger scopes are asked for: `STONECROP_TEST_CASES` above 1.
+/// Returns whether `STONECROP_TEST_CASES` is above 1, which selects larger scopes.
 fn is_long_run() -> bool {
     #[expect(clippy::disallowed_methods, reason = "a longer run is asked for from outside")]
     let factor = std::env::var("STONECROP_TEST_CASES").ok().and_then(|text| text.parse::<u64>().ok());
     factor.is_some_and(|factor| 1 < factor)
 }
 
-/// Explores all states of `model`: none violates a property. Returns how many there are.
+/// Asserts that the properties hold over all states of `model`. Returns the number of states.
 fn check_holds<M>(name: &str, model: M) -> usize
 where
     M: Model + Send + Sync + 'static,
@@ -36,7 +36,7 @@ where
     checker.unique_state_count()
 }
 
-/// The property `violated` is violated in some state of `model`.
+/// Asserts that some state of `model` violates the property `violated`.
 fn check_fails<M>(name: &str, model: M, violated: &'static str)
 where
     M: Model + Send + Sync + 'static,

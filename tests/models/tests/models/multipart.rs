@@ -1,16 +1,15 @@
-//! One part of an upload is sent twice over while the upload is completed and aborted, each more than once (I1, I6,
-//! I8).
+//! Models two writes of one part that race with repeated completions and aborts of the upload (I1, I6, I8).
 //!
-//! | step | stands for |
+//! | step | implementation |
 //! |---|---|
-//! | [`Action::PutPart`] | `meta::apply::upload::put_part`, of one of two writes of the same part; may be applied twice |
-//! | [`Action::Complete`] | `meta::apply::upload::complete`, listing what one of the writes stored; may be applied twice |
+//! | [`Action::PutPart`] | `meta::apply::upload::put_part`, for one of two writes of the same part; may be applied twice |
+//! | [`Action::Complete`] | `meta::apply::upload::complete`, listing the part of one write; may be applied twice |
 //! | [`Action::Abort`] | `meta::apply::upload::abort`; may be applied twice |
-//! | [`Action::Delete`] | the object is deleted, or overwritten: its segments retire |
+//! | [`Action::Delete`] | the object is deleted or overwritten, which retires its segments |
 //! | [`Action::Free`] | `store::garbage::free_retired` |
 //!
-//! That no command arrives so late that its write was retired and freed meanwhile is an assumption about time:
-//! proposers give up within seconds, and until a segment is freed its write counts as used.
+//! The model makes one timing assumption: no command arrives after its write has been retired and freed. Proposers time
+//! out within seconds, and a write id is considered used until its segment is freed.
 
 use stateright::{Model, Property};
 
@@ -20,7 +19,7 @@ const WRITES: usize = 2;
 /// How often each command may be applied.
 const COPIES: u8 = 2;
 
-/// What names a write.
+/// The holder of the reference to a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Owner {
     Nobody,
@@ -34,13 +33,13 @@ enum Owner {
 struct State {
     is_open: bool,
     owners: [Owner; WRITES],
-    /// The result of a completion, as it is remembered: what it made the object of.
+    /// The remembered result of a completion: the write that it listed.
     result: Option<usize>,
     puts: [u8; WRITES],
     completions: [u8; WRITES],
     aborts: u8,
-    // What the properties ask.
-    /// Answers to completions.
+    // History variables for the properties.
+    /// For each write, whether a completion has returned it as the result.
     answered: [bool; WRITES],
     is_aborted: bool,
     is_deleted: bool,
@@ -57,17 +56,17 @@ enum Action {
     Free(usize),
 }
 
-/// A rule that is left out.
+/// A protocol rule to disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mutation {
     None,
-    /// `check_segment` lets a write be named twice.
+    /// `check_segment` allows a write to be referenced twice.
     UseWriteTwice,
-    /// `put_part` does not ask whether the upload is there.
+    /// `put_part` does not check that the upload exists.
     PutIntoNothing,
-    /// `complete` does not ask whether the part is the one that is listed.
+    /// `complete` does not check that the stored part is the listed one.
     CompleteUnlisted,
-    /// `abort` retires what a completion has linked.
+    /// `abort` retires the parts of a completed object.
     AbortCompleted,
     /// A retired write is freed while its command may still arrive.
     FreeEarly,

@@ -1,28 +1,28 @@
-//! One slot of a placement group changes its disk, again and again, under writers (I7, I9, I16).
+//! Models a slot of a placement group that repeatedly changes disks during writes (I7, I9, I16).
 //!
-//! | step | stands for |
+//! | step | implementation |
 //! |---|---|
-//! | [`Action::SetTable`] | the planner's plan through `cluster::tables::TableKeeper::change`; what a slot may become is `placement::Slot::may_become`, the fence `cluster::tables::fences` |
-//! | [`Action::Follow`] | a node applies the next entry of the log, and publishes the table with it |
-//! | [`Action::Begin`] | `store::shards::Shards::row`: a coordinator takes a row, however old; [`Action::Append`] is the shard it sends |
-//! | [`Action::Commit`] | `meta::apply::manifest::check_segment`: the fence decides |
-//! | [`Action::Fill`] | `store::rebuild`: a node restores a shard of a slot of its own; [`Action::Repaired`] is `meta::apply::repair_done` |
-//! | [`Action::CensusBegin`], [`Action::CensusStep`] | `store::rebuild::complete_slots`, a stripe at a time, each in the newest state the node has |
+//! | [`Action::SetTable`] | a plan applied by `cluster::tables::TableKeeper::change`; `placement::Slot::may_become` defines the transitions, and `cluster::tables::fences` the fence |
+//! | [`Action::Follow`] | a node applies the next log entry and publishes the resulting table |
+//! | [`Action::Begin`] | `store::shards::Shards::row`: a coordinator takes a row of any age; [`Action::Append`] sends its shard |
+//! | [`Action::Commit`] | `meta::apply::manifest::check_segment`, which checks the fence |
+//! | [`Action::Fill`] | `store::rebuild`: a node rebuilds a shard of one of its slots; [`Action::Repaired`] is `meta::apply::repair_done` |
+//! | [`Action::CensusBegin`], [`Action::CensusStep`] | the shard audit in `store::rebuild::complete_slots`, which checks each stripe in the node's newest state |
 //! | [`Action::Settle`] | `cluster::Cluster::settle` |
 //! | [`Action::StrayLook`], [`Action::StrayDelete`] | `store::garbage::strays`, and the deletion that follows |
 //!
-//! The shards of other slots are taken to be there: any stripe can be rebuilt. That a disk's node refuses a shard of an
-//! old epoch is left out: it saves work, and nothing here may depend on it.
+//! The shards of the other slots are assumed to exist, so any stripe can be rebuilt. The model omits that a node
+//! rejects shards of an old epoch. That check is an optimization, and safety must not depend on it.
 
 use stateright::{Model, Property};
 
 use super::{check_fails, check_holds, is_long_run};
 
-/// A disk, which is a node of its own.
+/// A disk. Each disk is on a separate node.
 type Disk = usize;
 const DISKS: usize = 3;
 
-/// What a slot is: `placement::Slot`.
+/// The state of a slot. Models `placement::Slot`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Slot {
     Stable(Disk),
@@ -68,11 +68,11 @@ enum Entry {
     },
 }
 
-/// Coordinators have one stripe each, of their own number.
+/// The state of a coordinator. Coordinator N writes stripe N.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Writer {
     Idle,
-    /// It took this row and sends the shard.
+    /// The coordinator has read this row and is sending the shard.
     Sending(Row),
     /// The shard is durable on the row's target, or missing.
     Sent {
@@ -85,7 +85,7 @@ enum Writer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Census {
     row: Row,
-    /// Stripes that were looked at.
+    /// The number of stripes audited so far.
     next: usize,
 }
 
@@ -98,11 +98,11 @@ struct State {
     held: [Vec<bool>; DISKS],
     writers: Vec<Writer>,
     census: [Option<Census>; DISKS],
-    /// A stray that a node is about to delete, and the row it saw.
+    /// A stray shard that a node is about to delete, and the row that the node saw.
     stray: Option<(Disk, usize, Row)>,
 }
 
-/// What the log amounts to.
+/// The state that results from applying the log.
 struct View {
     row: Row,
     /// `None`: not committed; otherwise whether the shard is noted as missing.
@@ -151,21 +151,21 @@ enum Action {
     StrayDelete,
 }
 
-/// A rule that is left out.
+/// A protocol rule to disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mutation {
     None,
     /// `check_segment` takes any epoch up to the newest.
     SkipFence,
-    /// `fences` keeps what was accepted before although the slot has another target.
+    /// `fences` does not advance the fence when the slot's target changes.
     KeepFence,
     /// The fence begins one epoch too early.
     FenceOffByOne,
-    /// A slot settles when its disk has what it was asked to fill, uncounted.
+    /// A slot settles without a complete shard audit.
     SettleWithoutCensus,
-    /// A census counts for a slot that is again what it was, whatever it was meanwhile.
+    /// A shard audit stays valid if the slot changes and then returns to the same value.
     SettleByValue,
-    /// A stray is deleted whatever the table has become since it was looked at.
+    /// A stray shard is deleted even if the table has changed since the check.
     DeleteByOldTable,
 }
 
@@ -192,7 +192,7 @@ impl SlotMove {
         state.log.push(Entry::Table(Row { epoch, slot, accepted_from }));
     }
 
-    /// What the planner may make of a slot.
+    /// Returns the states that the planner may move `slot` to.
     fn plans(&self, slot: Slot) -> Vec<Slot> {
         let disks = 0..self.disks;
         let moves = disks.clone().filter_map(|to| match slot {
@@ -203,7 +203,7 @@ impl SlotMove {
         moves.chain(rebuilds).collect()
     }
 
-    /// Whether a census of `row` says something about the slot as it is now.
+    /// Returns whether the shard audit is complete and still valid for the slot's current state.
     fn may_settle(&self, census: &Census, now: &Row, stripes: usize) -> bool {
         let is_counted = census.next == stripes || self.mutation == Mutation::SettleWithoutCensus;
         let is_same = census.row.slot == now.slot;
@@ -354,12 +354,12 @@ impl Model for SlotMove {
 const FENCED: &str = "a shard on a disk that lost the slot is never counted";
 const LOST: &str = "a shard that is counted is where the table says, or is being rebuilt";
 
-/// A slot that goes through any rows, under writers.
+/// Returns a model in which the slot makes arbitrary transitions during writes.
 fn moves(disks: usize, writers: usize, epochs: u8) -> SlotMove {
     SlotMove { mutation: Mutation::None, disks, writers, epochs, has_strays: false }
 }
 
-/// One writer, and a slot that goes back and forth between two disks, with the deletion of what moves leave.
+/// Returns a model with one writer, a slot that alternates between two disks, and deletion of stray shards.
 fn returns(mutation: Mutation) -> SlotMove {
     SlotMove { mutation, disks: 2, writers: 1, epochs: 5, has_strays: true }
 }

@@ -1,4 +1,4 @@
-//! The `object_store` crate, as data-lake engines written in Rust use it.
+//! Tests the server with the `object_store` crate, as Rust data lake engines use it.
 
 #![expect(clippy::unwrap_used, reason = "a test's helpers fail as its tests do")]
 
@@ -24,7 +24,7 @@ use crate::server::{ACCESS_KEY, SECRET_KEY, Server};
 const PART_SIZE: usize = 5 * 1024 * 1024;
 
 async fn connect() -> (Server, AmazonS3) {
-    // The client refuses to be made without a provider, for plain HTTP too. All but the first call find one installed.
+    // The client requires a crypto provider, even for plain HTTP. Only the first call installs it.
     drop(rustls::crypto::ring::default_provider().install_default());
     let server = Server::start().await.unwrap();
     let store = open(&server, server.bucket());

@@ -15,10 +15,10 @@ pub(crate) const ACCESS_KEY: &str = "root";
 pub(crate) const SECRET_KEY: &str = "rootsecret";
 const START_MAX: Duration = Duration::from_secs(120);
 
-/// Tests that asked for a server so far: each gets another node of a cluster and a bucket of its own.
+/// Counts the servers requested so far, so that each test gets a different node and its own bucket.
 static TESTS: AtomicUsize = AtomicUsize::new(0);
 
-/// What a test talks to.
+/// The server under test.
 pub(crate) struct Server {
     endpoint: String,
     bucket: String,
@@ -32,12 +32,12 @@ struct Process {
 }
 
 impl Server {
-    /// One of the nodes that `STONECROP_TEST_ENDPOINTS` lists with commas; without it, a new server of the binary named
-    /// by `STONECROP_BINARY`, once it accepts connections.
+    /// Picks a node from the comma-separated `STONECROP_TEST_ENDPOINTS`. If that is unset, starts the binary in
+    /// `STONECROP_BINARY` and waits until it accepts connections.
     ///
     /// # Errors
     ///
-    /// When neither variable is set, or the server does not come up within 120 s.
+    /// Fails if neither variable is set, or if the server does not start within 120 s.
     pub(crate) async fn start() -> anyhow::Result<Self> {
         let turn = TESTS.fetch_add(1, Ordering::Relaxed);
         let bucket = format!("lake-{}-{turn}", std::process::id());
@@ -68,7 +68,7 @@ impl Server {
         &self.endpoint
     }
 
-    /// The name of a bucket that no other test uses, not made yet.
+    /// Returns a bucket name that no other test uses. The bucket does not exist yet.
     pub(crate) fn bucket(&self) -> &str {
         &self.bucket
     }
@@ -76,7 +76,7 @@ impl Server {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // Already gone is as good as killed.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -97,7 +97,7 @@ impl Writer {
         indexes.retain(|state| state.index == LifecycleIndex::Complete);
         let state = self.pick(indexes)?;
         let mut entries = query::due(view, state.bucket, state.generation, 10).unwrap();
-        // Now and then one whose time has not come.
+        // Occasionally pick an entry that is not due yet.
         if !self.once_in(20) {
             entries.retain(|entry| entry.due.0 <= self.time);
         }

@@ -1,4 +1,4 @@
-//! Commands about events; and a consumer that must end with the state, whatever the history.
+//! Generates event commands, and checks that an event consumer converges to the actual state for any history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use meta::{BucketId, TreeId, View, query};
 use super::writer::{Maker, Writer};
 use crate::event_commands::{cause, rule};
 
-/// What happens of them from level 5 on, and how often.
+/// The weighted generators that apply from feature level 5.
 pub(super) const MAKERS: [(u64, Maker); 2] = [(14, Writer::change_queue), (6, Writer::caused)];
 
 const TARGET: &str = "all:webhook";
@@ -53,7 +53,7 @@ fn objects(view: &dyn View, bucket: BucketId) -> Objects {
     page.unwrap().entries.into_iter().map(entry).collect()
 }
 
-/// A state, and somebody who has listed each bucket once and knows the rest from events.
+/// A state, and a consumer that lists each bucket once and then tracks it through events.
 struct Model {
     view: MemoryView,
     stamp: LogStamp,
@@ -69,7 +69,7 @@ impl Model {
 
     fn subscribe_to_new_buckets(&mut self) {
         for query::Bucket { id, record } in query::list_buckets(&self.view, "", "", 1000).unwrap().buckets {
-            // What a shadow copies has no events.
+            // Objects that a shadow copies produce no events.
             if !record.has_consumers && record.name != super::replicas::SHADOWING {
                 assert!(self.known.insert(id, objects(&self.view, id)).is_none(), "a bucket has lost its rules");
                 let rules = vec![rule(&id.0.to_string(), TARGET), rule("never the first", TARGET)];
@@ -78,7 +78,7 @@ impl Model {
         }
     }
 
-    /// Takes the newest restore and the consumer `limit` steps further; returns whether there was anything to do.
+    /// Advances the newest restore and the consumer by `limit` steps. Returns whether there was any work.
     fn consume(&mut self, limit: u16) -> bool {
         let restore = query::unexpanded_restores(&self.view).unwrap().pop();
         restore.into_iter().for_each(|time| self.order(QueueCommand::ExpandRestore { time, limit }));

@@ -1,8 +1,8 @@
-//! Golden logs: commands of all kinds, as a release wrote them, and what it made of them.
+//! Golden logs: commands of all kinds as a release encoded them, and the results of applying them.
 //!
-//! `logs/level-N.log` has the payloads of entries (`docs/formats/raft-entries.md`), each behind its length (varint).
-//! `logs/level-N.txt` says what comes of them after every hundredth command: the hash of all effects so far, which
-//! nodes compare, and that of all answers; and at the end the hash of the state, in which those of all trees are.
+//! `logs/level-N.log` contains entry payloads (`docs/formats/raft-entries.md`), each prefixed by its length (varint).
+//! After every hundredth command, `logs/level-N.txt` records the hash of all effects so far, which nodes compare, and
+//! the hash of all replies. It ends with the state hash, which covers the hashes of all trees.
 
 mod buckets;
 mod events;
@@ -28,7 +28,7 @@ use meta_engine::{LogId, MetaConfig, MetaEngine};
 use self::writer::Writer;
 
 const COMMAND_COUNT: usize = 5000;
-/// Commands between two lines of what comes of them.
+/// Commands per line of the result file.
 const STEP: usize = 100;
 
 /// An entry of the log.
@@ -52,12 +52,12 @@ impl Entry {
     }
 }
 
-/// What comes of a log.
+/// A state machine that applies a log and records the results.
 struct Replica {
     engine: Arc<MetaEngine>,
     index: u64,
     answers: blake3::Hasher,
-    /// How many commands there were, and how many of each variant had an effect.
+    /// The number of commands applied. `successes` counts those that took effect, by variant.
     commands: usize,
     successes: BTreeMap<u8, usize>,
     report: String,
@@ -113,7 +113,7 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
 }
 
-/// Writes a log of `level`, and what comes of it.
+/// Writes the log of feature level `level` and its result file.
 fn record(level: u16) {
     block_on(async {
         let (mut replica, mut writer) = (Replica::new().await, Writer::new(level));
@@ -131,7 +131,7 @@ fn record(level: u16) {
     });
 }
 
-/// A log proves only what happens in it: each command takes effect, and most of them do.
+/// Checks the coverage of a log: every command variant must take effect, and so must most commands.
 fn check_variety(level: u16, successes: &BTreeMap<u8, usize>) {
     let rare: BTreeSet<_> = successes.iter().filter(|(_, count)| **count < 5).collect();
     let count: usize = successes.values().sum();

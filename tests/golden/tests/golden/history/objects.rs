@@ -18,7 +18,7 @@ use crate::values::texts;
 const DAY: u64 = 24 * 3_600_000;
 
 impl Writer {
-    /// An object to be, small or striped.
+    /// Returns a new object record, inline or striped.
     pub(super) fn new_object(&mut self, view: &dyn View, write_id: WriteId, is_striped: bool) -> ObjectRecord {
         let etag = Self::etag(write_id);
         if !is_striped {
@@ -188,7 +188,7 @@ impl Writer {
         })))
     }
 
-    /// A part of `size` bytes of something that is encrypted as said.
+    /// Returns a part of `size` bytes with the given encryption.
     pub(super) fn part(&mut self, view: &dyn View, size: u64, encryption: Option<&EncryptionRecord>) -> PartRecord {
         let write_id = self.write_id();
         let encrypted_size = encryption.map_or(size, |encryption| encryption.encrypted_size(size));

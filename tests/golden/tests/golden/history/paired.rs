@@ -1,4 +1,4 @@
-//! Commands about paired buckets, which the other makers write to as well.
+//! Generates commands for paired buckets. The other generators also write to these buckets.
 
 use env::UnixMillis;
 use meta::View;
@@ -8,7 +8,7 @@ use meta::record::{Binding, Hlc, VersionId, VersionName, VersionRecord};
 
 use super::writer::{Maker, Writer};
 
-/// What happens of them from level 6 on, and how often.
+/// The weighted generators that apply from feature level 6.
 pub(super) const MAKERS: [(u64, Maker); 2] = [(3, Writer::pair_bucket), (12, Writer::swap_version)];
 
 impl Writer {

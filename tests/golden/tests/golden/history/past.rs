@@ -1,4 +1,4 @@
-//! Commands about snapshots, and about what nothing names because of them.
+//! Generates commands for snapshots and for the garbage collection that follows their deletion.
 
 use meta::command::*;
 use meta::query::{self, Bucket, ChangedKey, KeySelection, NameWalk};
@@ -55,7 +55,7 @@ impl Writer {
         })
     }
 
-    /// Removes a fork with its snapshots, or one of those that such a fork has left.
+    /// Removes a fork with its snapshots, or a snapshot of a fork that was removed.
     pub(super) fn abandon_fork(&mut self, view: &dyn View) -> Option<Command> {
         let prefix = if self.once_in(2) { "fork" } else { meta::deleted::PREFIX };
         let Bucket { id: bucket, record } = self.pick(query::list_buckets(view, prefix, "", 100).unwrap().buckets)?;

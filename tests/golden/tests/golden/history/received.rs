@@ -14,10 +14,10 @@ use meta::{BucketId, Edit, LogStamp, Outcome, Refusal, TreeId, View};
 use super::writer::{Maker, Writer};
 use crate::past_commands::new_bucket;
 
-/// What happens of them from level 5 on, and how often.
+/// The weighted generators that apply from feature level 5.
 pub(super) const MAKERS: [(u64, Maker); 2] = [(2, Writer::bind_bucket), (12, Writer::receive_version)];
 
-/// Other makers leave this bucket alone.
+/// The name of the bound bucket, which the other generators do not use.
 pub(super) const BOUND: &str = "bound";
 
 impl Writer {
@@ -32,7 +32,7 @@ impl Writer {
         Some(Command::BindBucket(BindBucket { bucket, expected: record.binding, binding, undo: None }))
     }
 
-    /// Ids are even and places odd, so that they never meet.
+    /// Generates a received version. Ids are even and positions are odd, so that they never collide.
     fn receive_version(&mut self, view: &dyn View) -> Option<Command> {
         let query::Bucket { id: bucket, record } = query::bucket(view, BOUND).unwrap()?;
         let key = self.pick(vec!["a", "a\0", "b"])?.to_owned();
@@ -71,11 +71,11 @@ impl Writer {
     }
 }
 
-/// What a version should be.
+/// The expected state of a version.
 #[derive(Clone, PartialEq)]
 struct Expected {
     place: Option<Hlc>,
-    /// With its body.
+    /// The object record, including its body.
     object: Option<ObjectRecord>,
     annotation: Option<ObjectRecord>,
 }
@@ -137,7 +137,7 @@ fn check(view: &MemoryView, bucket: BucketId, model: &Model) {
     assert_eq!(unretired.collect::<BTreeSet<_>>(), records.flat_map(writes).collect());
 }
 
-/// Pages of any size find exactly the versions that differ from the tree `copy`, with their places.
+/// Checks that pages of `limit` entries return exactly the versions that differ between `sides`, with their positions.
 fn check_changes(view: &MemoryView, sides: [BucketId; 2], models: [&Model; 2], limit: usize) {
     let mut found = BTreeMap::new();
     loop {
@@ -180,7 +180,7 @@ fn versions_that_arrive_in_any_order_lie_where_the_model_has_them() {
             apply(&mut view, &command).unwrap();
             let Command::ReceiveVersion(command) = command else { unreachable!() };
             follow(&mut model, *command.clone());
-            // A replay of the one before changes nothing.
+            // Replaying the previous command must have no effect.
             last.replace(command).into_iter().for_each(|last| drop(apply(&mut view, &Command::ReceiveVersion(last))));
             check(&view, bucket, &model);
         }

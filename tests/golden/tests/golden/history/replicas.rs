@@ -7,7 +7,7 @@ use meta::{View, query};
 use super::writer::{Maker, Writer};
 use crate::past_commands::new_bucket;
 
-/// What happens of them from level 4 on, and how often.
+/// The weighted generators that apply from feature level 4.
 pub(super) const MAKERS: [(u64, Maker); 3] =
     [(8, Writer::put_replica), (3, Writer::set_shadow), (2, Writer::drain_shadow)];
 
@@ -29,7 +29,7 @@ impl Writer {
         Some(write.command(Some(Replica { modified_millis: position.millis, etag, fill })))
     }
 
-    /// One bucket is made, shadows for a while, and is removed.
+    /// Creates a bucket, gives it a shadow for a while, and deletes it.
     fn set_shadow(&mut self, view: &dyn View) -> Option<Command> {
         let Some(query::Bucket { id: bucket, record }) = query::bucket(view, SHADOWING).unwrap() else {
             return Some(Command::CreateBucket(new_bucket(SHADOWING.to_owned())));

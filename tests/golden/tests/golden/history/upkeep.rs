@@ -1,4 +1,4 @@
-//! Commands about what the store keeps for itself.
+//! Generates commands for the store's internal state.
 
 use meta::command::*;
 use meta::query;
@@ -23,7 +23,7 @@ impl Writer {
         Some(Command::AdvanceIntentEpoch(AdvanceIntentEpoch { from: Self::epoch(view) }))
     }
 
-    /// A group moves on, as when a slot gets another disk.
+    /// Advances the epoch of a placement group, as when a slot is assigned to another disk.
     pub(super) fn set_table(&mut self, view: &dyn View) -> Option<Command> {
         let based_on = query::placement_table(view).unwrap()?.version;
         let group = GroupId(u32::try_from(self.below(8)).unwrap());

@@ -9,7 +9,7 @@ use super::writer::{SHORT, Writer};
 use crate::values::texts;
 
 impl Writer {
-    /// One of all buckets, also of those that are soon deleted.
+    /// Picks any bucket, including the short-lived ones.
     fn any_bucket(&mut self, view: &dyn View) -> Bucket {
         let buckets = query::list_buckets(view, "", "", 100).unwrap().buckets;
         self.pick(buckets).expect("some are made first")
@@ -92,7 +92,7 @@ impl Writer {
         Some(Command::DrainUploads(DrainUploads { bucket, limit: 2 }))
     }
 
-    /// One that holds uploads at most. The more it has, the likelier is something to drain.
+    /// Deletes a short-lived bucket, which contains only uploads. More uploads make a drain more likely.
     pub(super) fn delete_bucket(&mut self, view: &dyn View) -> Option<Command> {
         let mut buckets = query::list_buckets(view, "", "", 100).unwrap().buckets;
         buckets.retain(|bucket| bucket.record.name.starts_with(SHORT));

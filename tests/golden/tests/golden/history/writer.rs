@@ -1,4 +1,4 @@
-//! Chooses the commands of a log, so that they meet each other's objects.
+//! Generates the commands of a log so that they operate on each other's objects.
 
 use env::{Entropy, SeededEntropy, UnixMillis};
 use meta::command::{CreateBucket, RaiseLevel, SetTable};
@@ -14,13 +14,13 @@ use super::Entry;
 const GROUP_COUNT: u32 = 8;
 const SHARD_SIZE: u32 = 1 << 20;
 const KEY_COUNT: u64 = 30;
-/// The beginning of the names of buckets that are soon deleted.
+/// The name prefix of short-lived buckets.
 pub(super) const SHORT: &str = "short-";
 
-/// Makes one command of a kind, if the state has something for it to act on.
+/// Generates one command of a kind. Returns `None` if the state has no suitable target.
 pub(super) type Maker = fn(&mut Writer, &dyn View) -> Option<Command>;
 
-/// What happens, and how often.
+/// The command generators and their weights.
 const MAKERS: [(u64, Maker); 34] = [
     (1, Writer::create_short_bucket),
     (2, Writer::delete_bucket),
@@ -58,7 +58,7 @@ const MAKERS: [(u64, Maker); 34] = [
     (9, Writer::expire),
 ];
 
-/// What happens besides from level 3 on.
+/// Additional generators from feature level 3.
 const MAKERS_OF_LEVEL_3: [(u64, Maker); 11] = [
     (2, Writer::set_snapshot),
     (2, Writer::restore),
@@ -73,10 +73,10 @@ const MAKERS_OF_LEVEL_3: [(u64, Maker); 11] = [
     (1, Writer::gather_manifests),
 ];
 
-/// And from level 4 on.
+/// Additional generators from feature level 4.
 const MAKERS_OF_LEVEL_4: [(u64, Maker); 2] = [(4, Writer::copy_part), (10, Writer::abandon_fork)];
 
-/// Chooses commands. Everything follows from the level.
+/// A deterministic command generator, seeded by the feature level.
 pub(super) struct Writer {
     level: u16,
     dice: SeededEntropy,
@@ -100,7 +100,7 @@ impl Writer {
             0 => self.below(12 * 3_600_000),
             _ => self.below(3000),
         };
-        // Clocks differ, and some are wrong for a while.
+        // Simulate clock skew and temporarily wrong clocks.
         let time = match self.below(200) {
             0 => self.time + 3_600_000,
             1..10 => self.time - 2000,
@@ -159,7 +159,7 @@ impl Writer {
         u64::from_le_bytes(bytes) % bound
     }
 
-    /// Whether something happens that does so once in `period` times.
+    /// Returns true with probability 1 / `period`.
     pub(super) fn once_in(&mut self, period: u64) -> bool {
         self.below(period) == 0
     }
@@ -169,14 +169,14 @@ impl Writer {
         if count == 0 { None } else { Some(choices.swap_remove(usize::try_from(self.below(count)).unwrap())) }
     }
 
-    /// A bucket that is there to stay.
+    /// Picks a bucket that is neither short-lived nor bound.
     pub(super) fn bucket(&mut self, view: &dyn View) -> Bucket {
         let mut buckets = query::list_buckets(view, "", "", 100).unwrap().buckets;
         buckets.retain(|bucket| !bucket.record.name.starts_with(SHORT) && bucket.record.name != super::received::BOUND);
         self.pick(buckets).expect("some are made first")
     }
 
-    /// One that never had versions.
+    /// Picks a bucket that has never been versioned.
     pub(super) fn plain_bucket(&mut self, view: &dyn View) -> Bucket {
         let name = if self.once_in(2) { "plain" } else { "simple" };
         query::bucket(view, name).unwrap().expect("made first")
@@ -203,7 +203,7 @@ impl Writer {
         WriteId(u128::from(self.time) << 80 | u128::from(self.below(1 << 32)))
     }
 
-    /// A tag of something that has this identity.
+    /// Derives an ETag from a write id.
     pub(super) fn etag(write: WriteId) -> Etag {
         Etag::Md5((write.0 >> 80 ^ write.0 << 96).to_be_bytes())
     }
@@ -212,7 +212,7 @@ impl Writer {
         query::intent_epochs(view).unwrap().0
     }
 
-    /// Where `size` bytes lie. Now and then a shard is missing or elsewhere.
+    /// Returns a segment of `size` bytes. Occasionally a shard is missing or handed off.
     pub(super) fn segment(&mut self, view: &dyn View, write_id: WriteId, size: u64) -> Segment {
         let (data, parity) = (4, 2);
         let stripes = size.div_ceil(u64::from(SHARD_SIZE) * u64::from(data));
