@@ -1,10 +1,10 @@
-# Builds and runs Stonecrop. Mount one volume per disk at /data/1 to /data/16; docker-compose.yml has a cluster.
+# Builds and runs Stonecrop. Mount one volume per disk at /data/1 to /data/16. docker-compose.yml defines a cluster.
 #   docker build -t stonecrop .
 #   docker run -p 9000:9000 -v disk1:/data/1 -v disk2:/data/2 stonecrop /data/1 /data/2
-# Or mount one at /data, and say `server /data`, as containers of MinIO do.
+# Alternatively, mount one volume at /data and pass `server /data`, as with the MinIO image.
 ARG BASE=debian:bookworm-slim
 
-# scripts/package has a binary already, and leaves this stage out.
+# scripts/package uses a prebuilt binary and omits this stage.
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
@@ -12,9 +12,9 @@ RUN cargo build --release --locked --package stonecrop
 RUN scripts/third-party-notices > THIRD-PARTY-NOTICES
 
 FROM $BASE
-# curl is what health checks of compose files call.
+# Health checks in compose files call curl.
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/* /var/cache/apt/*
-# A new volume takes its owner from the directory that it is mounted on. Aliases are kept at home, whoever the user is.
+# A new volume inherits the owner of its mount point. The home directory stores aliases and is writable by any user.
 RUN useradd --system --uid 10001 stonecrop \
     && install -d -o stonecrop /data $(seq -f /data/%g 16) $(seq -f /data%g 4) /export \
     && install -d -m 1777 /home/stonecrop \
@@ -24,7 +24,7 @@ COPY --from=build /source/target/release/stonecrop /usr/local/bin/stonecrop
 COPY LICENSE /usr/share/licenses/stonecrop/
 COPY --from=build /source/THIRD-PARTY-NOTICES /usr/share/licenses/stonecrop/
 USER stonecrop
-# /dev/shm can be written to where the root file system cannot.
+# /dev/shm is writable even if the root file system is read-only.
 ENV HOME=/home/stonecrop STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001 STONECROP_URL_FILE=/dev/shm/stonecrop.url
 EXPOSE 9000 9001 9002
 STOPSIGNAL SIGTERM

@@ -1,16 +1,16 @@
-# Four nodes of four disks each on one machine, 8+4, to try a cluster out: all volumes lie on one file system here. On
-# machines of their own give each disk a file system, and each node an address that the others reach.
+# A trial cluster on one machine: four nodes with four disks each, erasure-coded 8+4. All volumes share one file system.
+# On separate machines, give each disk its own file system and each node an address that the other nodes can reach.
 #
 #   docker build -t stonecrop .
 #   STONECROP_SECRET_KEY=a-secret-of-your-own docker-compose up -d
 #
-# S3 is at http://127.0.0.1:9101 to 9104 (access key root), the admin addresses at 9201 to 9204.
+# The S3 API is at http://127.0.0.1:9101 to 9104 (access key root). The admin addresses use ports 9201 to 9204.
 version: "3.7"
 
 x-node: &node
   image: stonecrop
   restart: unless-stopped
-  # All nodes have one command: the root secret admits them to the cluster.
+  # All nodes run the same command. They join the cluster by authenticating with the root secret.
   command: --erasure 8+4 http://node{1...4}:9000/data/{1...4}
   environment:
     STONECROP_ACCESS_KEY: root

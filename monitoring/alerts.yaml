@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: name this file in `rule_files`. What each metric says is in docs/reference/metrics.md.
+# Prometheus alert rules. Add this file to `rule_files`. docs/reference/metrics.md describes the metrics.
 groups:
   - name: stonecrop
     rules:
@@ -8,59 +8,59 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Some objects cannot be read
-          description: "`stonecrop admin info` says what is missing."
+          description: "`stonecrop admin info` lists the missing disks and nodes."
       - alert: StonecropWritesFail
         expr: max by (job) (stonecrop_verdict) == 3
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Objects over 16 KiB are refused
-          description: "`stonecrop admin info` says what is missing."
+          summary: Writes of objects over 16 KiB fail
+          description: "`stonecrop admin info` lists the missing disks and nodes."
       - alert: StonecropAtRisk
         expr: max by (job) (stonecrop_verdict) == 2 and max by (job) (stonecrop_disks_in_service) > 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: The next disk that fails takes objects along
-          description: "Replace what has failed: `stonecrop admin info` names it, and `stonecrop admin heal status` tells how far repair is."
+          summary: One more disk failure will lose objects
+          description: "Replace the failed disks or nodes that `stonecrop admin info` lists. `stonecrop admin heal status` shows the repair progress."
       - alert: StonecropDegraded
         expr: max by (job) (stonecrop_verdict) == 1
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: Something has been missing or failing for half an hour
-          description: "`stonecrop admin info` names it."
+          summary: The cluster has been degraded for 30 minutes
+          description: "`stonecrop admin info` shows the cause."
       - alert: StonecropWarnings
         expr: max by (job) (stonecrop_warnings) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: Replication or a notification target fails, or a backup is overdue
-          description: "`stonecrop admin info` names it."
+          description: "`stonecrop admin info` shows the cause."
       - alert: StonecropNodeDown
         expr: max by (job) (stonecrop_nodes_out_of_service) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} nodes do not answer"
+          summary: "{{ $value }} nodes are not responding"
       - alert: StonecropShardsLost
         expr: sum by (job) (stonecrop_shards_lost) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} shards are missing, and not restored yet"
-          description: "`stonecrop admin heal status` tells whether repair goes on."
+          summary: "{{ $value }} shards are missing and not yet rebuilt"
+          description: "`stonecrop admin heal status` shows the repair progress."
       - alert: StonecropScrubFindings
         expr: increase(stonecrop_scrub_findings_total[1d]) > 10
         labels: {severity: warning}
         annotations:
-          summary: "Disks of {{ $labels.instance }} return damaged data"
-          description: "`stonecrop admin scrub status` names the disk. What was damaged is restored; the disk may be about to fail."
+          summary: "Disks of {{ $labels.instance }} return corrupt data"
+          description: "`stonecrop admin scrub status` identifies the disk. Corrupt shards are repaired automatically, but the disk may be about to fail."
       - alert: StonecropScrubOverdue
         expr: time() - stonecrop_scrub_completed_seconds > 30 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "A disk of {{ $labels.instance }} has not been reread for a month"
+          summary: "A disk of {{ $labels.instance }} has not been scrubbed for 30 days"
       - alert: StonecropAlmostFull
         expr: >-
           max by (job) (stonecrop_capacity_available_bytes)
@@ -68,14 +68,14 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Less than a tenth of the space for objects is free
+          summary: Less than 10% of the object capacity is free
           description: Add disks or nodes before new objects are refused.
       - alert: StonecropBucketAlmostFull
         expr: max by (job, bucket) (stonecrop_bucket_bytes) / max by (job, bucket) (stonecrop_bucket_quota_bytes) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Bucket {{ $labels.bucket }} has reached nine tenths of its quota"
+          summary: "Bucket {{ $labels.bucket }} uses more than 90% of its quota"
       - alert: StonecropRequestsFail
         expr: >-
           sum by (job) (rate(stonecrop_s3_requests_total{status=~"5.."}[5m]))
@@ -83,7 +83,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: More than one request of a hundred fails
+          summary: More than 1% of S3 requests fail
       - alert: StonecropCertificateExpires
         expr: stonecrop_certificate_expires_seconds - time() < 7 * 86400
         labels: {severity: warning}
@@ -100,12 +100,12 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} may hardly open more files and sockets"
+          summary: "{{ $labels.instance }} uses more than 90% of its file descriptor limit"
       - alert: StonecropNotificationsWait
         expr: stonecrop_notify_lag_seconds > 900
         labels: {severity: warning}
         annotations:
-          summary: "Events wait for {{ $labels.target }}: see stonecrop admin notify status"
+          summary: "Event delivery to {{ $labels.target }} is more than 15 minutes behind: see stonecrop admin notify status"
       - alert: StonecropAuditEventsDropped
         expr: increase(stonecrop_audit_events_total{outcome="dropped"}[10m]) > 0
         labels: {severity: warning}

@@ -1,4 +1,4 @@
-# For scripts/package, which has the files ready.
+# Used by scripts/package, which stages the files.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none

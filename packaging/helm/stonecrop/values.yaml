@@ -1,4 +1,4 @@
-# Values have the names of MinIO's chart. Those of its values that are not here are named after the installation.
+# Value names follow MinIO's chart. The installation notes list any values that this chart ignores.
 
 nameOverride: ""
 fullnameOverride: ""
@@ -10,32 +10,33 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# distributed, or standalone for one pod.
+# Either distributed, or standalone for a single pod.
 mode: distributed
-# May be raised at any time. Before lowering it, run `stonecrop admin node remove`.
+# Number of pods. It can be increased at any time. Before decreasing it, run `stonecrop admin node remove`.
 replicas: 4
-# Volumes of each pod, and the redundancy as k+m (by the number of volumes if empty). Both are fixed at the installation.
+# Volumes per pod, and the erasure profile as k+m (if empty, derived from the number of volumes). Neither can be changed
+# after installation.
 drivesPerNode: 1
 erasure: ""
 
-# Generated if empty, and kept across upgrades. Set them, or existingSecret, where the chart is rendered without a cluster
-# (helm template, Argo CD): a store does not start with another secret.
+# Root credentials. If empty, they are generated and kept across upgrades. Set them, or existingSecret, if the chart is
+# rendered without cluster access (helm template, Argo CD): a store does not start with a different secret.
 rootUser: ""
 rootPassword: ""
-# A secret with the keys rootUser and rootPassword.
+# Name of an existing Secret with the keys rootUser and rootPassword.
 existingSecret: ""
 
 mountPath: /export
 persistence:
   enabled: true
-  # Of each volume. Raise it to expand them, if the storage class allows that.
+  # Size of each volume. Increase it to expand the volumes, if the storage class supports expansion.
   size: 500Gi
-  # The size at the installation: needed to raise it where the chart is rendered without a cluster.
+  # Size at installation. Required to increase the size if the chart is rendered without cluster access.
   initialSize: ""
   storageClass: ""  # "-" for none
   accessMode: ReadWriteOnce
   annotations: {}
-  # For mode standalone with one drive.
+  # Name of an existing claim. Requires mode standalone with one drive.
   existingClaim: ""
   subPath: ""
 
@@ -50,7 +51,7 @@ service:
   port: 9000
   nodePort: 32000
   annotations: {}
-# The console, metrics and the admin API.
+# Service for the console, the metrics and the admin API.
 consoleService:
   type: ClusterIP
   port: 9001
@@ -64,7 +65,7 @@ ingress:
   hosts: []
   tls: []
 
-# Each is made once. Later changes of an entry do not count.
+# Each bucket, user and policy is created once. Later changes to an entry are ignored.
 # - {name: photos, policy: download, versioning: true, objectlocking: false}
 buckets: []
 # - {accessKey: ann, secretKey: a-secret-of-her-own, policy: readwrite}
@@ -72,14 +73,14 @@ users: []
 # - {name: photographers, statements: [{actions: ["s3:*"], resources: ["arn:aws:s3:::photos/*"]}]}
 policies: []
 
-# Settings of the server, such as STONECROP_REGION.
+# Environment variables of the server, such as STONECROP_REGION.
 environment: {}
 extraArgs: []
 extraVolumes: []
 extraVolumeMounts: []
 extraContainers: []
 
-# How long a pod that is told to stop waits until the others can do without it.
+# Maximum time that a terminating pod waits until it can stop without affecting availability.
 safeToStopSeconds: 120
 podDisruptionBudget:
   enabled: true

@@ -13,7 +13,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- eq .Values.mode "standalone" | ternary 1 (int .Values.replicas) -}}
 {{- end -}}
 
-{{/* Of a claim; takes persistence and size. */}}
+{{/* Renders the spec of a volume claim. Takes a dict with persistence and size. */}}
 {{- define "stonecrop.claim" -}}
 accessModes: [{{ .persistence.accessMode }}]
 {{- with .persistence.storageClass }}
@@ -24,7 +24,7 @@ resources:
     storage: {{ .size | quote }}
 {{- end -}}
 
-{{/* Buckets, users and policies as the file of --provision. */}}
+{{/* Renders the buckets, users and policies as the --provision file. */}}
 {{- define "stonecrop.plan" -}}
 {{- $buckets := list }}{{ $users := list }}{{ $policies := list }}
 {{- range .Values.buckets }}

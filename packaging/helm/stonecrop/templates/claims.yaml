@@ -1,5 +1,5 @@
-{{- /* The claim templates of a StatefulSet cannot be changed. So that volumes can grow, the chart makes the claims itself,
-under the names that the StatefulSet looks for. */}}
+{{- /* The claim templates of a StatefulSet cannot be changed. To allow volume expansion, the chart creates the claims itself,
+under the names that the StatefulSet expects. */}}
 {{- $name := include "stonecrop.name" . }}
 {{- if and .Values.persistence.enabled (not .Values.persistence.existingClaim) }}
 {{- range $pod := include "stonecrop.replicas" . | int | until }}

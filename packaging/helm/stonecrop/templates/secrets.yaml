@@ -7,7 +7,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "stonecrop.labels" $ | nindent 4 }}
   annotations:
-    # The volumes outlive the release, and need it.
+    # The volumes outlive the release and require this secret.
     helm.sh/resource-policy: keep
 data:
   {{- range $key, $length := dict "rootUser" 20 "rootPassword" 40 }}

@@ -6,7 +6,7 @@ metadata:
   labels: {{- include "stonecrop.labels" $ | nindent 4 }}
 spec:
   clusterIP: None
-  # Nodes become ready by finding each other.
+  # Nodes must discover each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {{- include "stonecrop.labels" . | nindent 4 }}
   ports:
@@ -22,7 +22,7 @@ metadata:
 spec:
   {{- pick $service "type" "clusterIP" "externalIPs" "loadBalancerIP" "loadBalancerSourceRanges" | toYaml | nindent 2 }}
   {{- if eq $port "admin" }}
-  # A session of the console is known to one node.
+  # A console session exists only on the node that created it.
   sessionAffinity: ClientIP
   {{- end }}
   selector: {{- include "stonecrop.labels" $ | nindent 4 }}

@@ -16,7 +16,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-svc
   replicas: {{ $replicas }}
-  # No node is ready before the others are there.
+  # A node cannot become ready until its peers have started.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "stonecrop.labels" . | nindent 6 }}
@@ -102,7 +102,7 @@ spec:
                   - sh
                   - -c
                   {{- if .Values.tls.enabled }}
-                  # The certificate is not for this address, and `stonecrop admin` always checks it.
+                  # The certificate does not cover this address, and `stonecrop admin` always verifies it.
                   - until curl -fsk 'https://127.0.0.1:9000/-/health/cluster?maintenance=true'; do sleep 2; done
                   {{- else }}
                   - until stonecrop admin --region "${STONECROP_REGION:-${MINIO_REGION:-us-east-1}}" safe-to-stop; do sleep 2; done
@@ -149,7 +149,7 @@ spec:
   {{- range dig "spec" "volumeClaimTemplates" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
   {{- $size = .spec.resources.requests.storage }}
   {{- end }}
-  # Used only when a claim was deleted. The next upgrade adopts the new one, and gives it its size.
+  # Used only if a claim was deleted. The next upgrade adopts the new claim and resizes it.
   volumeClaimTemplates:
     {{- range until $drives }}
     - metadata:
