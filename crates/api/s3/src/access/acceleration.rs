@@ -11,13 +11,11 @@ use crate::operation::Operation;
 ///
 /// `InvalidRequest`.
 pub(super) fn check(operation: Operation, configured: Option<Acceleration>) -> Result<()> {
-    let message = match (operation, configured) {
-        (Operation::ListBuckets | Operation::CreateBucket | Operation::DeleteBucket, _) => {
-            "S3 Transfer Acceleration does not support this operation"
-        }
-        (_, Some(Acceleration::Enabled)) => return Ok(()),
-        (_, Some(Acceleration::Suspended)) => "S3 Transfer Acceleration is disabled on this bucket",
-        (_, None) => "S3 Transfer Acceleration is not configured on this bucket",
+    let message = match configured {
+        _ if !operation.supports_acceleration() => "S3 Transfer Acceleration does not support this operation",
+        Some(Acceleration::Enabled) => return Ok(()),
+        Some(Acceleration::Suspended) => "S3 Transfer Acceleration is disabled on this bucket",
+        None => "S3 Transfer Acceleration is not configured on this bucket",
     };
     Err(Error::with_message(ErrorCode::InvalidRequest, message))
 }

@@ -15,18 +15,17 @@ const HEADER_ACTIONS: [(&str, Action); 3] = [
 
 /// Returns the actions that `request` needs in addition to that of its operation.
 pub(super) fn more_actions(request: &Request) -> Vec<Action> {
-    match request.operation {
-        Operation::PutObject | Operation::CopyObject | Operation::CreateMultipartUpload => {
-            let named = HEADER_ACTIONS.iter().filter(|(name, _)| request.headers.contains_key(*name));
-            // The account that owns the bucket may set an ACL on a new object. Other accounts need `s3:PutObjectAcl`.
-            let own = request.caller.account.canonical_id() != request.access().bucket.owner;
-            let shares = acl::is_requested(&request.headers) && !own;
-            named.map(|(_, action)| *action).chain(shares.then_some(Action::PutObjectAcl)).collect()
-        }
-        Operation::GetObjectAttributes if request.query.has("versionId") => vec![Action::GetObjectVersion],
-        Operation::GetObjectAttributes => vec![Action::GetObject],
-        _ => Vec::new(),
+    if request.operation == Operation::GetObjectAttributes {
+        return vec![if request.query.has("versionId") { Action::GetObjectVersion } else { Action::GetObject }];
     }
+    if !request.operation.has_header_actions() {
+        return Vec::new();
+    }
+    let named = HEADER_ACTIONS.iter().filter(|(name, _)| request.headers.contains_key(*name));
+    // The account that owns the bucket may set an ACL on a new object. Other accounts need `s3:PutObjectAcl`.
+    let own = request.caller.account.canonical_id() != request.access().bucket.owner;
+    let shares = acl::is_requested(&request.headers) && !own;
+    named.map(|(_, action)| *action).chain(shares.then_some(Action::PutObjectAcl)).collect()
 }
 
 /// Returns the additional actions that the headers and tags of a CreateBucket need. These are the actions that would be

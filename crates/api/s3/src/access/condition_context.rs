@@ -114,14 +114,6 @@ impl ConditionContext<'_> {
         let given = self.request.bucket_tags.as_ref();
         given.map_or(Values::Missing, |tags| Values::Many(tags.keys().map(|name| text(name)).collect()))
     }
-
-    fn creates_object(&self) -> Option<bool> {
-        match self.request.operation {
-            Operation::PutObject | Operation::CopyObject | Operation::CompleteMultipartUpload => Some(true),
-            Operation::CreateMultipartUpload | Operation::UploadPart | Operation::UploadPartCopy => Some(false),
-            _ => None,
-        }
-    }
 }
 
 /// Returns the value of the tag `name`, ignoring case, because condition keys are case-insensitive.
@@ -163,7 +155,8 @@ impl Context for ConditionContext<'_> {
             Key::CopySource => owned(self.copy_source()),
             Key::AuthType | Key::SignatureVersion | Key::SignatureAge => self.by_proof(key),
             Key::ObjectCreationOperation => {
-                self.creates_object().map_or(Values::Missing, |creates| Values::One(Value::Flag(creates)))
+                let creates = self.request.operation.creates_object();
+                creates.map_or(Values::Missing, |creates| Values::One(Value::Flag(creates)))
             }
             Key::ObjectLockRemainingRetentionDays => number(self.retention_days()),
             Key::RequestObjectTag(name) => tag_of(&self.new_tags(), name),

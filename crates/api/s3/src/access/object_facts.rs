@@ -12,7 +12,7 @@ use super::snapshot::{self, Today};
 use super::{BucketAccess, more_actions};
 use crate::error::Result;
 use crate::frontend::Frontend;
-use crate::operation::{Operation, upload_id};
+use crate::operation::upload_id;
 use crate::request::Request;
 
 /// The attributes of an object that authorization depends on.
@@ -33,7 +33,7 @@ impl ObjectFacts {
 impl Frontend {
     /// Returns the ACL and tags of the requested object, if authorization can depend on them.
     pub(super) async fn object_facts(&self, request: &mut Request, action: Action) -> Result<Option<ObjectFacts>> {
-        if matches!(request.operation, Operation::AbortMultipartUpload | Operation::ListParts) {
+        if request.operation.needs_upload() {
             return self.upload_facts(request).await;
         }
         if !request.operation.needs_object() {

@@ -11,7 +11,7 @@ use s3_wire::uri;
 use super::request_context::LoggedBucket;
 use super::{AccessLog, RequestHead};
 use crate::observer::LoggedObject;
-use crate::operation::Operation;
+use crate::operation::{LogName, Operation};
 use crate::remote::TlsSession;
 use crate::target::Target;
 
@@ -89,86 +89,12 @@ fn operation_name(log: &AccessLog, operation: Option<Operation>) -> Cow<'static,
     if log.is_website {
         return format!("WEBSITE.{method}.OBJECT").into();
     }
-    match operation {
+    match operation.map(Operation::log_name) {
         None if *method == Method::OPTIONS => "REST.OPTIONS.PREFLIGHT".into(),
-        Some(Operation::CopyObject) => "REST.COPY.OBJECT".into(),
-        Some(Operation::UploadPartCopy) => "REST.COPY.PART".into(),
-        operation => format!("REST.{method}.{}", operation.and_then(resource).unwrap_or(by_target)).into(),
+        None | Some(LogName::Target) => format!("REST.{method}.{by_target}").into(),
+        Some(LogName::Resource(resource)) => format!("REST.{method}.{resource}").into(),
+        Some(LogName::Fixed(name)) => name.into(),
     }
-}
-
-/// Returns AWS's name for the operation's resource type, or `None` if it addresses a whole bucket or object.
-fn resource(operation: Operation) -> Option<&'static str> {
-    use Operation as O;
-    Some(match operation {
-        O::GetBucketLocation => "LOCATION",
-        O::GetBucketVersioning | O::PutBucketVersioning => "VERSIONING",
-        O::GetBucketPolicy | O::PutBucketPolicy | O::DeleteBucketPolicy => "BUCKETPOLICY",
-        O::GetBucketPolicyStatus => "POLICY_STATUS",
-        O::GetPublicAccessBlock | O::PutPublicAccessBlock | O::DeletePublicAccessBlock => "PUBLIC_ACCESS_BLOCK",
-        O::GetBucketOwnershipControls | O::PutBucketOwnershipControls | O::DeleteBucketOwnershipControls => {
-            "OWNERSHIP_CONTROLS"
-        }
-        O::GetBucketTagging | O::PutBucketTagging | O::DeleteBucketTagging => "TAGGING",
-        O::ListTagsForResource | O::TagResource | O::UntagResource => "TAGGING",
-        O::GetBucketCors | O::PutBucketCors | O::DeleteBucketCors => "CORS",
-        O::GetBucketRequestPayment | O::PutBucketRequestPayment => "REQUEST_PAYMENT",
-        O::GetBucketWebsite | O::PutBucketWebsite | O::DeleteBucketWebsite => "WEBSITE",
-        O::GetBucketAccelerateConfiguration | O::PutBucketAccelerateConfiguration => "ACCELERATE",
-        O::GetBucketAbac | O::PutBucketAbac => "ABAC",
-        O::GetBucketDefaultStorageClass | O::PutBucketDefaultStorageClass => "DEFAULT_STORAGE_CLASS",
-        O::RestoreObject => "RESTORE",
-        O::ListBucketAnalyticsConfigurations => "ANALYTICS",
-        O::GetBucketEncryption | O::PutBucketEncryption | O::DeleteBucketEncryption => "ENCRYPTION",
-        O::ListBucketIntelligentTieringConfigurations => "INTELLIGENT_TIERING",
-        O::ListBucketInventoryConfigurations
-        | O::GetBucketInventoryConfiguration
-        | O::PutBucketInventoryConfiguration
-        | O::DeleteBucketInventoryConfiguration => "INVENTORY",
-        O::GetBucketLifecycleConfiguration | O::PutBucketLifecycleConfiguration | O::DeleteBucketLifecycle => {
-            "LIFECYCLE"
-        }
-        O::GetBucketLogging | O::PutBucketLogging => "LOGGING_STATUS",
-        O::ListBucketMetricsConfigurations => "METRICS",
-        O::GetBucketNotificationConfiguration | O::PutBucketNotificationConfiguration => "NOTIFICATION",
-        O::GetObjectLockConfiguration | O::PutObjectLockConfiguration => "OBJECT_LOCK_CONFIGURATION",
-        O::GetBucketReplication | O::PutBucketReplication | O::DeleteBucketReplication => "REPLICATION",
-        O::GetReplicationStatus | O::ChangeReplication => "REPLICATION",
-        O::ListSites | O::ChangeSite | O::GreetPeer | O::AskCluster => "SITES",
-        O::ExportBucket => "BUCKET_EXPORT",
-        O::ReceiveReplica | O::ReceiveVersion => "REPLICA",
-        O::GetBucketAcl | O::PutBucketAcl | O::GetObjectAcl | O::PutObjectAcl => "ACL",
-        O::ListObjectVersions => "BUCKETVERSIONS",
-        O::SelectObjectContent => "SELECT",
-        O::GetObjectAttributes => "OBJECT_ATTRIBUTES",
-        O::GetObjectTagging | O::PutObjectTagging | O::DeleteObjectTagging => "OBJECT_TAGGING",
-        O::GetObjectAnnotation | O::PutObjectAnnotation | O::DeleteObjectAnnotation => "OBJECT_ANNOTATION",
-        O::ListObjectAnnotations => "OBJECT_ANNOTATIONS",
-        O::GetObjectRetention | O::PutObjectRetention => "OBJECT_LOCK_RETENTION",
-        O::GetObjectLegalHold | O::PutObjectLegalHold => "OBJECT_LOCK_LEGALHOLD",
-        O::UpdateObjectEncryption => "OBJECT_ENCRYPTION",
-        O::DeleteObjects => "MULTI_OBJECT_DELETE",
-        O::CreateMultipartUpload | O::ListMultipartUploads => "UPLOADS",
-        O::AbortMultipartUpload | O::CompleteMultipartUpload | O::ListParts => "UPLOAD",
-        O::UploadPart | O::GetPart => "PART",
-        O::ListSnapshots | O::CreateSnapshot => "SNAPSHOTS",
-        O::LockSnapshot => "SNAPSHOT_LOCK",
-        O::PutSnapshotExpiry => "SNAPSHOT_EXPIRY",
-        O::PutSnapshotSchedule => "SNAPSHOT_SCHEDULE",
-        O::RestoreBucket => "BUCKET_RESTORE",
-        O::ForkBucket => "BUCKET_FORK",
-        O::RemoveBucket => "BUCKET_REMOVE",
-        O::ReadChanges => "BUCKET_CHANGES",
-        O::DiffBucket => "BUCKET_DIFF",
-        O::MergeBucket => "BUCKET_MERGE",
-        O::ListKeyUsage => "KEY_USAGE",
-        O::ListBuckets | O::CreateBucket | O::HeadBucket | O::DeleteBucket | O::ListObjects | O::ListObjectsV2 => {
-            return None;
-        }
-        O::GetObject | O::HeadObject | O::PutObject | O::RenameObject | O::DeleteObject => return None,
-        // `operation_name` handles these.
-        O::CopyObject | O::UploadPartCopy => return None,
-    })
 }
 
 /// Formats `entry` as a line for the access log of `bucket`, without the newline.
@@ -303,12 +229,12 @@ mod tests {
     #[test]
     fn what_is_asked_has_the_names_of_aws() {
         for (operation, expected) in [
-            (Operation::GetObject, None),
-            (Operation::GetBucketLogging, Some("LOGGING_STATUS")),
-            (Operation::ListObjectVersions, Some("BUCKETVERSIONS")),
-            (Operation::CompleteMultipartUpload, Some("UPLOAD")),
+            (Operation::GetObject, LogName::Target),
+            (Operation::GetBucketLogging, LogName::Resource("LOGGING_STATUS")),
+            (Operation::ListObjectVersions, LogName::Resource("BUCKETVERSIONS")),
+            (Operation::CompleteMultipartUpload, LogName::Resource("UPLOAD")),
         ] {
-            assert_eq!(resource(operation), expected, "{operation:?}");
+            assert_eq!(operation.log_name(), expected, "{operation:?}");
         }
     }
 }

@@ -19,7 +19,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use http_body::{Body as _, Frame, SizeHint};
 use iam::AccessKey;
 use s3_wire::uri::Query;
-use store::events::{Cause, Requester, Transfer};
+use store::events::{Cause, Requester};
 
 use crate::body::Received;
 use crate::bucket_logs::BucketLogs;
@@ -175,11 +175,7 @@ impl AccessLog {
 
     /// Returns the request details for event notifications.
     pub(crate) fn cause(&self, operation: Operation) -> Cause {
-        let transfer = match operation {
-            Operation::CopyObject | Operation::UploadPartCopy => Transfer::Copy,
-            Operation::PutObject if self.head.method == http::Method::POST => Transfer::Form,
-            _ => Transfer::Body,
-        };
+        let transfer = operation.transfer(&self.head.method);
         let principal = self.access_key.as_deref().unwrap_or("Anonymous").to_owned();
         let address = self.head.remote.address.map(|address| address.to_string()).unwrap_or_default();
         Cause { requester: Requester { principal, address, request_id: self.head.id.clone() }, transfer }

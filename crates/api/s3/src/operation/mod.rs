@@ -26,6 +26,7 @@ mod object_attributes;
 mod object_encryption;
 mod object_lock;
 mod preflight;
+mod properties;
 mod put_object;
 mod rename_object;
 mod replication;
@@ -50,6 +51,7 @@ use crate::response::Response;
 
 pub(crate) use choice::Call;
 pub(crate) use preflight::{preflight, write as write_allowed};
+pub(crate) use properties::LogName;
 pub(crate) use upload::upload_id;
 
 /// Declares [`Operation`] with the handler and the required IAM action of each variant. `or` introduces a different
@@ -211,67 +213,6 @@ operations! {
     RestoreBucket => changes::restore_bucket, RestoreBucket;
     MergeBucket => changes::merge_bucket, MergeBucket;
     ListKeyUsage => key_usage::list_key_usage, GetEncryptionConfiguration;
-}
-
-impl Operation {
-    /// Returns whether the operation reads the data or attributes of an object.
-    pub(crate) fn reads_object(self) -> bool {
-        matches!(
-            self,
-            Self::GetObject
-                | Self::HeadObject
-                | Self::SelectObjectContent
-                | Self::GetObjectAttributes
-                | Self::GetObjectAcl
-                | Self::GetObjectTagging
-                | Self::GetObjectRetention
-                | Self::GetObjectLegalHold
-                | Self::GetObjectAnnotation
-                | Self::ListObjectAnnotations
-        )
-    }
-
-    /// Returns whether the operation is cluster-wide and reserved for the operator.
-    pub(crate) fn needs_operator(self) -> bool {
-        matches!(self, Self::ListSites | Self::ChangeSite | Self::AskCluster | Self::ListKeyUsage)
-    }
-
-    /// Returns whether the operator may run the operation on any account's buckets, regardless of their policies.
-    pub(crate) fn admits_operator(self) -> bool {
-        let replicates = matches!(self, Self::GetReplicationStatus | Self::ChangeReplication);
-        replicates || matches!(self, Self::ExportBucket | Self::ReceiveReplica | Self::ReceiveVersion)
-    }
-
-    /// Returns whether the operation addresses an existing object.
-    pub(crate) fn needs_object(self) -> bool {
-        let changes = matches!(
-            self,
-            Self::PutObjectAcl
-                | Self::PutObjectTagging
-                | Self::DeleteObjectTagging
-                | Self::UpdateObjectEncryption
-                | Self::RestoreObject
-                | Self::PutObjectRetention
-                | Self::PutObjectLegalHold
-                | Self::PutObjectAnnotation
-                | Self::DeleteObjectAnnotation
-        );
-        changes || self.reads_object()
-    }
-
-    /// Returns whether the operation performs its own authorization, because policy conditions may depend on its body
-    /// or its upload.
-    pub(crate) fn asks_itself(self) -> bool {
-        matches!(
-            self,
-            Self::PutObjectTagging
-                | Self::PutObjectRetention
-                | Self::PutObjectLegalHold
-                | Self::TagResource
-                | Self::PutBucketInventoryConfiguration
-                | Self::GetPart
-        )
-    }
 }
 
 #[cfg(test)]
