@@ -225,16 +225,4 @@ mod tests {
         let uri: Uri = "/bucket/a%20b?acl&x=1".parse().unwrap();
         assert_eq!(request_line(&Method::GET, &uri, Version::HTTP_11), "GET /bucket/a%20b?acl&x=1 HTTP/1.1");
     }
-
-    #[test]
-    fn what_is_asked_has_the_names_of_aws() {
-        for (operation, expected) in [
-            (Operation::GetObject, LogName::Target),
-            (Operation::GetBucketLogging, LogName::Resource("LOGGING_STATUS")),
-            (Operation::ListObjectVersions, LogName::Resource("BUCKETVERSIONS")),
-            (Operation::CompleteMultipartUpload, LogName::Resource("UPLOAD")),
-        ] {
-            assert_eq!(operation.log_name(), expected, "{operation:?}");
-        }
-    }
 }

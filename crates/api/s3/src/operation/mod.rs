@@ -27,6 +27,8 @@ mod object_encryption;
 mod object_lock;
 mod preflight;
 mod properties;
+#[cfg(test)]
+mod property_tests;
 mod put_object;
 mod rename_object;
 mod replication;
