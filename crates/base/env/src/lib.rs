@@ -6,6 +6,7 @@
 //!
 //! Invariant: this crate knows nothing of objects, shards or trees.
 
+mod backoff;
 mod buffer;
 mod clock;
 mod descriptors;
@@ -20,6 +21,7 @@ mod task;
 mod throttle;
 mod user_files;
 
+pub use backoff::{Backoff, Jitter};
 pub use buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
 pub use clock::{Clock, ManualClock, RealClock, UnixMillis};
 pub use descriptors::raise_open_files;
