@@ -4,7 +4,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
-use env::Env;
+use env::{Backoff, Env, Jitter};
 use http::header::{CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
 use http::{HeaderMap, HeaderValue, Method, Request, Response, Uri};
 use https::{Client, Limits};
@@ -12,9 +12,8 @@ use s3_wire::timestamp::parse_http_date;
 
 const LIMITS: Limits = Limits { time: Duration::from_secs(10), size: 4 << 20 };
 
-/// The initial backoff, which doubles up to `PAUSE_MAX`.
-const PAUSE_FIRST: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// The backoff between attempts to send a batch.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(500), max: Duration::from_secs(30) };
 
 /// Upper limit for the delay that `Retry-After` can request.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
@@ -64,8 +63,7 @@ pub(crate) fn reason(attempt: &Attempt) -> String {
 /// Returns the delay after `attempt`, given the number of earlier `failures`. It uses exponential backoff with jitter,
 /// or `Retry-After` if that is longer.
 pub(crate) fn pause(env: &Env, attempt: &Attempt, failures: u32) -> Duration {
-    let longest = PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(failures)).min(PAUSE_MAX);
-    let jittered = longest / 2 + longest * u32::from(env.random_u128().to_le_bytes()[0]) / 512;
+    let jittered = BACKOFF.jittered_delay(failures, Jitter::Equal, &*env.entropy);
     let wanted = attempt.as_ref().ok().and_then(|answer| {
         let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?;
         let until = || Some(Duration::from_millis(parse_http_date(text)?.0.saturating_sub(env.clock.now().0)));

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Env;
+use env::{Backoff, Env, Jitter};
 use iam::{AccessKey, Credential, SecretKey};
 use meta::command::{DocumentState, SetDocument};
 use meta::{Command, Consensus, Refusal, View};
@@ -25,8 +25,8 @@ const SEAL_ATTEMPTS_MAX: usize = 16;
 /// Timeout for a change that waits for, or conflicts with, other changes on this node and on other nodes.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(30);
 
-/// Maximum backoff before a change is retried after a conflict. The initial backoff is a hundredth of this value.
-const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// The backoff before a change is retried after a conflict.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(5), max: Duration::from_millis(500) };
 
 /// The state shared by the directory and all operations that change identities.
 pub(crate) struct Documents {
@@ -181,7 +181,7 @@ impl Documents {
             turn = self.turn.lock() => turn,
             () = self.env.clock.sleep(CHANGE_PATIENCE) => return Err(Error::Contended),
         };
-        let mut pause = RETRY_PAUSE_MAX / 100;
+        let mut conflicts = 0;
         loop {
             if let Some(result) = self.try_change(change.clone()).await? {
                 return Ok(result);
@@ -190,10 +190,8 @@ impl Documents {
             if deadline <= self.env.clock.monotonic() {
                 return Err(Error::Contended);
             }
-            let mut random = [0];
-            self.env.entropy.fill(&mut random);
-            self.env.clock.sleep(pause * (u32::from(random[0]) + 1) / 256).await;
-            pause = (pause * 2).min(RETRY_PAUSE_MAX);
+            self.env.clock.sleep(BACKOFF.jittered_delay(conflicts, Jitter::Full, &*self.env.entropy)).await;
+            conflicts += 1;
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::Env;
+use env::{Backoff, Env, Jitter};
 use futures_util::future::BoxFuture;
 use http::response::Parts;
 use http::{HeaderMap, Response, StatusCode};
@@ -21,8 +21,8 @@ use crate::{Connection, Endpoint, Error, Result};
 /// Maximum number of attempts per request.
 const ATTEMPTS_MAX: u32 = 6;
 
-/// The backoff before the second attempt. It doubles for each further attempt.
-const PAUSE: Duration = Duration::from_millis(150);
+/// The backoff between attempts. The maximum is reached before the last attempt.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(150), max: Duration::from_millis(2400) };
 
 /// The inactivity timeout for each piece of a request body, for the response head, and for each piece of the response.
 /// It is long because some servers need minutes to complete a large upload.
@@ -164,11 +164,8 @@ impl Pool {
     }
 
     async fn pause(&self, attempt: u32) -> u32 {
-        let mut random = [0];
-        self.0.env.entropy.fill(&mut random);
-        // Jitter keeps requests that failed together from retrying together.
-        let share = f64::from(random[0]) / 256.0 + 0.5;
-        self.0.env.clock.sleep((PAUSE * 2_u32.pow(attempt - 1)).mul_f64(share)).await;
+        let env = &self.0.env;
+        env.clock.sleep(BACKOFF.jittered_delay(attempt - 1, Jitter::Centered, &*env.entropy)).await;
         attempt + 1
     }
 }

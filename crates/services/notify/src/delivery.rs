@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use env::Bug;
+use env::{Backoff, Bug};
 use store::events::Events;
 
 use crate::dial::Dialer;
@@ -12,9 +12,8 @@ use crate::target::Target;
 
 /// The leader's polling interval for new events. The events of one interval are acknowledged by one command.
 const LOOK_PERIOD: Duration = Duration::from_millis(25);
-/// The first and the longest delay of the exponential backoff after failures.
-const PAUSE_FIRST: Duration = Duration::from_millis(250);
-const PAUSE_MAX: Duration = Duration::from_secs(16);
+/// The backoff after failures.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(16) };
 /// The longest throttle time that a target can request.
 const REQUESTED_PAUSE_MAX: Duration = Duration::from_secs(300);
 /// The timeout for connecting and sending one batch.
@@ -51,7 +50,7 @@ impl<'a> Delivery<'a> {
         loop {
             self.sink.take_if(|(_, used)| *used + IDLE_TIME_MAX < clock.monotonic());
             let pause = match self.events.leader_index() {
-                None => PAUSE_FIRST,
+                None => BACKOFF.first,
                 Some(index) if self.drained_at == Some(index) => LOOK_PERIOD,
                 Some(index) => self.step(index).await.unwrap_or_else(|error| {
                     tracing::debug!(%error, name = self.target.id(), "an event queue is unavailable");
@@ -122,6 +121,6 @@ impl<'a> Delivery<'a> {
 
     fn back_off(&mut self) -> Duration {
         self.failures = self.failures.saturating_add(1);
-        PAUSE_FIRST.saturating_mul(2_u32.saturating_pow(self.failures - 1)).min(PAUSE_MAX)
+        BACKOFF.delay(self.failures - 1)
     }
 }

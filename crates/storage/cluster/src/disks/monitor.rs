@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::{Disk, DiskIdentity};
-use env::{Env, Moment};
+use env::{Backoff, Env, Moment};
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
 use tokio::sync::{mpsc, watch};
@@ -72,7 +72,8 @@ pub(crate) struct Monitor {
 #[derive(Clone, Copy)]
 pub(crate) struct Pause {
     until: Duration,
-    length: Duration,
+    /// The number of consecutive failures before the last one.
+    earlier_failures: u32,
 }
 
 impl Monitor {
@@ -399,8 +400,9 @@ impl Monitor {
     fn pause(&mut self, path: &PathBuf) {
         let now = self.env.clock.monotonic();
         let recent = self.pauses.get(path).filter(|pause| now < pause.until + PAUSE_MAX);
-        let length = recent.map_or(self.config.probe_interval, |pause| (pause.length * 2).min(PAUSE_MAX));
-        self.pauses.insert(path.clone(), Pause { until: now + length, length });
+        let earlier_failures = recent.map_or(0, |pause| pause.earlier_failures.saturating_add(1));
+        let backoff = Backoff { first: self.config.probe_interval, max: PAUSE_MAX };
+        self.pauses.insert(path.clone(), Pause { until: now + backoff.delay(earlier_failures), earlier_failures });
     }
 }
 

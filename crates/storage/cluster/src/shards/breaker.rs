@@ -9,15 +9,16 @@
 
 use std::time::Duration;
 
+use env::Backoff;
+
 /// The number of consecutive failures that opens the breaker.
 const FAILURES_MAX: u32 = 3;
 
 /// The breaker opens when calls have waited this long without any response.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// The initial and the maximum backoff between probes.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The backoff between probes.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
 
 /// The circuit breaker of one node. Times are on the monotonic clock.
 #[derive(Debug, Default)]
@@ -39,9 +40,9 @@ enum State {
     #[default]
     Closed,
     /// Calls fail until `until`. The next call after that is the probe.
-    Open { until: Duration, pause: Duration },
+    Open { until: Duration, failed_probes: u32 },
     /// Half-open: one probe is in flight, and its result determines the next state.
-    Probing { pause: Duration },
+    Probing { failed_probes: u32 },
 }
 
 impl Breaker {
@@ -50,10 +51,10 @@ impl Breaker {
         let silence = self.silent_since.map_or(self.silence, |since| now.saturating_sub(since));
         match self.state {
             State::Closed if SILENCE_MAX <= silence => {
-                self.open(now, PAUSE_MIN);
+                self.open(now, 0);
                 return false;
             }
-            State::Open { until, pause } if until <= now => self.state = State::Probing { pause },
+            State::Open { until, failed_probes } if until <= now => self.state = State::Probing { failed_probes },
             State::Open { .. } | State::Probing { .. } => return false,
             State::Closed => {}
         }
@@ -86,15 +87,15 @@ impl Breaker {
             Some(false) => {
                 self.failures += 1;
                 match self.state {
-                    State::Closed if FAILURES_MAX <= self.failures => self.open(now, PAUSE_MIN),
-                    State::Probing { pause } => self.open(now, (pause * 2).min(PAUSE_MAX)),
+                    State::Closed if FAILURES_MAX <= self.failures => self.open(now, 0),
+                    State::Probing { failed_probes } => self.open(now, failed_probes.saturating_add(1)),
                     State::Closed | State::Open { .. } => {}
                 }
             }
             // A cancelled probe has no result, so another one follows after the same backoff.
             None => {
-                if let State::Probing { pause } = self.state {
-                    self.open(now, pause);
+                if let State::Probing { failed_probes } = self.state {
+                    self.open(now, failed_probes);
                 }
             }
         }
@@ -103,8 +104,8 @@ impl Breaker {
         }
     }
 
-    fn open(&mut self, now: Duration, pause: Duration) {
-        self.state = State::Open { until: now + pause, pause };
+    fn open(&mut self, now: Duration, failed_probes: u32) {
+        self.state = State::Open { until: now + BACKOFF.delay(failed_probes), failed_probes };
         metrics::counter!("stonecrop_node_breaker_opened_total").increment(1);
     }
 }
