@@ -3,7 +3,7 @@
 
 use super::draft::{Decision, Draft};
 use super::snapshot;
-use crate::command::{BindBucket, Command, PairBucket, PairVersioning, TakeSnapshot};
+use crate::command::{BindBucket, BoundRule, Command, PairBucket, PairVersioning, TakeSnapshot};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
 use crate::record::{Binding, BucketLock, BucketRecord, Versioning};
@@ -72,11 +72,10 @@ pub(super) fn drop_receipts(draft: &mut Draft<'_>, bucket: BucketId, record: &Bu
 /// changes.
 pub(super) fn settle(draft: &Draft<'_>, command: &Command) -> Decision<()> {
     let Some(bucket) = draft.bound.get() else { return Ok(()) };
-    let changes = match command {
-        Command::ReceiveVersion(_) => false,
-        Command::CreateUpload(_) | Command::SetShadow(_) => true,
-        Command::SetLifecycle(command) => command.lifecycle.is_some(),
-        _ => draft.changes(TreeId::Objects(bucket)),
+    let changes = match command.bound_rule() {
+        BoundRule::Allowed => false,
+        BoundRule::Refused => true,
+        BoundRule::Guarded => draft.changes(TreeId::Objects(bucket)),
     };
     if changes { Err(Refusal::Bound.into()) } else { Ok(()) }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::draft::{Decision, Draft};
 use super::queue;
-use crate::command::{Command, ObjectDetail, ReceiveVersion, Received, ReplicaWrite, Transfer};
+use crate::command::{Command, ObjectDetail, ReceiveVersion, Received, Transfer};
 use crate::keys;
 use crate::record::{
     BucketRecord, Consumers, Current, Event, EventKind, EventObject, EventSource, ObjectRecord, PartRecord, Position,
@@ -120,7 +120,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     let (record, consumers) = (draft.require_bucket(bucket)?, queue::consumers(draft, bucket)?);
     let transfer = draft.cause.map_or(Transfer::Body, |cause| cause.transfer);
     for (mut event, number) in std::mem::take(&mut draft.events).into_iter().zip(0..) {
-        event.kind = exact_kind(event.kind, command, transfer);
+        event.kind = command.exact_kind(event.kind, transfer);
         event.source = source(draft, &record);
         event.object.version.take_if(|_| record.versioning.is_none());
         enqueue(draft, bucket, &consumers, Position { time: draft.now(), number }, &event);
@@ -150,19 +150,5 @@ pub(super) fn enqueue(draft: &mut Draft<'_>, bucket: BucketId, consumers: &Consu
     let mut served = BTreeSet::new();
     for rule in consumers.rules.iter().filter(|rule| rule.selects(event) && served.insert(&rule.target)) {
         put(Queue::Target(rule.target.clone()), &rule.id, rule.is_minio);
-    }
-}
-
-fn exact_kind(noted: EventKind, command: &Command, transfer: Transfer) -> EventKind {
-    use {Command as C, EventKind as K};
-    match (noted, command, transfer) {
-        (K::Delete, C::Expire(_), _) => K::Expire,
-        (K::Marker, C::Expire(_), _) => K::ExpireMarker,
-        (K::Put, C::CompleteUpload(_), _) => K::Complete,
-        (K::Put, C::PutReplica(put), _) if matches!(put.write, ReplicaWrite::Complete(_)) => K::Complete,
-        (K::Put, C::CopyObject(_) | C::CopyKey(_) | C::RenameObject(_), _) | (K::Put, _, Transfer::Copy) => K::Copy,
-        (K::Put, _, Transfer::Form) => K::Post,
-        (K::PutPart, C::CopyPart(_), _) | (K::PutPart, _, Transfer::Copy) => K::CopyPart,
-        _ => noted,
     }
 }

@@ -37,19 +37,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     let (bytes_after, objects_after) =
         after.ok_or(Error::Inconsistent("the usage counters of a bucket are out of range"))?;
     let exceeds = |added: i64, after: u64, limit: Option<u64>| 0 < added && limit.is_some_and(|limit| limit < after);
-    let puts = matches!(
-        command,
-        Command::PutObject(_)
-            | Command::CompleteUpload(_)
-            | Command::PutReplica(_)
-            | Command::ReceiveVersion(_)
-            | Command::SwapVersion(_)
-            | Command::AppendObject(_)
-            | Command::PutAnnotation(_)
-            | Command::PutAnnotated(_)
-            | Command::CopyObject(_)
-            | Command::CopyKey(_)
-    );
+    let puts = command.is_limited_by_quota();
     if puts && (exceeds(bytes, bytes_after, quota.bytes) || exceeds(objects, objects_after, quota.objects)) {
         return Err(Refusal::QuotaExceeded.into());
     }

@@ -8,11 +8,9 @@ use env::Bug;
 use super::bucket::{check_size, put_configuration};
 use super::draft::{Decision, Draft, ResultKey};
 use super::event;
-use crate::command::{Command, DrainShadow, Fill, ReplicaWrite, SetShadow};
+use crate::command::{Command, DrainShadow, Fill, SetShadow};
 use crate::outcome::{ObjectDeleted, Refusal, Reply};
-use crate::record::{
-    BucketRecord, Current, RememberedReply, SHADOW_PROGRESS, SHADOW_SOURCE, ShadowMark, VersionName, WriteId,
-};
+use crate::record::{BucketRecord, Current, RememberedReply, SHADOW_PROGRESS, SHADOW_SOURCE, ShadowMark, VersionName};
 use crate::view::{BucketId, TreeId};
 use crate::{keys, query};
 
@@ -78,13 +76,13 @@ pub(super) fn mark_copied(draft: &mut Draft<'_>, (bucket, key): (BucketId, &str)
 
 /// Marks the keys that `command` has written. Refuses commands that need the complete contents of a shadow bucket.
 pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) -> Decision<()> {
-    for bucket in needed_complete(command) {
+    for bucket in command.needed_complete() {
         if query::bucket_by_id(draft.view(), bucket)?.is_some_and(|record| record.shadow.is_some()) {
             return Err(Refusal::Shadowing.into());
         }
     }
     let Some((bucket, shadow)) = draft.shadowed.get() else { return Ok(()) };
-    if let Some(write) = deletion(command) {
+    if let Some(write) = command.deletion() {
         if Bug::ShadowForgetsDeletions.is_planted() {
             return Ok(());
         }
@@ -94,10 +92,10 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
             draft.remember(result, RememberedReply::Deleted(ObjectDeleted::default()))?;
         }
     }
-    for key in written_keys(command) {
+    for key in command.written_keys() {
         let tree_key = keys::shadow_mark(bucket, shadow, key);
         let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
-        if deletion(command).is_some() && draft.events.is_empty() && !mark.is_settled() {
+        if command.deletion().is_some() && draft.events.is_empty() && !mark.is_settled() {
             // The migration source may have had an object under this key, which clients saw in this bucket.
             event::removed(draft, key, VersionName::Null, || Current::Absent);
         }
@@ -106,46 +104,4 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
         }
     }
     Ok(())
-}
-
-/// The buckets of which a command has to know everything.
-fn needed_complete(command: &Command) -> Vec<BucketId> {
-    match command {
-        Command::DeleteBucket(command) | Command::RemoveBucket(command) => vec![command.bucket],
-        Command::TakeSnapshot(command) => vec![command.bucket],
-        Command::BindBucket(command) => vec![command.bucket],
-        Command::PairBucket(command) => vec![command.bucket],
-        Command::RestoreBucket(command) => vec![command.bucket],
-        Command::ForkBucket(command) => vec![command.from],
-        Command::CopyKey(command) => vec![command.from, command.bucket],
-        _ => Vec::new(),
-    }
-}
-
-/// The keys whose versions a client changes by a command.
-fn written_keys(command: &Command) -> Vec<&str> {
-    match command {
-        Command::PutObject(command) => vec![&command.key],
-        Command::PutAnnotated(command) => vec![&command.put.key],
-        Command::CompleteUpload(command) => vec![&command.key],
-        Command::AppendObject(command) => vec![&command.key],
-        Command::CopyObject(command) => vec![&command.key],
-        Command::DeleteObject(command) => vec![&command.key],
-        Command::DeleteVersion(command) => vec![&command.key],
-        Command::RenameObject(command) => vec![&command.source, &command.target],
-        Command::PutReplica(command) if command.replica.fill.is_none() => vec![command.write.target().1],
-        _ => Vec::new(),
-    }
-}
-
-/// The identity of a command that deletes a key.
-fn deletion(command: &Command) -> Option<WriteId> {
-    match command {
-        Command::DeleteObject(delete) => Some(delete.write_id),
-        Command::PutReplica(put) => match &put.write {
-            ReplicaWrite::Delete(delete) => Some(delete.write_id),
-            ReplicaWrite::Put(_) | ReplicaWrite::Complete(_) => None,
-        },
-        _ => None,
-    }
 }

@@ -9,15 +9,15 @@ mod copy;
 mod event;
 mod internal;
 mod object;
+mod properties;
 mod receive;
 mod replica;
+mod segments;
 mod snapshot;
 mod upload;
 
 use env::UnixMillis;
 use serde::{Deserialize, Serialize};
-
-use crate::level::{self, Level};
 
 pub use self::annotation::{
     ANNOTATION_COUNT_MAX, ANNOTATION_NAME_SIZE_MAX, ANNOTATION_SIZE_MAX, DeleteAnnotation, NewAnnotation, PutAnnotated,
@@ -37,6 +37,7 @@ pub use self::object::{
     AppendObject, DeleteObject, DeleteVersion, EtagCondition, ObjectBase, ObjectDetail, Precondition, PutObject,
     RenameCondition, RenameObject, SetObjectDetail, StripeBody,
 };
+pub use self::properties::BoundRule;
 pub use self::receive::{
     BindBucket, PairBucket, PairVersioning, ReceiveVersion, Received, ReceivedObject, SwapVersion,
 };
@@ -163,160 +164,6 @@ pub enum Command {
     PairBucket(PairBucket),
     /// Returns the same reply as [`Command::ReceiveVersion`].
     SwapVersion(Box<SwapVersion>),
-}
-
-impl Command {
-    /// Whether it adds what a user stores. Such commands are refused while the space that is left is needed for the
-    /// others: deletes, and what the node does on its own.
-    pub fn adds(&self) -> bool {
-        match self {
-            Self::CreateBucket(_) | Self::PutObject(_) | Self::CreateUpload(_) | Self::PutPart(_) => true,
-            Self::SetBucketConfiguration(command) => command.value.is_some(),
-            Self::ChangeBucketConfiguration(command) => command.change.value.is_some(),
-            Self::SetObjectDetail(_) | Self::StripeBody(_) | Self::AppendObject(_) | Self::RenameObject(_) => true,
-            Self::PutAnnotation(_) | Self::PutAnnotated(_) | Self::TakeSnapshot(_) => true,
-            Self::ForkBucket(_) | Self::CopyObject(_) | Self::CopyPart(_) => true,
-            Self::ReceiveVersion(command) => matches!(command.received, Received::Object(_)),
-            Self::SwapVersion(command) => matches!(command.version.received, Received::Object(_)),
-            Self::CopyKey(command) => command.source.is_some(),
-            Self::SetLifecycle(command) => command.lifecycle.is_some(),
-            Self::PutReplica(command) => matches!(command.write, ReplicaWrite::Put(_)),
-            Self::Queue(command) => matches!(command, QueueCommand::ExpandRestore { .. }),
-            Self::Caused(caused) => caused.command.adds(),
-            _ => false,
-        }
-    }
-
-    /// Returns the feature level that introduced this command. A release that does not support that level cannot decode
-    /// it.
-    pub fn level(&self) -> Level {
-        match self {
-            // A node that decodes this command must be able to continue at the new level.
-            Self::RaiseLevel(command) => command.to.max(2),
-            Self::Queue(_) | Self::Caused(_) => level::EVENTS,
-            Self::BindBucket(_) | Self::ReceiveVersion(_) => level::SITES,
-            Self::PairBucket(_) | Self::SwapVersion(_) => level::PAIRS,
-            Self::CopyPart(_) => level::SHARED_PARTS,
-            Self::PutReplica(_) | Self::SetShadow(_) | Self::DrainShadow(_) => level::REPLICAS,
-            Self::TakeSnapshot(_)
-            | Self::DropSnapshot(_)
-            | Self::GatherManifests(_)
-            | Self::RetireUnnamed(_)
-            | Self::EndWalk(_)
-            | Self::SetSnapshot(_)
-            | Self::RestoreBucket(_)
-            | Self::ForkBucket(_)
-            | Self::RemoveBucket(_)
-            | Self::CopyObject(_)
-            | Self::CopyKey(_) => level::OWN_MANIFESTS,
-            Self::CreateBucket(_)
-            | Self::DeleteBucket(_)
-            | Self::PutObject(_)
-            | Self::DeleteObject(_)
-            | Self::CreateUpload(_)
-            | Self::PutPart(_)
-            | Self::CompleteUpload(_)
-            | Self::AbortUpload(_)
-            | Self::DrainUploads(_)
-            | Self::PinWrite(_)
-            | Self::UnpinWrite(_)
-            | Self::AdvanceIntentEpoch(_)
-            | Self::SetTable(_)
-            | Self::SetDocument(_)
-            | Self::ReportMissing(_)
-            | Self::RepairDone(_)
-            | Self::FreeRetired(_)
-            | Self::SetBucketConfiguration(_)
-            | Self::SetBucketVersioning(_)
-            | Self::DeleteVersion(_)
-            | Self::SetObjectDetail(_)
-            | Self::SetDocuments(_)
-            | Self::SetBucketLock(_)
-            | Self::SetLifecycle(_)
-            | Self::StepLifecycle(_)
-            | Self::Expire(_)
-            | Self::SetBucketQuota(_)
-            | Self::StripeBody(_)
-            | Self::AppendObject(_)
-            | Self::RenameObject(_)
-            | Self::ChangeBucketConfiguration(_)
-            | Self::PutAnnotation(_)
-            | Self::DeleteAnnotation(_)
-            | Self::PutAnnotated(_) => 1,
-        }
-    }
-
-    /// Returns whether the command changes a document or the placement table in a way that nodes must react to.
-    pub fn sets_document(&self) -> bool {
-        matches!(self, Self::SetTable(_) | Self::SetDocument(_))
-    }
-
-    /// Returns whether the command is idempotent: proposing it twice has the same effect and reply as proposing it
-    /// once. Either its result is remembered, or its effect can happen only once. Other commands must not be retried
-    /// while their outcome is unknown.
-    pub fn is_replayable(&self) -> bool {
-        match self {
-            Self::PutObject(_)
-            | Self::DeleteObject(_)
-            | Self::DeleteVersion(_)
-            | Self::CompleteUpload(_)
-            | Self::DrainUploads(_)
-            | Self::PinWrite(_)
-            | Self::UnpinWrite(_)
-            | Self::AdvanceIntentEpoch(_)
-            | Self::ReportMissing(_)
-            | Self::RepairDone(_)
-            | Self::FreeRetired(_)
-            | Self::StepLifecycle(_)
-            | Self::Expire(_)
-            | Self::AppendObject(_)
-            | Self::RenameObject(_)
-            | Self::PutAnnotation(_)
-            | Self::DeleteAnnotation(_)
-            | Self::PutAnnotated(_)
-            | Self::ReceiveVersion(_)
-            | Self::SwapVersion(_)
-            | Self::PutReplica(_)
-            | Self::DrainShadow(_)
-            | Self::RaiseLevel(_)
-            | Self::GatherManifests(_)
-            | Self::RetireUnnamed(_)
-            | Self::CopyObject(_)
-            | Self::CopyKey(_)
-            | Self::EndWalk(_) => true,
-            Self::Queue(command) => !matches!(command, QueueCommand::SetRules { .. } | QueueCommand::SetError { .. }),
-            Self::Caused(caused) => caused.command.is_replayable(),
-            // A replay must not restore a part or body that was replaced and freed since, and no result is remembered.
-            Self::PutPart(_)
-            | Self::CopyPart(_)
-            | Self::StripeBody(_)
-            | Self::CreateBucket(_)
-            | Self::DeleteBucket(_)
-            | Self::CreateUpload(_)
-            | Self::AbortUpload(_)
-            | Self::SetTable(_)
-            | Self::SetDocument(_)
-            | Self::SetDocuments(_)
-            // A replay would undo changes that others have made in the meantime.
-            | Self::SetBucketConfiguration(_)
-            | Self::ChangeBucketConfiguration(_)
-            | Self::SetBucketVersioning(_)
-            | Self::SetObjectDetail(_)
-            | Self::SetBucketLock(_)
-            | Self::SetLifecycle(_)
-            | Self::SetShadow(_)
-            | Self::BindBucket(_)
-            | Self::PairBucket(_)
-            | Self::SetBucketQuota(_)
-            | Self::SetSnapshot(_)
-            // Another snapshot or bucket may have taken the name in the meantime.
-            | Self::TakeSnapshot(_)
-            | Self::RestoreBucket(_)
-            | Self::ForkBucket(_)
-            | Self::RemoveBucket(_)
-            | Self::DropSnapshot(_) => false,
-        }
-    }
 }
 
 /// The log position and times with which a command is applied. Identical on every replica.

@@ -1,7 +1,5 @@
 //! Commits writes: proposes the command that references their shards, under the current placement table.
 
-use meta::command::{Received, ReplicaWrite};
-use meta::record::{Body, ObjectRecord, Segment};
 use meta::{Command, Refusal, Reply};
 use placement::Group;
 
@@ -42,7 +40,7 @@ impl BodyStore {
             let moved_on = |row: &Group| epoch < row.epoch;
             self.shards.wait_for_topology(|topology| topology.table().group(group).is_some_and(moved_on)).await;
             let topology = self.shards.cluster().topology();
-            for segment in segments_mut(&mut command) {
+            for segment in command.segments_mut() {
                 retarget(segment, targets, &topology);
                 self.shards.relocate(segment, &topology, self.metadata.writes().epoch()).await;
             }
@@ -53,40 +51,5 @@ impl BodyStore {
         }
         drop(writes);
         committed
-    }
-}
-
-/// Returns the manifests that a command commits.
-fn segments_mut(command: &mut Command) -> Vec<&mut Segment> {
-    match command.uncaused_mut() {
-        Command::PutObject(put) => segments_of(&mut put.object),
-        Command::PutReplica(put) => match &mut put.write {
-            ReplicaWrite::Put(put) => segments_of(&mut put.object),
-            ReplicaWrite::Complete(_) | ReplicaWrite::Delete(_) => Vec::new(),
-        },
-        Command::ReceiveVersion(version) => received_segments(&mut version.received),
-        Command::SwapVersion(swap) => received_segments(&mut swap.version.received),
-        Command::PutPart(put) => vec![&mut put.part.segment],
-        Command::StripeBody(striped) => vec![&mut striped.body.segment],
-        Command::AppendObject(append) => vec![&mut append.part.segment],
-        Command::PutAnnotation(put) => segments_of(&mut put.annotation.record),
-        Command::PutAnnotated(put) => {
-            let annotations = put.annotations.values_mut().map(|annotation| &mut annotation.record);
-            std::iter::once(&mut put.put.object).chain(annotations).flat_map(segments_of).collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
-fn received_segments(received: &mut Received) -> Vec<&mut Segment> {
-    let Received::Object(object) = received else { return Vec::new() };
-    let annotations = object.annotations.values_mut().flatten().map(|annotation| &mut annotation.record);
-    std::iter::once(&mut object.record).chain(annotations).flat_map(segments_of).collect()
-}
-
-fn segments_of(record: &mut ObjectRecord) -> Vec<&mut Segment> {
-    match &mut record.body {
-        Body::Striped(segments) => segments.iter_mut().collect(),
-        Body::Inline(_) | Body::Apart => Vec::new(),
     }
 }
