@@ -38,7 +38,7 @@ fn precondition() -> Precondition {
     }
 }
 
-fn new_annotation() -> NewAnnotation {
+pub(crate) fn new_annotation() -> NewAnnotation {
     NewAnnotation { record: small_object(), write_id: WRITE, intent_epoch: EPOCH }
 }
 

@@ -16,11 +16,10 @@ pub(crate) fn cause(transfer: Transfer) -> Cause {
     Cause { requester: Requester { principal: "ann".into(), address: "::1".into(), request_id: "1F".into() }, transfer }
 }
 
-#[test]
-fn events_are_written_as_ever() {
-    let (mut samples, bucket, through) = (Samples::new("events"), BucketId(300), Position { time: TIME, number: 300 });
+pub(crate) fn queue_commands() -> Vec<(String, QueueCommand)> {
+    let (bucket, through) = (BucketId(300), Position { time: TIME, number: 300 });
     let rules = vec![NotificationRule { prefix: "a/".into(), suffix: ".b".into(), ..rule("id", "a:kafka") }];
-    let commands = variants!(QueueCommand {
+    variants!(QueueCommand {
         SetRules: [QueueCommand::SetRules { bucket, document: b"xml".to_vec(), rules }],
         OpenFeed: [QueueCommand::OpenFeed(bucket)],
         CloseFeed: [QueueCommand::CloseFeed { bucket, renewed: TIME }],
@@ -30,8 +29,13 @@ fn events_are_written_as_ever() {
         ],
         SetError: [QueueCommand::SetError { target: "a:kafka".into(), error: "down".into() }],
         ExpandRestore: [QueueCommand::ExpandRestore { time: TIME, limit: 300 }],
-    });
-    commands.iter().for_each(|(name, command)| samples.add_postcard(5, name, command));
+    })
+}
+
+#[test]
+fn events_are_written_as_ever() {
+    let mut samples = Samples::new("events");
+    queue_commands().iter().for_each(|(name, command)| samples.add_postcard(5, name, command));
     let transfers = variants!(Transfer { Body: [Transfer::Body], Form: [Transfer::Form], Copy: [Transfer::Copy] });
     transfers.iter().for_each(|(name, transfer)| samples.add_postcard(5, name, transfer));
     for (name, command) in crate::commands::commands() {
