@@ -85,7 +85,7 @@ pub struct Caused {
     pub(crate) command: Command,
 }
 
-/// Declares the commands that can have a cause. New ones are appended.
+/// Declares the encoding of the commands that `properties.rs` marks as `Caused`. New ones are appended.
 macro_rules! object_commands {
     ($($variant:ident($content:ty),)*) => {
         /// The encoded form of such a command. Encoding it as a [`Command`] would let input nest without limit.
@@ -106,10 +106,6 @@ macro_rules! object_commands {
                     _ => unreachable!("`caused_by` accepts only object commands"),
                 }
             }
-        }
-
-        fn changes_objects(command: &Command) -> bool {
-            matches!(command, $(Command::$variant(_))|*)
         }
     };
 }
@@ -140,18 +136,10 @@ impl Command {
     #[must_use]
     pub fn caused_by(self, cause: Option<&Cause>) -> Self {
         match cause {
-            Some(cause) if changes_objects(&self) => {
+            Some(cause) if self.changes_objects() => {
                 Self::Caused(Box::new(Caused { cause: cause.clone(), command: self }))
             }
             _ => self,
-        }
-    }
-
-    /// Returns a mutable reference to the command without its cause.
-    pub fn uncaused_mut(&mut self) -> &mut Self {
-        match self {
-            Self::Caused(caused) => &mut caused.command,
-            plain => plain,
         }
     }
 }

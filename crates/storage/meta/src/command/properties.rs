@@ -1,9 +1,53 @@
 //! The properties of commands that consensus and apply depend on.
+//!
+//! [`properties`] has a row for each command and no default, so a new command does not compile without one. Logs are
+//! replayed: the columns that apply reads (quota, bound, event and shadow) must never change for a released command.
 
-use super::{Command, QueueCommand, Received, ReplicaWrite, Transfer};
-use crate::level::{self, Level};
+use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
+use crate::level::{EVENTS, FIRST, Level, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES};
 use crate::record::{EventKind, WriteId};
 use crate::view::BucketId;
+
+/// One row of the table in [`properties`].
+struct Properties<'a> {
+    /// The feature level that introduced the command.
+    level: Level,
+    replay: ReplayRule,
+    space: SpaceRule,
+    quota: QuotaRule,
+    bound: BoundRule,
+    cause: CauseRule,
+    watch: WatchRule,
+    event: EventRule,
+    shadow: ShadowRule<'a>,
+}
+
+/// Whether a command may be proposed again while its outcome is unknown.
+#[derive(PartialEq)]
+enum ReplayRule {
+    /// The command is idempotent. Either its result is remembered, or its effect can happen only once.
+    Retry,
+    /// A replay could restore data that was freed since, undo a later change, or act on a reused name.
+    Once,
+}
+
+/// Whether a command is refused when the metadata disks are nearly full.
+#[derive(PartialEq)]
+enum SpaceRule {
+    /// The command adds user data, and is refused.
+    Adds,
+    /// The command may use the reserved space.
+    NoAdds,
+}
+
+/// Whether the quota of a bucket can refuse a command. Usage is counted in both cases.
+#[derive(PartialEq)]
+enum QuotaRule {
+    /// The command is refused if it increases the usage beyond the quota.
+    Limited,
+    /// The command is accepted even above the quota.
+    Exempt,
+}
 
 /// How a bucket that is bound to a replication source treats a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,241 +60,284 @@ pub enum BoundRule {
     Refused,
 }
 
-impl Command {
-    /// Whether it adds what a user stores. Such commands are refused while the space that is left is needed for the
-    /// others: deletes, and what the node does on its own.
-    pub fn adds(&self) -> bool {
-        match self {
-            Self::CreateBucket(_) | Self::PutObject(_) | Self::CreateUpload(_) | Self::PutPart(_) => true,
-            Self::SetBucketConfiguration(command) => command.value.is_some(),
-            Self::ChangeBucketConfiguration(command) => command.change.value.is_some(),
-            Self::SetObjectDetail(_) | Self::StripeBody(_) | Self::AppendObject(_) | Self::RenameObject(_) => true,
-            Self::PutAnnotation(_) | Self::PutAnnotated(_) | Self::TakeSnapshot(_) => true,
-            Self::ForkBucket(_) | Self::CopyObject(_) | Self::CopyPart(_) => true,
-            Self::ReceiveVersion(command) => matches!(command.received, Received::Object(_)),
-            Self::SwapVersion(command) => matches!(command.version.received, Received::Object(_)),
-            Self::CopyKey(command) => command.source.is_some(),
-            Self::SetLifecycle(command) => command.lifecycle.is_some(),
-            Self::PutReplica(command) => matches!(command.write, ReplicaWrite::Put(_)),
-            Self::Queue(command) => matches!(command, QueueCommand::ExpandRestore { .. }),
-            Self::Caused(caused) => caused.command.adds(),
-            _ => false,
-        }
-    }
+/// Whether the events of a command report the originating request.
+#[derive(PartialEq)]
+enum CauseRule {
+    /// [`Command::caused_by`] attaches the cause. The command must also be listed in `object_commands!`.
+    Caused,
+    /// The command never has a cause.
+    NoCause,
+}
 
+/// Whether nodes react to a command.
+#[derive(PartialEq)]
+enum WatchRule {
+    /// The command changes a watched document or the placement table.
+    Watched,
+    /// No watcher is notified.
+    Quiet,
+}
+
+/// How the events of a command are named.
+enum EventRule {
+    /// The name depends only on the change and on the [`Transfer`].
+    Plain,
+    /// Deletions are reported as lifecycle expirations.
+    Expire,
+    /// A new version is reported as a completed upload.
+    Complete,
+    /// A new version is reported as a copy.
+    Copy,
+    /// A new part is reported as a copy.
+    CopyPart,
+}
+
+/// How a command interacts with the migration source of a shadow bucket.
+enum ShadowRule<'a> {
+    /// The command marks no key and is never refused because of a shadow.
+    Unaffected,
+    /// The command needs the complete contents of the bucket, and is refused if the bucket has a shadow.
+    Needs(BucketId),
+    /// As `Needs`, for two buckets.
+    NeedsBoth(BucketId, BucketId),
+    /// A client changes the versions of the key, which is then no longer copied from the migration source.
+    Writes(&'a str),
+    /// As `Writes`, for the source and the target.
+    Renames(&'a RenameObject),
+    /// As `Writes`. The deletion also hides an object that exists only in the migration source.
+    Deletes(&'a DeleteObject),
+    /// A delete marker is copied from the migration source. This is not a client's write.
+    CopiesDeletion(&'a DeleteObject),
+}
+
+/// Returns the row of `command`. The columns are the fields of [`Properties`], in order.
+#[rustfmt::skip]
+fn properties(command: &Command) -> Properties<'_> {
+    use self::{BoundRule::*, CauseRule::*, EventRule::*, QuotaRule::*, ReplayRule::*, ShadowRule::*};
+    use self::{SpaceRule::*, WatchRule::*};
+    use {Command as C, QueueCommand as Q, ReplicaWrite as W};
+
+    let (level, replay, space, quota, bound, cause, watch, event, shadow) = match command {
+        // Objects and annotations.
+        C::PutObject(it) =>
+            (FIRST,         Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Writes(&it.key)),
+        C::PutAnnotated(it) =>
+            (FIRST,         Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Writes(&it.put.key)),
+        C::AppendObject(it) =>
+            (FIRST,         Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Writes(&it.key)),
+        C::RenameObject(it) =>
+            (FIRST,         Retry, Adds,   Exempt,  Guarded, Caused,  Quiet,   Copy,     Renames(it)),
+        C::DeleteObject(it) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Deletes(it)),
+        C::DeleteVersion(it) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Writes(&it.key)),
+        C::SetObjectDetail(_) =>
+            (FIRST,         Once,  Adds,   Exempt,  Guarded, Caused,  Quiet,   Plain,    Unaffected),
+        C::StripeBody(_) =>
+            (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::PutAnnotation(_) =>
+            (FIRST,         Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Unaffected),
+        C::DeleteAnnotation(_) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Unaffected),
+        C::CopyObject(it) =>
+            (OWN_MANIFESTS, Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Copy,     Writes(&it.key)),
+        C::CopyKey(it) if it.source.is_some() =>
+            (OWN_MANIFESTS, Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Copy,     NeedsBoth(it.from, it.bucket)),
+        C::CopyKey(it) =>
+            (OWN_MANIFESTS, Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Copy,     NeedsBoth(it.from, it.bucket)),
+
+        // Multipart uploads.
+        C::CreateUpload(_) =>
+            (FIRST,         Once,  Adds,   Exempt,  Refused, NoCause, Quiet,   Plain,    Unaffected),
+        C::PutPart(_) =>
+            (FIRST,         Once,  Adds,   Exempt,  Guarded, Caused,  Quiet,   Plain,    Unaffected),
+        C::CopyPart(_) =>
+            (SHARED_PARTS,  Once,  Adds,   Exempt,  Guarded, Caused,  Quiet,   CopyPart, Unaffected),
+        C::CompleteUpload(it) =>
+            (FIRST,         Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Complete, Writes(&it.key)),
+        C::AbortUpload(_) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Unaffected),
+        C::DrainUploads(_) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+
+        // Buckets and their configurations.
+        C::CreateBucket(_) =>
+            (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::DeleteBucket(it) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
+        C::RemoveBucket(it) =>
+            (OWN_MANIFESTS, Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
+        C::SetBucketConfiguration(it) if it.value.is_some() =>
+            (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::ChangeBucketConfiguration(it) if it.change.value.is_some() =>
+            (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::SetBucketConfiguration(_) | C::ChangeBucketConfiguration(_) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::SetBucketVersioning(_) | C::SetBucketLock(_) | C::SetBucketQuota(_) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::SetLifecycle(it) if it.lifecycle.is_some() =>
+            (FIRST,         Once,  Adds,   Exempt,  Refused, NoCause, Quiet,   Plain,    Unaffected),
+        C::SetLifecycle(_) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Allowed, NoCause, Quiet,   Plain,    Unaffected),
+        C::StepLifecycle(_) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::Expire(_) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Expire,   Unaffected),
+
+        // Snapshots and forks.
+        C::TakeSnapshot(it) =>
+            (OWN_MANIFESTS, Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
+        C::SetSnapshot(_) | C::DropSnapshot(_) =>
+            (OWN_MANIFESTS, Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::RestoreBucket(it) =>
+            (OWN_MANIFESTS, Once,  NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Needs(it.bucket)),
+        C::ForkBucket(it) =>
+            (OWN_MANIFESTS, Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.from)),
+
+        // Migration.
+        C::PutReplica(it) => match (&it.write, it.replica.fill) {
+            (W::Put(put), None) =>
+                (REPLICAS,      Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Writes(&put.key)),
+            (W::Put(_), Some(_)) =>
+                (REPLICAS,      Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Unaffected),
+            (W::Complete(upload), None) =>
+                (REPLICAS,      Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Complete, Writes(&upload.key)),
+            (W::Complete(_), Some(_)) =>
+                (REPLICAS,      Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Complete, Unaffected),
+            (W::Delete(delete), None) =>
+                (REPLICAS,      Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Plain,    Deletes(delete)),
+            (W::Delete(delete), Some(_)) =>
+                (REPLICAS,      Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Plain,    CopiesDeletion(delete)),
+        },
+        C::SetShadow(_) =>
+            (REPLICAS,      Once,  NoAdds, Exempt,  Refused, NoCause, Quiet,   Plain,    Unaffected),
+        C::DrainShadow(_) =>
+            (REPLICAS,      Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+
+        // Replication.
+        C::BindBucket(it) =>
+            (SITES,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
+        C::ReceiveVersion(it) if matches!(it.received, Received::Object(_)) =>
+            (SITES,         Retry, Adds,   Limited, Allowed, NoCause, Quiet,   Plain,    Unaffected),
+        C::ReceiveVersion(_) =>
+            (SITES,         Retry, NoAdds, Limited, Allowed, NoCause, Quiet,   Plain,    Unaffected),
+        C::PairBucket(it) =>
+            (PAIRS,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
+        C::SwapVersion(it) if matches!(it.version.received, Received::Object(_)) =>
+            (PAIRS,         Retry, Adds,   Limited, Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::SwapVersion(_) =>
+            (PAIRS,         Retry, NoAdds, Limited, Guarded, NoCause, Quiet,   Plain,    Unaffected),
+
+        // Events.
+        C::Queue(Q::SetRules { .. } | Q::SetError { .. }) =>
+            (EVENTS,        Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::Queue(Q::OpenFeed(_) | Q::CloseFeed { .. } | Q::Trim { .. }) =>
+            (EVENTS,        Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::Queue(Q::ExpandRestore { .. }) =>
+            (EVENTS,        Retry, Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::Caused(it) => return Properties { level: EVENTS, cause: NoCause, ..properties(&it.command) },
+
+        // Repair and garbage collection.
+        C::PinWrite(_) | C::UnpinWrite(_) | C::AdvanceIntentEpoch(_) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::ReportMissing(_) | C::RepairDone(_) | C::FreeRetired(_) =>
+            (FIRST,         Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::GatherManifests(_) | C::RetireUnnamed(_) | C::EndWalk(_) =>
+            (OWN_MANIFESTS, Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+
+        // Cluster state.
+        C::SetTable(_) | C::SetDocument(_) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Watched, Plain,    Unaffected),
+        C::SetDocuments(_) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        // A node that decodes this command must be able to continue at the new level.
+        C::RaiseLevel(it) =>
+            (it.to.max(2),  Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+    };
+    Properties { level, replay, space, quota, bound, cause, watch, event, shadow }
+}
+
+impl Command {
     /// Returns the feature level that introduced this command. A release that does not support that level cannot decode
     /// it.
     pub fn level(&self) -> Level {
-        match self {
-            // A node that decodes this command must be able to continue at the new level.
-            Self::RaiseLevel(command) => command.to.max(2),
-            Self::Queue(_) | Self::Caused(_) => level::EVENTS,
-            Self::BindBucket(_) | Self::ReceiveVersion(_) => level::SITES,
-            Self::PairBucket(_) | Self::SwapVersion(_) => level::PAIRS,
-            Self::CopyPart(_) => level::SHARED_PARTS,
-            Self::PutReplica(_) | Self::SetShadow(_) | Self::DrainShadow(_) => level::REPLICAS,
-            Self::TakeSnapshot(_)
-            | Self::DropSnapshot(_)
-            | Self::GatherManifests(_)
-            | Self::RetireUnnamed(_)
-            | Self::EndWalk(_)
-            | Self::SetSnapshot(_)
-            | Self::RestoreBucket(_)
-            | Self::ForkBucket(_)
-            | Self::RemoveBucket(_)
-            | Self::CopyObject(_)
-            | Self::CopyKey(_) => level::OWN_MANIFESTS,
-            Self::CreateBucket(_)
-            | Self::DeleteBucket(_)
-            | Self::PutObject(_)
-            | Self::DeleteObject(_)
-            | Self::CreateUpload(_)
-            | Self::PutPart(_)
-            | Self::CompleteUpload(_)
-            | Self::AbortUpload(_)
-            | Self::DrainUploads(_)
-            | Self::PinWrite(_)
-            | Self::UnpinWrite(_)
-            | Self::AdvanceIntentEpoch(_)
-            | Self::SetTable(_)
-            | Self::SetDocument(_)
-            | Self::ReportMissing(_)
-            | Self::RepairDone(_)
-            | Self::FreeRetired(_)
-            | Self::SetBucketConfiguration(_)
-            | Self::SetBucketVersioning(_)
-            | Self::DeleteVersion(_)
-            | Self::SetObjectDetail(_)
-            | Self::SetDocuments(_)
-            | Self::SetBucketLock(_)
-            | Self::SetLifecycle(_)
-            | Self::StepLifecycle(_)
-            | Self::Expire(_)
-            | Self::SetBucketQuota(_)
-            | Self::StripeBody(_)
-            | Self::AppendObject(_)
-            | Self::RenameObject(_)
-            | Self::ChangeBucketConfiguration(_)
-            | Self::PutAnnotation(_)
-            | Self::DeleteAnnotation(_)
-            | Self::PutAnnotated(_) => 1,
-        }
-    }
-
-    /// Returns whether the command changes a document or the placement table in a way that nodes must react to.
-    pub fn sets_document(&self) -> bool {
-        matches!(self, Self::SetTable(_) | Self::SetDocument(_))
+        properties(self).level
     }
 
     /// Returns whether the command is idempotent: proposing it twice has the same effect and reply as proposing it
     /// once. Either its result is remembered, or its effect can happen only once. Other commands must not be retried
     /// while their outcome is unknown.
     pub fn is_replayable(&self) -> bool {
-        match self {
-            Self::PutObject(_)
-            | Self::DeleteObject(_)
-            | Self::DeleteVersion(_)
-            | Self::CompleteUpload(_)
-            | Self::DrainUploads(_)
-            | Self::PinWrite(_)
-            | Self::UnpinWrite(_)
-            | Self::AdvanceIntentEpoch(_)
-            | Self::ReportMissing(_)
-            | Self::RepairDone(_)
-            | Self::FreeRetired(_)
-            | Self::StepLifecycle(_)
-            | Self::Expire(_)
-            | Self::AppendObject(_)
-            | Self::RenameObject(_)
-            | Self::PutAnnotation(_)
-            | Self::DeleteAnnotation(_)
-            | Self::PutAnnotated(_)
-            | Self::ReceiveVersion(_)
-            | Self::SwapVersion(_)
-            | Self::PutReplica(_)
-            | Self::DrainShadow(_)
-            | Self::RaiseLevel(_)
-            | Self::GatherManifests(_)
-            | Self::RetireUnnamed(_)
-            | Self::CopyObject(_)
-            | Self::CopyKey(_)
-            | Self::EndWalk(_) => true,
-            Self::Queue(command) => !matches!(command, QueueCommand::SetRules { .. } | QueueCommand::SetError { .. }),
-            Self::Caused(caused) => caused.command.is_replayable(),
-            // A replay must not restore a part or body that was replaced and freed since, and no result is remembered.
-            Self::PutPart(_)
-            | Self::CopyPart(_)
-            | Self::StripeBody(_)
-            | Self::CreateBucket(_)
-            | Self::DeleteBucket(_)
-            | Self::CreateUpload(_)
-            | Self::AbortUpload(_)
-            | Self::SetTable(_)
-            | Self::SetDocument(_)
-            | Self::SetDocuments(_)
-            // A replay would undo changes that others have made in the meantime.
-            | Self::SetBucketConfiguration(_)
-            | Self::ChangeBucketConfiguration(_)
-            | Self::SetBucketVersioning(_)
-            | Self::SetObjectDetail(_)
-            | Self::SetBucketLock(_)
-            | Self::SetLifecycle(_)
-            | Self::SetShadow(_)
-            | Self::BindBucket(_)
-            | Self::PairBucket(_)
-            | Self::SetBucketQuota(_)
-            | Self::SetSnapshot(_)
-            // Another snapshot or bucket may have taken the name in the meantime.
-            | Self::TakeSnapshot(_)
-            | Self::RestoreBucket(_)
-            | Self::ForkBucket(_)
-            | Self::RemoveBucket(_)
-            | Self::DropSnapshot(_) => false,
-        }
+        properties(self).replay == ReplayRule::Retry
+    }
+
+    /// Returns whether the command adds user data. Such commands are refused while the remaining space is reserved for
+    /// deletions and maintenance.
+    pub fn adds(&self) -> bool {
+        properties(self).space == SpaceRule::Adds
     }
 
     /// Returns whether the command is refused if it increases a bucket's usage beyond the quota.
     pub fn is_limited_by_quota(&self) -> bool {
-        matches!(
-            self,
-            Self::PutObject(_)
-                | Self::CompleteUpload(_)
-                | Self::PutReplica(_)
-                | Self::ReceiveVersion(_)
-                | Self::SwapVersion(_)
-                | Self::AppendObject(_)
-                | Self::PutAnnotation(_)
-                | Self::PutAnnotated(_)
-                | Self::CopyObject(_)
-                | Self::CopyKey(_)
-        )
+        properties(self).quota == QuotaRule::Limited
     }
 
     /// Returns how a bucket that is bound to a replication source treats the command.
     pub fn bound_rule(&self) -> BoundRule {
-        match self {
-            Self::ReceiveVersion(_) => BoundRule::Allowed,
-            Self::CreateUpload(_) | Self::SetShadow(_) => BoundRule::Refused,
-            Self::SetLifecycle(command) if command.lifecycle.is_some() => BoundRule::Refused,
-            Self::SetLifecycle(_) => BoundRule::Allowed,
-            _ => BoundRule::Guarded,
+        properties(self).bound
+    }
+
+    /// Returns whether a cause can be attached to the command.
+    pub(super) fn changes_objects(&self) -> bool {
+        properties(self).cause == CauseRule::Caused
+    }
+
+    /// Returns whether the command changes a document or the placement table in a way that nodes must react to.
+    pub fn sets_document(&self) -> bool {
+        properties(self).watch == WatchRule::Watched
+    }
+
+    /// Returns the kind to report for an event that was recorded as `noted` while the command was applied.
+    pub fn exact_kind(&self, noted: EventKind, transfer: Transfer) -> EventKind {
+        use {EventKind as K, EventRule as R};
+        match (noted, properties(self).event, transfer) {
+            (K::Delete, R::Expire, _) => K::Expire,
+            (K::Marker, R::Expire, _) => K::ExpireMarker,
+            (K::Put, R::Complete, _) => K::Complete,
+            (K::Put, R::Copy, _) | (K::Put, _, Transfer::Copy) => K::Copy,
+            (K::Put, _, Transfer::Form) => K::Post,
+            (K::PutPart, R::CopyPart, _) | (K::PutPart, _, Transfer::Copy) => K::CopyPart,
+            _ => noted,
         }
     }
 
     /// Returns the buckets whose complete contents the command needs. It is refused if one is a shadow bucket.
     pub fn needed_complete(&self) -> Vec<BucketId> {
-        match self {
-            Self::DeleteBucket(command) | Self::RemoveBucket(command) => vec![command.bucket],
-            Self::TakeSnapshot(command) => vec![command.bucket],
-            Self::BindBucket(command) => vec![command.bucket],
-            Self::PairBucket(command) => vec![command.bucket],
-            Self::RestoreBucket(command) => vec![command.bucket],
-            Self::ForkBucket(command) => vec![command.from],
-            Self::CopyKey(command) => vec![command.from, command.bucket],
-            _ => Vec::new(),
+        use ShadowRule as R;
+        match properties(self).shadow {
+            R::Needs(bucket) => vec![bucket],
+            R::NeedsBoth(from, bucket) => vec![from, bucket],
+            R::Unaffected | R::Writes(_) | R::Renames(_) | R::Deletes(_) | R::CopiesDeletion(_) => Vec::new(),
         }
     }
 
     /// Returns the keys whose versions a client changes with this command.
     pub fn written_keys(&self) -> Vec<&str> {
-        match self {
-            Self::PutObject(command) => vec![&command.key],
-            Self::PutAnnotated(command) => vec![&command.put.key],
-            Self::CompleteUpload(command) => vec![&command.key],
-            Self::AppendObject(command) => vec![&command.key],
-            Self::CopyObject(command) => vec![&command.key],
-            Self::DeleteObject(command) => vec![&command.key],
-            Self::DeleteVersion(command) => vec![&command.key],
-            Self::RenameObject(command) => vec![&command.source, &command.target],
-            Self::PutReplica(command) if command.replica.fill.is_none() => vec![command.write.target().1],
-            _ => Vec::new(),
+        use ShadowRule as R;
+        match properties(self).shadow {
+            R::Writes(key) => vec![key],
+            R::Renames(rename) => vec![&rename.source, &rename.target],
+            R::Deletes(delete) => vec![&delete.key],
+            R::Unaffected | R::Needs(_) | R::NeedsBoth(..) | R::CopiesDeletion(_) => Vec::new(),
         }
     }
 
     /// Returns the idempotency key of a command that deletes a key.
     pub fn deletion(&self) -> Option<WriteId> {
-        match self {
-            Self::DeleteObject(delete) => Some(delete.write_id),
-            Self::PutReplica(put) => match &put.write {
-                ReplicaWrite::Delete(delete) => Some(delete.write_id),
-                ReplicaWrite::Put(_) | ReplicaWrite::Complete(_) => None,
-            },
-            _ => None,
-        }
-    }
-
-    /// Returns the kind to report for an event that was recorded as `noted` while the command was applied.
-    pub fn exact_kind(&self, noted: EventKind, transfer: Transfer) -> EventKind {
-        use {Command as C, EventKind as K};
-        match (noted, self, transfer) {
-            (K::Delete, C::Expire(_), _) => K::Expire,
-            (K::Marker, C::Expire(_), _) => K::ExpireMarker,
-            (K::Put, C::CompleteUpload(_), _) => K::Complete,
-            (K::Put, C::PutReplica(put), _) if matches!(put.write, ReplicaWrite::Complete(_)) => K::Complete,
-            (K::Put, C::CopyObject(_) | C::CopyKey(_) | C::RenameObject(_), _) | (K::Put, _, Transfer::Copy) => K::Copy,
-            (K::Put, _, Transfer::Form) => K::Post,
-            (K::PutPart, C::CopyPart(_), _) | (K::PutPart, _, Transfer::Copy) => K::CopyPart,
-            _ => noted,
+        use ShadowRule as R;
+        match properties(self).shadow {
+            R::Deletes(delete) | R::CopiesDeletion(delete) => Some(delete.write_id),
+            R::Unaffected | R::Needs(_) | R::NeedsBoth(..) | R::Writes(_) | R::Renames(_) => None,
         }
     }
 }

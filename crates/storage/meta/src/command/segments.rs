@@ -1,4 +1,6 @@
 //! The segments that a command commits, which the proposer updates after a placement change.
+//!
+//! This match is separate from the table in `properties.rs` because it borrows the command mutably.
 
 use super::{Command, Received, ReplicaWrite};
 use crate::record::{Body, ObjectRecord, Segment};
@@ -6,7 +8,7 @@ use crate::record::{Body, ObjectRecord, Segment};
 impl Command {
     /// Returns the segments whose manifests the command carries and commits.
     pub fn segments_mut(&mut self) -> Vec<&mut Segment> {
-        match self.uncaused_mut() {
+        match self {
             Self::PutObject(put) => segments_of(&mut put.object),
             Self::PutReplica(put) => match &mut put.write {
                 ReplicaWrite::Put(put) => segments_of(&mut put.object),
@@ -22,7 +24,53 @@ impl Command {
                 let annotations = put.annotations.values_mut().map(|annotation| &mut annotation.record);
                 std::iter::once(&mut put.put.object).chain(annotations).flat_map(segments_of).collect()
             }
-            _ => Vec::new(),
+            Self::Caused(caused) => caused.command.segments_mut(),
+            Self::CreateBucket(_)
+            | Self::DeleteBucket(_)
+            | Self::DeleteObject(_)
+            | Self::CreateUpload(_)
+            | Self::CompleteUpload(_)
+            | Self::AbortUpload(_)
+            | Self::DrainUploads(_)
+            | Self::PinWrite(_)
+            | Self::UnpinWrite(_)
+            | Self::AdvanceIntentEpoch(_)
+            | Self::SetTable(_)
+            | Self::SetDocument(_)
+            | Self::ReportMissing(_)
+            | Self::RepairDone(_)
+            | Self::FreeRetired(_)
+            | Self::SetBucketConfiguration(_)
+            | Self::SetBucketVersioning(_)
+            | Self::DeleteVersion(_)
+            | Self::SetObjectDetail(_)
+            | Self::SetDocuments(_)
+            | Self::SetBucketLock(_)
+            | Self::SetLifecycle(_)
+            | Self::StepLifecycle(_)
+            | Self::Expire(_)
+            | Self::SetBucketQuota(_)
+            | Self::RenameObject(_)
+            | Self::ChangeBucketConfiguration(_)
+            | Self::DeleteAnnotation(_)
+            | Self::RaiseLevel(_)
+            | Self::TakeSnapshot(_)
+            | Self::DropSnapshot(_)
+            | Self::GatherManifests(_)
+            | Self::RetireUnnamed(_)
+            | Self::EndWalk(_)
+            | Self::SetSnapshot(_)
+            | Self::RestoreBucket(_)
+            | Self::ForkBucket(_)
+            | Self::RemoveBucket(_)
+            | Self::CopyObject(_)
+            | Self::CopyKey(_)
+            | Self::CopyPart(_)
+            | Self::SetShadow(_)
+            | Self::DrainShadow(_)
+            | Self::Queue(_)
+            | Self::BindBucket(_)
+            | Self::PairBucket(_) => Vec::new(),
         }
     }
 }
