@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use axum::body::{Body, to_bytes};
 use bytes::Bytes;
+use cli::arguments::read_text;
 use env::Env;
 use http::Request;
 use https::{Certificate, Certificates, Client, Limits, Reach, Roots};
@@ -26,7 +27,6 @@ use zeroize::Zeroizing;
 
 use crate::certificates::tell_expiry;
 use crate::config::AcmeConfig;
-use crate::keys::read_text;
 use crate::secret_file::replace_file;
 
 /// The files in each storage directory for the account and the certificate. Each includes its private key.

@@ -2,11 +2,11 @@
 //! certificate directory.
 
 use anyhow::Context;
+use cli::arguments::read_text;
 use env::Files;
 use https::Roots;
 
 use crate::config::{CertificateFiles, CertificateSource};
-use crate::keys::read_text;
 
 /// The subdirectory of the certificate directory that holds the CAs.
 pub(crate) const DIRECTORY: &str = "CAs";

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use admin_wire::activity;
 use anyhow::{Context, bail};
+use cli::arguments::read_text;
 use env::{Env, Files};
 use https::{Certificate, Certificates, Roots};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -17,7 +18,6 @@ use zeroize::Zeroizing;
 use crate::acme::AcmeCertificate;
 use crate::authorities;
 use crate::config::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
-use crate::keys::read_text;
 
 /// Interval between reloads of the files. Certificates are normally renewed days before they expire.
 const PERIOD: Duration = Duration::from_secs(10);

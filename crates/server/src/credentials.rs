@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use cli::arguments::read_text;
 use env::Env;
 use serde::{Deserialize, Serialize};
 
 use crate::config::KeyPair;
-use crate::keys::read_text;
 use crate::secret_file::SecretFile;
 
 /// The credentials that a server generates when the operator sets none.

@@ -4,15 +4,15 @@ use std::fmt::Write;
 use std::process::ExitCode;
 
 use anyhow::Context;
+use cli::exit;
+use cli::terminal::{self, Tone, plain};
 use cluster::Cluster;
 use serde::Serialize;
 use store::{FsckReport, Problem};
 
-use crate::cli::FsckArguments;
-use crate::exit;
+use crate::arguments::FsckArguments;
 use crate::fsck_keys::KeyReport;
 use crate::stack::{Stack, StackConfig};
-use crate::terminal::{self, Tone, plain};
 
 /// The findings of a check, and the disks that it could not examine.
 #[derive(Serialize)]

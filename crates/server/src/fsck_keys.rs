@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::Path;
 
+use cli::terminal::plain;
 use encryption::MASTER_KEY_NAME;
 use env::Env;
 use s3_wire::past::{KeyUsage, KeyUsagePage};
@@ -13,7 +14,6 @@ use crate::config::{KeyServiceConfig, KeysConfig};
 use crate::keyring::stored_master_key;
 use crate::keys::{MASTER, envelopes};
 use crate::stack::Stack;
-use crate::terminal::plain;
 
 /// The keys that stored objects need and that the check did not have.
 #[derive(Default, Serialize)]

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use cli::arguments::read_text;
+use cli::terminal;
 use encryption::{
     DataKey, EnvelopeConfig, Envelopes, KeyFile, KeyName, KeyService, LocalKeys, MANAGED_KEY, MASTER_KEY_NAME,
     MasterKey, Vault, VaultConfig,
@@ -15,13 +17,11 @@ use encryption::{
 use env::{Env, FileLock, Files, OpenMode};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use zeroize::Zeroizing;
 
-use crate::cli::{KeyAction, KeyArguments};
+use crate::arguments::{KeyAction, KeyArguments};
 use crate::config::{KeyServiceConfig, KeysConfig};
+use crate::hooks::HOOKS;
 use crate::secret_file::SecretFile;
-use crate::shell::with_shell;
-use crate::terminal;
 
 /// The master key, which is used when no named key is requested.
 pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
@@ -33,9 +33,6 @@ pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
     encode,
     decode,
 };
-
-/// Maximum size of a key, token or certificate file, in bytes.
-const FILE_SIZE_MAX: u64 = 1024 * 1024;
 
 /// `key create` waits about 30 seconds for others that write the same file.
 const LOCK_ATTEMPTS_MAX: u32 = 1500;
@@ -106,26 +103,6 @@ pub(crate) fn local_keys(env: &Env, config: Option<&KeyServiceConfig>) -> anyhow
     }
 }
 
-/// Reads a small UTF-8 file.
-///
-/// # Errors
-///
-/// Fails if the file is unreadable, too large or not UTF-8.
-pub(crate) fn read_text(files: &dyn Files, path: &Path) -> anyhow::Result<Zeroizing<String>> {
-    let reading = || format!("cannot read {path:?}");
-    let file = files.open(path, OpenMode::Read).with_context(reading)?;
-    let size = file.size().with_context(reading)?;
-    if FILE_SIZE_MAX < size {
-        bail!("{path:?} is larger than the limit of 1 MiB");
-    }
-    let mut bytes = vec![0; usize::try_from(size).with_context(reading)?];
-    file.read_exact_at(&mut bytes, 0).with_context(reading)?;
-    if matches!(bytes[..], [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [_, 0, ..] | [0, _, ..]) {
-        bail!("{path:?} is in UTF-16: save it as UTF-8");
-    }
-    Ok(Zeroizing::new(String::from_utf8(bytes).map_err(|_| anyhow::anyhow!("{path:?} is not UTF-8 text"))?))
-}
-
 /// Runs `stonecrop key`.
 ///
 /// # Errors
@@ -138,11 +115,9 @@ pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
         KeyAction::Usage(usage) => {
             // Clients also name a key by an alias or an ARN.
             let name =
-                usage.own.name.as_deref().map(|text| KeyName::parse(text).map_or(text.to_owned(), |it| it.to_string()));
+                usage.name.as_deref().map(|text| KeyName::parse(text).map_or(text.to_owned(), |it| it.to_string()));
             let name = name.map(|name| if name == MANAGED_KEY { MASTER_KEY_NAME.to_owned() } else { name });
-            return with_shell(&usage.service, async |shell| {
-                shell.past().key_usage(name.as_deref()).await.map(|()| ExitCode::SUCCESS)
-            });
+            return cli::dispatch::key_usage(&HOOKS, &usage.service, name.as_deref());
         }
     };
     create(&env, key_file, name)?;

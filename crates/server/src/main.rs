@@ -1,53 +1,50 @@
-//! The `stonecrop` binary: command line, configuration, wiring and shutdown.
+//! The `stonecrop` binary: the top-level command, configuration, wiring and shutdown.
 //!
-//! `stonecrop server` parses its arguments in [`cli`] and validates its settings once in [`config`]. Flags and
+//! `stonecrop server` parses its arguments in [`arguments`] and validates its settings once in [`config`]. Flags and
 //! environment variables take precedence over the file. [`serve`] then opens the layers from the bottom up and closes
-//! them in reverse order. `stonecrop fsck` is in [`fsck`].
+//! them in reverse order. [`fsck`], [`recover`] and [`keys`] have the commands that access storage directories and key
+//! files. The client and admin commands are in the crate `cli`, which receives [`hooks`].
 //!
-//! Invariant: no other crate reads flags, environment variables or the configuration file.
+//! Invariant: only this crate reads the server's flags, environment variables and configuration file. `cli` reads the
+//! flags and variables of its own commands. No other crate reads any.
 
 mod acme;
-mod admin;
+mod arguments;
 mod authorities;
-mod backup;
 mod banner;
-mod bench;
 mod browser;
 mod certificates;
-mod cli;
 mod config;
 mod credentials;
 mod descriptors;
-mod exit;
 mod fsck;
 mod fsck_keys;
+mod hooks;
 mod keyring;
 mod keys;
 mod logging;
-mod login;
-mod manual;
-mod mc;
 mod memory;
 mod notifications;
 mod observers;
 mod operators;
 mod recover;
-mod replicate;
 mod secret_file;
 mod serve;
-mod shell;
 mod stack;
 mod startup;
 #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
 mod static_glibc;
 mod supervisor;
-mod terminal;
 mod trace;
 mod warnings;
 
 use std::process::ExitCode;
 
-use cli::{Cli, Command};
+use cli::dispatch::{self, mc};
+use cli::{exit, manual};
+
+use arguments::{Cli, Command};
+use hooks::HOOKS;
 
 /// jemalloc replaces glibc's allocator, which gives each thread an arena and reclaims little from them. With glibc, a
 /// node under mixed load grew by 50% and kept growing.
@@ -58,10 +55,12 @@ fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     static_glibc::use_builtin_resolvers();
     let words: Vec<_> = std::env::args_os().collect();
-    let outcome = if mc::is_called(&words) { mc::run(words) } else { run(Cli::read(cli::without_image(words))) };
+    let outcome =
+        if mc::is_called(&words) { mc::run(&HOOKS, words) } else { run(Cli::read(arguments::without_image(words))) };
     outcome.unwrap_or_else(|error| {
         eprintln!("stonecrop: {}", format!("{error:#}").trim_end());
-        ExitCode::from(if error.is::<config::Error>() { exit::WRONG_USE } else { exit::NO })
+        let is_usage = error.is::<config::Error>() || error.is::<exit::UsageError>();
+        ExitCode::from(if is_usage { exit::WRONG_USE } else { exit::NO })
     })
 }
 
@@ -70,17 +69,11 @@ fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Fsck(arguments) => fsck::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
-        Command::Admin(arguments) => admin::run(&arguments),
-        Command::Site(command) => replicate::site(*command),
-        Command::Replicate(arguments) => replicate::run(*arguments),
-        Command::Digest(arguments) => replicate::digest(*arguments),
-        Command::Backup(command) => backup::run(*command),
-        Command::Reclaim(arguments) => admin::run(&arguments.into()),
-        Command::Login(arguments) => login::run(&arguments),
+        Command::Admin(arguments) => dispatch::admin(&HOOKS, &arguments),
+        Command::Login(arguments) => dispatch::login(&HOOKS, &arguments),
         Command::Key(arguments) => keys::run(&arguments),
-        Command::Bench(arguments) => bench::run(&arguments),
-        Command::Shell(command) => shell::run(*command),
-        Command::Completions { shell } => Ok(manual::print_completions(shell)),
-        Command::Manual { directory } => manual::write(&directory),
+        Command::Client(command) => dispatch::client(&HOOKS, command),
+        Command::Completions { shell } => Ok(manual::print_completions(Cli::described(), shell)),
+        Command::Manual { directory } => manual::write(Cli::described(), &directory),
     }
 }

@@ -4,11 +4,11 @@ use std::fmt::Write;
 use std::process::ExitCode;
 
 use anyhow::Context;
+use cli::terminal;
 use cluster::{Standing, StoppedNode};
 use serde_json::{Value, json};
 
-use crate::cli::RecoverArguments;
-use crate::terminal;
+use crate::arguments::RecoverArguments;
 
 /// Prints the Raft state of the stopped node. With `--take-over`, also makes it the only voter.
 pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {

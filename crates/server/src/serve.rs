@@ -10,7 +10,8 @@ use std::time::Duration;
 use admin::{Local, Metrics};
 use anyhow::Context;
 use axum::Router;
-use cluster::{Cluster, Entry, Grade};
+use cli::exit;
+use cluster::{Cluster, Entry, Grade, NO_PARITY_WARNING};
 use env::{Clock, CountedFiles, Env};
 use http::Extensions;
 use identity::Directory;
@@ -23,25 +24,18 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use crate::authorities;
+use crate::arguments::ServerArguments;
 use crate::banner::{Banner, redundancy};
-use crate::browser;
 use crate::certificates::KeptCertificates;
-use crate::cli::ServerArguments;
 use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
-use crate::credentials;
 use crate::descriptors::Descriptors;
-use crate::exit;
 use crate::keyring::{self, Keyring, MissingKeys, Origin};
-use crate::keys;
-use crate::logging;
 use crate::memory::{Memory, System};
-use crate::notifications;
 use crate::observers::Observers;
 use crate::operators::{self, Services};
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
-use crate::supervisor;
+use crate::{authorities, browser, credentials, keys, logging, notifications, supervisor};
 
 /// Lifetime of the join token that the first start prints.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -353,7 +347,7 @@ async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
 
 fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let mut cluster = config.cluster.clone();
-    cluster.confirm_disks_without_parity = Some(crate::admin::confirm_at_start);
+    cluster.confirm_disks_without_parity = Some(confirm_at_start);
     cluster.disk_files_max = resources.descriptors.disk_files_max;
     resources.memory.limit_cluster(&mut cluster);
     let usual = config.store.memory_size_max;
@@ -363,6 +357,11 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let etag_threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(8));
     let store = StoreConfig { memory_size_max, cache_size_max, etag_threads, ..config.store.clone() };
     StackConfig { cluster, store, work: Work::Background }
+}
+
+/// Asks on a terminal whether a start may add directories to a store without parity. The start has logged the warning.
+fn confirm_at_start() -> bool {
+    cli::terminal::confirm(&format!("{NO_PARITY_WARNING} Add the new directories?"))
 }
 
 /// Persists the last use of access keys periodically and at shutdown.

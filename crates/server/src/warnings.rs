@@ -114,7 +114,7 @@ impl Warnings {
 }
 
 fn span(age: Duration) -> String {
-    crate::admin::span(age.as_secs())
+    cli::terminal::span(age.as_secs())
 }
 
 fn shortened(reason: &str) -> String {

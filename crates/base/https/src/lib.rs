@@ -24,6 +24,6 @@ mod x509;
 pub use certificates::{Certificate, Certificates};
 pub use client::{Client, Limits, is_untrusted};
 pub use client_certificate::ClientCertificate;
-pub use loopback::is_loopback;
+pub use loopback::{is_confidential, is_loopback};
 pub use reach::Reach;
 pub use roots::Roots;

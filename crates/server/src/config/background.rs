@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use clap::Args;
+use cli::arguments::read_span;
 use s3_client::ETags;
 use serde::Deserialize;
 use store::StoreConfig;
 use store::snapshot::Schedule;
 
 use super::{Error, whole_number};
-use crate::cli::read_span;
 
 const DAY_SECONDS: u32 = 86_400;
 

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use cli::arguments::read_size;
 use env::{Files, OpenMode};
 use provision::{Conventions, Plan};
 use serde::Deserialize;
 
 use super::Error;
-use crate::cli::read_size;
 
 /// Maximum size of a provisioning file, in bytes.
 const FILE_SIZE_MAX: u64 = 16 * 1024 * 1024;

@@ -91,7 +91,7 @@ impl LoginSettings {
         let needed = self.oidc_issuer.clone().zip(self.oidc_client_id.clone());
         let (issuer, client_id) =
             needed.ok_or(Error::Together("OpenID Connect needs --oidc-issuer and --oidc-client-id"))?;
-        if !is_confidential(&issuer) {
+        if !https::is_confidential(&issuer) {
             return Err(Error::value("--oidc-issuer takes an https:// URL, or a loopback http:// URL", issuer));
         }
         let given = self.oidc_scopes.as_deref().unwrap_or("profile email").split([' ', ',']);
@@ -156,11 +156,4 @@ impl LoginSettings {
             _ => Err(Error::Together("LDAP needs either --ldap-user-dn, or --ldap-user-base and its filter")),
         }
     }
-}
-
-/// Returns whether secrets may be sent to `url`, which must use HTTPS or a loopback host.
-pub(crate) fn is_confidential(url: &str) -> bool {
-    let Ok(url) = url.parse::<http::Uri>() else { return false };
-    let is_local = url.host().is_some_and(https::is_loopback);
-    url.scheme_str() == Some("https") || url.scheme_str() == Some("http") && is_local
 }

@@ -1,10 +1,10 @@
 //! Settings for the server's memory limits.
 
 use clap::Args;
+use cli::arguments::read_size;
 use serde::Deserialize;
 
 use super::{Error, whole_number};
-use crate::cli::read_size;
 use crate::memory::MINIMUM;
 
 const MIB: usize = 1024 * 1024;

@@ -8,7 +8,7 @@ use clap::{Args, Command, FromArgMatches};
 use zeroize::Zeroizing;
 
 use super::{Error, Settings};
-use crate::cli::ServerArguments;
+use crate::arguments::ServerArguments;
 
 /// The supported variables, and the settings that they map to.
 const KNOWN: [(&str, &str); 13] = [

@@ -31,13 +31,13 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Args, Command, FromArgMatches};
+use cli::arguments::read_text;
 use cluster::ClusterConfig;
 use env::Files;
 use provision::Plan;
 use store::StoreConfig;
 
-use crate::cli::ServerArguments;
-use crate::keys::read_text;
+use crate::arguments::ServerArguments;
 use background::BackgroundSettings;
 use basic::BasicSettings;
 use clients::ClientSettings;
@@ -54,7 +54,7 @@ pub(crate) use basic::Addresses;
 pub(crate) use encryption::{KeyServiceConfig, KeysConfig};
 pub(crate) use error::Error;
 pub(crate) use log::LogFormat;
-pub(crate) use login::{LoginConfig, is_confidential};
+pub(crate) use login::LoginConfig;
 pub(crate) use memory::MemoryBounds;
 pub(crate) use minio::MinioVariables;
 pub(crate) use observers::ObserversConfig;

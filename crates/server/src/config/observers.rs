@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use cli::arguments::read_size;
 use env::Files;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue, Uri};
@@ -11,7 +12,6 @@ use serde::Deserialize;
 use telemetry::{AuditConfig, Destination, TracesConfig};
 
 use super::{Error, secret};
-use crate::cli::read_size;
 
 /// The default size of the audit queue: half of the space that a full disk keeps in reserve.
 const QUEUE_SIZE: &str = "256MiB";

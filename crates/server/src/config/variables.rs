@@ -7,7 +7,7 @@
 use clap::{Args, Command};
 
 use super::Error;
-use crate::cli::ServerArguments;
+use crate::arguments::ServerArguments;
 
 const PREFIX: &str = "STONECROP_";
 

@@ -1,13 +1,13 @@
 //! Chooses the root credentials of a start, and keeps former ones from becoming valid again.
 
 use anyhow::{anyhow, bail};
+use cli::terminal;
 use iam::{Account, Credential};
 use identity::{Directory, ReplacedSeal};
 
 use super::{Keyring, Stored, fingerprint_document, fingerprint_of};
 use crate::config::{self, Config, KeyPair};
 use crate::credentials::ROOT;
-use crate::terminal;
 
 const VARIABLES: &str = "STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY";
 

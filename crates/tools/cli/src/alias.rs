@@ -11,19 +11,19 @@ use crate::{Error, Result, Shell};
 
 /// The arguments for a new alias.
 #[derive(Clone, Debug)]
-pub struct NewAlias {
+pub(crate) struct NewAlias {
     /// The alias, which is written before the bucket name.
-    pub name: String,
+    pub(crate) name: String,
     /// The URL of the service.
-    pub url: String,
+    pub(crate) url: String,
     /// The access key. If it is `None`, it is read from the terminal or from standard input.
-    pub access_key: Option<String>,
+    pub(crate) access_key: Option<String>,
     /// The secret key. If it is `None`, it is read like `access_key`.
-    pub secret_key: Option<String>,
+    pub(crate) secret_key: Option<String>,
     /// The signing region.
-    pub region: Option<String>,
+    pub(crate) region: Option<String>,
     /// Whether requests are sent without credentials.
-    pub is_anonymous: bool,
+    pub(crate) is_anonymous: bool,
 }
 
 #[derive(Serialize)]
@@ -43,7 +43,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the name is invalid, the service rejects the credentials, or the alias file cannot be updated.
-    pub async fn set_alias(&self, new: NewAlias) -> Result<()> {
+    pub(crate) async fn set_alias(&self, new: NewAlias) -> Result<()> {
         let NewAlias { name, url, access_key, secret_key, region, is_anonymous } = new;
         if !is_alias(&name) {
             return Err(Error::AliasName { name });
@@ -72,7 +72,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails like [`Shell::check_login_alias`], or if the alias file cannot be written.
-    pub fn keep_login(&self, name: &str, url: String, region: String, keys: Keys) -> Result<()> {
+    pub(crate) fn keep_login(&self, name: &str, url: String, region: String, keys: Keys) -> Result<()> {
         self.check_login_alias(name)?;
         self.keep_alias(name, &Alias { url, keys: Some(keys), region: Some(region) })
     }
@@ -82,7 +82,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the name is invalid, or if the alias has long-term credentials, which may be stored nowhere else.
-    pub fn check_login_alias(&self, name: &str) -> Result<()> {
+    pub(crate) fn check_login_alias(&self, name: &str) -> Result<()> {
         if !is_alias(name) {
             return Err(Error::AliasName { name: name.to_owned() });
         }
@@ -107,7 +107,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if an alias file is unreadable or invalid.
-    pub fn list_aliases(&self) -> Result<()> {
+    pub(crate) fn list_aliases(&self) -> Result<()> {
         let aliases = self.services.aliases()?;
         aliases.iter().try_for_each(|(name, (alias, source))| self.tell_alias(name, alias, source))
     }
@@ -117,7 +117,7 @@ impl Shell {
     /// # Errors
     ///
     /// Returns [`Error::NoAlias`] if the file lacks the alias. Also fails if the file cannot be read or written.
-    pub fn remove_alias(&self, name: &str) -> Result<()> {
+    pub(crate) fn remove_alias(&self, name: &str) -> Result<()> {
         let file = self.services.alias_file();
         let mut aliases = file.read()?;
         let Some(alias) = aliases.remove(name) else {

@@ -17,9 +17,10 @@ use serde_json::{Value, json};
 use crate::past::read_time;
 use crate::place::{Place, Remote};
 use crate::public::closing::is_public;
+use crate::run::Mode;
 use crate::sites::contents;
 use crate::text::moment;
-use crate::{Error, Mode, Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// The maximum number of identities that an error message lists.
 const IDENTITIES_NAMED_MAX: usize = 10;
@@ -27,7 +28,7 @@ const NONCURRENT_FILES: &str =
     "if the repository's bucket is versioned, the data of pruned restore points remains there as noncurrent versions";
 
 /// The commands for one repository.
-pub struct Backups<'a> {
+pub(crate) struct Backups<'a> {
     shell: &'a Shell,
     place: &'a str,
     key_file: &'a Path,
@@ -35,22 +36,22 @@ pub struct Backups<'a> {
 
 /// The options of a restore from a backup.
 #[derive(Clone, Debug)]
-pub struct RecoveryOptions {
+pub(crate) struct RecoveryOptions {
     /// The buckets to restore. An empty list selects all buckets of the restore point.
-    pub buckets: Vec<String>,
+    pub(crate) buckets: Vec<String>,
     /// The number of a restore point, or a time. `None` selects the newest point.
-    pub at: Option<String>,
+    pub(crate) at: Option<String>,
     /// The name to restore into. It requires exactly one bucket.
-    pub into: Option<String>,
+    pub(crate) into: Option<String>,
     /// Whether lifecycle rules stay enabled.
-    pub keeps_lifecycle: bool,
+    pub(crate) keeps_lifecycle: bool,
     /// Whether a restore of everything includes the identities.
-    pub identities: IdentityChoice,
+    pub(crate) identities: IdentityChoice,
 }
 
 /// Whether a restore of everything includes the identities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IdentityChoice {
+pub(crate) enum IdentityChoice {
     /// Restore the identities, but fail if that could revive a removed identity.
     IfSafe,
     /// Always restore the identities.
@@ -61,15 +62,14 @@ pub enum IdentityChoice {
 
 impl Shell {
     /// Returns the commands for the repository at `place`.
-    pub fn backups<'a>(&'a self, place: &'a str, key_file: &'a Path) -> Backups<'a> {
+    pub(crate) fn backups<'a>(&'a self, place: &'a str, key_file: &'a Path) -> Backups<'a> {
         Backups { shell: self, place, key_file }
     }
 }
 
-#[expect(clippy::missing_errors_doc, reason = "all methods fail on key, repository or cluster errors")]
 impl Backups<'_> {
     /// Creates the repository. Also creates the key file if it does not exist.
-    pub async fn init(&self) -> Result<()> {
+    pub(crate) async fn init(&self) -> Result<()> {
         let (env, storage, is_new) = (&self.shell.env, self.storage()?, UserFiles.stat(self.key_file).is_err());
         let create = async {
             if !storage.is_empty().await? {
@@ -89,7 +89,7 @@ impl Backups<'_> {
     }
 
     /// Adds a restore point. With a `period`, repeats at that interval until the process is killed.
-    pub async fn run(&self, options: &RunOptions, period: Option<Duration>) -> Result<()> {
+    pub(crate) async fn run(&self, options: &RunOptions, period: Option<Duration>) -> Result<()> {
         // A wrong location or key ends the command, even with a period.
         self.open().await?;
         let (cluster, clock) = (self.shell.services.main()?, &self.shell.env.clock);
@@ -118,13 +118,13 @@ impl Backups<'_> {
     }
 
     /// Lists the restore points.
-    pub async fn list(&self) -> Result<()> {
+    pub(crate) async fn list(&self) -> Result<()> {
         let points = self.points(&self.open().await?).await?;
         points.iter().try_for_each(|point| self.shell.output.tell(&point_json(point), || point_text(point)))
     }
 
     /// Lists the restore points that hold the data of `place`, which is `BUCKET/KEY` or `BUCKET/FOLDER/`.
-    pub async fn locate(&self, place: &str) -> Result<()> {
+    pub(crate) async fn locate(&self, place: &str) -> Result<()> {
         let place = place.strip_prefix("s3://").unwrap_or(place);
         let (bucket, key) = place.split_once('/').unwrap_or((place, ""));
         let repository = self.open().await?;
@@ -155,7 +155,7 @@ impl Backups<'_> {
     }
 
     /// Verifies all restore points, and reads `percent` of their data.
-    pub async fn verify(&self, percent: u8) -> Result<()> {
+    pub(crate) async fn verify(&self, percent: u8) -> Result<()> {
         let Verification { points, read, problems } =
             self.open().await?.verify(percent).await.map_err(self.failed())?;
         problems.iter().for_each(|problem| self.fail(self.place, problem));
@@ -167,7 +167,7 @@ impl Backups<'_> {
     }
 
     /// Deletes the restore points for which `keeps` returns false.
-    pub async fn prune(&self, keeps: impl Fn(&[UnixMillis]) -> Vec<bool>, mode: Mode) -> Result<()> {
+    pub(crate) async fn prune(&self, keeps: impl Fn(&[UnixMillis]) -> Vec<bool>, mode: Mode) -> Result<()> {
         let repository = self.open().await?;
         let pruning = repository.plan_pruning(keeps).await.map_err(self.failed())?;
         if mode == Mode::Act {
@@ -193,7 +193,7 @@ impl Backups<'_> {
     }
 
     /// Restores the selected buckets, or the whole content of a restore point.
-    pub async fn restore(&self, options: &RecoveryOptions) -> Result<()> {
+    pub(crate) async fn restore(&self, options: &RecoveryOptions) -> Result<()> {
         if options.into.is_some() && options.buckets.len() != 1 {
             return Err(Error::Usage("--into requires exactly one bucket"));
         }

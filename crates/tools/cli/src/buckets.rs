@@ -6,26 +6,28 @@ use s3_client::{Scope, count};
 use s3_wire::xml::Writer;
 use serde::Serialize;
 
+use crate::past::Consent;
 use crate::pattern::Filter;
 use crate::place::Remote;
+use crate::remove::RemoveOptions;
 use crate::run::Mode;
 use crate::sites::warn_of_pinned;
-use crate::{Consent, Error, RemoveOptions, Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// The options for a new bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BucketOptions {
+pub(crate) struct BucketOptions {
     /// Whether object lock is enabled. It requires versioning.
-    pub with_lock: bool,
+    pub(crate) with_lock: bool,
     /// Whether versioning is enabled.
-    pub with_versioning: bool,
+    pub(crate) with_versioning: bool,
     /// Whether an existing bucket is accepted without an error.
-    pub may_exist: bool,
+    pub(crate) may_exist: bool,
 }
 
 /// How the removal of a bucket treats its objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Remains {
+pub(crate) enum Remains {
     /// Fail if the bucket is not empty.
     Refuse,
     /// Delete the objects with all their versions.
@@ -45,7 +47,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
+    pub(crate) async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
         for target in self.whole_buckets(targets)? {
             let mut headers = HeaderMap::new();
             if options.with_lock {
@@ -73,7 +75,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn enable_versioning(&self, targets: &[String]) -> Result<()> {
+    pub(crate) async fn enable_versioning(&self, targets: &[String]) -> Result<()> {
         for target in self.whole_buckets(targets)? {
             enable_versions(&target).await?;
             let event = Event { status: "success", action: "enable", bucket: &target.bucket };
@@ -87,7 +89,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn remove_buckets(
+    pub(crate) async fn remove_buckets(
         &self,
         targets: &[String],
         remains: Remains,

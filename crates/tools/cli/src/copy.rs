@@ -18,22 +18,22 @@ use crate::{Error, Result, Shell};
 
 /// The options of `cp` and `mv`.
 #[derive(Clone, Debug)]
-pub struct CopyOptions {
+pub(crate) struct CopyOptions {
     /// Whether folders are copied recursively.
-    pub is_recursive: bool,
+    pub(crate) is_recursive: bool,
     /// Which folders keep their names below the target.
-    pub folder_names: FolderNames,
+    pub(crate) folder_names: FolderNames,
     /// Whether the sources are deleted after the copy.
-    pub afterwards: Afterwards,
+    pub(crate) afterwards: Afterwards,
     /// Whether this is a dry run.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
     /// Selects the files to copy.
-    pub filter: Filter,
+    pub(crate) filter: Filter,
 }
 
 /// Which source folders keep their names below the target. For other folders, only the content is copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FolderNames {
+pub(crate) enum FolderNames {
     /// All folders, if there are several sources.
     OfSeveral,
     /// Folders that are written without a trailing slash, as in `mc`. A target without a trailing slash is then treated
@@ -50,7 +50,7 @@ impl Shell {
     ///
     /// Fails if the arguments are invalid or the target cannot be checked. Failures of single files are reported, and
     /// the command continues.
-    pub async fn copy(&self, sources: &[String], target: &str, options: &CopyOptions) -> Result<()> {
+    pub(crate) async fn copy(&self, sources: &[String], target: &str, options: &CopyOptions) -> Result<()> {
         let parse = |text: &String| Place::parse(&self.services, text);
         let keeps_name = |text: &String| match options.folder_names {
             FolderNames::OfSeveral => 1 < sources.len(),

@@ -13,7 +13,7 @@ use crate::{Error, Result, Shell};
 
 /// The property that is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Compared {
+pub(crate) enum Compared {
     /// The size.
     Size,
     /// The content.
@@ -37,7 +37,7 @@ impl Shell {
     ///
     /// Fails like [`Shell::sync`]. Returns [`Error::Nothing`] if both trees are empty and one is a prefix, which may be
     /// mistyped.
-    pub async fn diff(&self, first: &str, second: &str, compared: Compared) -> Result<u64> {
+    pub(crate) async fn diff(&self, first: &str, second: &str, compared: Compared) -> Result<u64> {
         let [first, second] = [first, second].map(|text| Place::parse(&self.services, text));
         let (first, second) = (bucket_or_folder(first?)?, bucket_or_folder(second?)?);
         [&first, &second].into_iter().try_for_each(check_readable)?;

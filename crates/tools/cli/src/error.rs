@@ -7,7 +7,7 @@ use s3_client::{Refusal, count, printable};
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// The arguments are invalid. Correct the command.
     #[error("{0}")]
     Usage(&'static str),
@@ -238,11 +238,11 @@ pub enum Error {
 }
 
 /// Result of this crate.
-pub type Result<T> = std::result::Result<T, Error>;
+pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 impl Error {
     /// Returns whether this is a usage error.
-    pub fn is_usage(&self) -> bool {
+    pub(crate) fn is_usage(&self) -> bool {
         matches!(self, Self::Usage(_) | Self::NoPlace { .. } | Self::AliasName { .. } | Self::NoCredentials { .. })
     }
 

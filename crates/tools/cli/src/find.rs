@@ -15,17 +15,17 @@ use crate::{Result, Shell};
 
 /// The criteria of a search. A file must satisfy all of them.
 #[derive(Clone, Debug, Default)]
-pub struct FindOptions {
+pub(crate) struct FindOptions {
     /// Patterns of which one must match the name. An empty list matches all names.
-    pub names: Vec<String>,
+    pub(crate) names: Vec<String>,
     /// The age must be greater than this.
-    pub older: Option<Duration>,
+    pub(crate) older: Option<Duration>,
     /// The age must be less than this.
-    pub newer: Option<Duration>,
+    pub(crate) newer: Option<Duration>,
     /// The size in bytes must be greater than this.
-    pub larger: Option<u64>,
+    pub(crate) larger: Option<u64>,
     /// The size in bytes must be less than this.
-    pub smaller: Option<u64>,
+    pub(crate) smaller: Option<u64>,
 }
 
 impl FindOptions {
@@ -45,7 +45,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the name is invalid or a request fails.
-    pub async fn find(&self, place: &str, options: &FindOptions) -> Result<()> {
+    pub(crate) async fn find(&self, place: &str, options: &FindOptions) -> Result<()> {
         let place = bucket_or_folder(Place::parse(&self.services, place)?)?;
         let now = self.env.clock.now();
         let mut leaves = Leaves::of(&self.env, &place);

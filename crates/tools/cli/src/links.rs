@@ -13,7 +13,7 @@ const VALID_MAX: Duration = Duration::from_secs(7 * 86_400);
 
 /// The operation that a presigned URL permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
+pub(crate) enum Access {
     /// Read the object.
     Download,
     /// Write the object with a PUT request.
@@ -34,7 +34,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a name or the lifetime is invalid, or a request fails.
-    pub async fn share(&self, targets: &[String], access: Access, valid: Duration) -> Result<()> {
+    pub(crate) async fn share(&self, targets: &[String], access: Access, valid: Duration) -> Result<()> {
         if valid.is_zero() || VALID_MAX < valid {
             return Err(Error::Usage("the lifetime of a presigned URL must be between 1 second and 7 days"));
         }

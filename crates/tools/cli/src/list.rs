@@ -9,11 +9,11 @@ use crate::{Error, Result, Shell};
 
 /// The options of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ListOptions {
+pub(crate) struct ListOptions {
     /// Whether everything below a name is listed, not only the next level.
-    pub is_recursive: bool,
+    pub(crate) is_recursive: bool,
     /// Whether all versions and delete markers are listed.
-    pub with_versions: bool,
+    pub(crate) with_versions: bool,
 }
 
 /// One entry of the JSON output, with the field names of `mc`.
@@ -66,7 +66,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the name is invalid or a request fails.
-    pub async fn list(&self, target: &str, options: ListOptions) -> Result<()> {
+    pub(crate) async fn list(&self, target: &str, options: ListOptions) -> Result<()> {
         let target = Remote::parse(&self.services, target)?;
         if target.bucket.is_empty() {
             return self.list_buckets(&target).await;

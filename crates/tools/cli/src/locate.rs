@@ -13,10 +13,11 @@ use s3_wire::sites::ReplicationStatus;
 use serde::Serialize;
 use serde_json::json;
 
+use crate::output::Output;
 use crate::past::ask;
 use crate::pattern::Filter;
 use crate::place::Remote;
-use crate::{Error, Output, Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// The number of concurrent listing requests.
 const LISTINGS_AT_ONCE: usize = 8;
@@ -67,7 +68,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the name is invalid or no such bucket is known. A place that cannot be searched counts as a failure.
-    pub async fn locate(&self, place: &str) -> Result<()> {
+    pub(crate) async fn locate(&self, place: &str) -> Result<()> {
         let (target, everything) = (self.past().keys_named(place)?, Filter::default());
         let is_folder = target.is_folder();
         let selection =

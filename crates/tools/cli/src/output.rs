@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::{Error, Result};
 
 /// Writes results to standard output, one per line. Errors and progress go to standard error.
-pub struct Output {
+pub(crate) struct Output {
     form: Form,
     /// The progress bar in the last line of the terminal.
     bar: Mutex<Option<ProgressBar>>,
@@ -20,7 +20,7 @@ pub struct Output {
 
 /// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
+pub(crate) enum Form {
     /// Text for people.
     Text,
     /// One JSON object per line.
@@ -35,7 +35,7 @@ struct Failure<'a> {
 
 impl Output {
     /// Creates an output with this format.
-    pub fn new(form: Form) -> Self {
+    pub(crate) fn new(form: Form) -> Self {
         Self { form, bar: Mutex::new(None), failures: AtomicU64::new(0) }
     }
 
@@ -118,7 +118,7 @@ impl Output {
     }
 
     /// Returns the number of failures so far.
-    pub fn failures(&self) -> u64 {
+    pub(crate) fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
     }
 }

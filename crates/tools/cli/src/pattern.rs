@@ -4,18 +4,18 @@
 /// pattern. `*` matches any text, including slashes, and `?` matches one character. An exclude pattern that ends with a
 /// slash matches everything below that folder, except `*/`, which matches folder markers.
 #[derive(Clone, Debug, Default)]
-pub struct Filter {
+pub(crate) struct Filter {
     /// The include patterns.
-    pub include: Vec<String>,
+    pub(crate) include: Vec<String>,
     /// The exclude patterns.
-    pub exclude: Vec<String>,
+    pub(crate) exclude: Vec<String>,
     /// The scope of a pattern without a slash.
-    pub scope: PatternScope,
+    pub(crate) scope: PatternScope,
 }
 
 /// The part of a name that a pattern without a slash must match.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum PatternScope {
+pub(crate) enum PatternScope {
     /// The part after the last slash.
     #[default]
     LastPart,

@@ -22,7 +22,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the alias does not exist or is invalid.
-    pub async fn wait_until_ready(&self, name: &str, path: &str) -> Result<()> {
+    pub(crate) async fn wait_until_ready(&self, name: &str, path: &str) -> Result<()> {
         let name = name.trim_end_matches('/');
         let url = self.services.aliases()?.remove(name).map(|(alias, _)| alias.url);
         let url = url.or_else(|| (name == LOCAL.0).then(|| LOCAL.1.to_owned()));

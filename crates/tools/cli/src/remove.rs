@@ -14,19 +14,19 @@ const BATCH_SIZE: usize = 1000;
 
 /// The options of a deletion.
 #[derive(Clone, Debug)]
-pub struct RemoveOptions {
+pub(crate) struct RemoveOptions {
     /// Whether all keys below a name are deleted.
-    pub is_recursive: bool,
+    pub(crate) is_recursive: bool,
     /// Whether a recursive deletion includes the object that has exactly this name, as in `mc`.
-    pub includes_named_object: bool,
+    pub(crate) includes_named_object: bool,
     /// Whether all versions are deleted permanently. Otherwise a versioned bucket only adds delete markers.
-    pub with_versions: bool,
+    pub(crate) with_versions: bool,
     /// Whether a whole bucket may be emptied.
-    pub is_forced: bool,
+    pub(crate) is_forced: bool,
     /// Whether this is a dry run.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
     /// Selects the objects in a recursive deletion.
-    pub filter: Filter,
+    pub(crate) filter: Filter,
 }
 
 impl RemoveOptions {
@@ -122,7 +122,7 @@ impl Shell {
     ///
     /// Fails if the arguments are invalid or a request fails. Objects that cannot be deleted are reported, and the
     /// command continues.
-    pub async fn remove(&self, targets: &[String], options: &RemoveOptions) -> Result<()> {
+    pub(crate) async fn remove(&self, targets: &[String], options: &RemoveOptions) -> Result<()> {
         if !options.is_recursive && !options.filter.is_empty() {
             return Err(Error::Usage("--include and --exclude require --recursive"));
         }

@@ -36,7 +36,7 @@ pub(crate) enum Target {
 
 /// The treatment of the source after a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Afterwards {
+pub(crate) enum Afterwards {
     /// The source is kept.
     Keep,
     /// The source is deleted, which makes the copy a move.
@@ -45,7 +45,7 @@ pub enum Afterwards {
 
 /// Whether a command makes changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
+pub(crate) enum Mode {
     /// Make the changes.
     Act,
     /// Only print the changes that would be made.

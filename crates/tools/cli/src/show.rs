@@ -17,7 +17,7 @@ impl Shell {
     ///
     /// Fails if a name is invalid or a request fails. Returns [`Error::Damaged`] after writing the content if it does
     /// not match its digest.
-    pub async fn cat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
+    pub(crate) async fn cat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
             let name = ObjectName { version, ..target.name() };
@@ -39,7 +39,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails like [`Shell::cat`].
-    pub async fn head(&self, targets: &[String], line_count: u64, version: Option<&str>) -> Result<()> {
+    pub(crate) async fn head(&self, targets: &[String], line_count: u64, version: Option<&str>) -> Result<()> {
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
             let name = ObjectName { version, ..target.name() };
@@ -61,7 +61,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a name is invalid, the input cannot be read, or a request fails.
-    pub async fn put(&self, source: Option<&str>, target: &str) -> Result<()> {
+    pub(crate) async fn put(&self, source: Option<&str>, target: &str) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         let run = Run::new(self, Mode::Act);
         match source.filter(|source| *source != "-") {

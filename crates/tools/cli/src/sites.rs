@@ -13,45 +13,50 @@ use s3_wire::uri::encode;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use crate::past::ask;
+use crate::output::Output;
+use crate::past::{Consent, ask};
 use crate::place::Remote;
 use crate::replica_warnings::before_promotion;
 use crate::site_texts::{conflicts_text, difference_line, status_text};
-use crate::{Consent, Error, Output, Result, Shell, alias};
+use crate::{Error, Result, Shell, alias};
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 /// The lifetime of the pinned snapshot of a `digest`, in case the command is killed.
 const DIGEST_HOLD_TIME: Duration = Duration::from_secs(24 * 3600);
 
 /// The commands for sites and replication.
-pub struct Replication<'a>(&'a Shell);
+pub(crate) struct Replication<'a>(&'a Shell);
 
 /// The options for replicating a bucket.
 #[derive(Clone, Debug)]
-pub struct ReplicateOptions {
+pub(crate) struct ReplicateOptions {
     /// The bucket at the site, if it has another name.
-    pub to: Option<String>,
+    pub(crate) to: Option<String>,
     /// Whether objects that are deleted in the source are kept at the site.
-    pub keeps_deleted: bool,
+    pub(crate) keeps_deleted: bool,
     /// Set to take over a bucket that has other objects.
-    pub overwrite: Option<Consent>,
+    pub(crate) overwrite: Option<Consent>,
     /// Whether writes at the site are also replicated back.
-    pub is_two_way: bool,
+    pub(crate) is_two_way: bool,
     /// Whether two-way replication is allowed without versioning.
-    pub last_writer_wins: bool,
+    pub(crate) last_writer_wins: bool,
 }
 
 impl Shell {
     /// Returns the commands for sites and replication.
-    pub fn replication(&self) -> Replication<'_> {
+    pub(crate) fn replication(&self) -> Replication<'_> {
         Replication(self)
     }
 }
 
-#[expect(clippy::missing_errors_doc, reason = "all methods fail on an invalid name or a rejected request")]
 impl Replication<'_> {
     /// Adds a site. Its address may be an alias. Missing credentials are read from the terminal or standard input.
-    pub async fn add_site(&self, name: String, mut options: SiteOptions, access_key: Option<String>) -> Result<()> {
+    pub(crate) async fn add_site(
+        &self,
+        name: String,
+        mut options: SiteOptions,
+        access_key: Option<String>,
+    ) -> Result<()> {
         let mut keys = None;
         if !options.url.contains("://") {
             let usage = Error::Usage("a site address must be http(s)://HOST:PORT or an alias");
@@ -71,12 +76,12 @@ impl Replication<'_> {
     }
 
     /// Lists the sites with their current status.
-    pub async fn list_sites(&self) -> Result<()> {
+    pub(crate) async fn list_sites(&self) -> Result<()> {
         self.ask_sites::<Vec<_>>(Method::GET, "", Vec::new()).await?.iter().try_for_each(|site| self.tell_site(site))
     }
 
     /// Removes a site.
-    pub async fn remove_site(&self, name: &str) -> Result<()> {
+    pub(crate) async fn remove_site(&self, name: &str) -> Result<()> {
         self.ask_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
         self.0.output.tell(&json!({ "status": "success", "site": name }), || {
             format!(
@@ -87,7 +92,7 @@ impl Replication<'_> {
     }
 
     /// Starts replicating a bucket to a site.
-    pub async fn start(&self, bucket: &str, site: &str, options: ReplicateOptions) -> Result<()> {
+    pub(crate) async fn start(&self, bucket: &str, site: &str, options: ReplicateOptions) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let (name, to) = (&bucket.bucket, options.to.unwrap_or_else(|| bucket.bucket.clone()));
         let mut parameters = vec![("site", site.to_owned()), ("to", to.clone())];
@@ -115,7 +120,7 @@ impl Replication<'_> {
     }
 
     /// Stops replicating a bucket to a site.
-    pub async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
+    pub(crate) async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         ask::<()>(&bucket, Method::POST, "replication", &[("site", site.to_owned()), ("stop", String::new())]).await?;
         self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
@@ -124,7 +129,7 @@ impl Replication<'_> {
     }
 
     /// Makes a replica writable, applies the settings of its source, and lists those that differ.
-    pub async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
+    pub(crate) async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let peer = peer_of(&bucket);
         let binding = peer.describe().await.map_err(refused(&bucket))?.binding;
@@ -164,7 +169,7 @@ impl Replication<'_> {
 
     /// Waits until no target is behind or failing, or until the timeout `patience` expires, and prints the status.
     /// Returns whether there are targets and all of them are up to date.
-    pub async fn status(&self, bucket: &str, patience: Duration) -> Result<bool> {
+    pub(crate) async fn status(&self, bucket: &str, patience: Duration) -> Result<bool> {
         let (bucket, clock) = (self.0.past().bucket_named(bucket)?, &self.0.env.clock);
         let deadline = clock.monotonic().saturating_add(patience);
         loop {
@@ -181,14 +186,14 @@ impl Replication<'_> {
     }
 
     /// Lists the writes that lost a conflict in two-way replication.
-    pub async fn conflicts(&self, bucket: &str) -> Result<()> {
+    pub(crate) async fn conflicts(&self, bucket: &str) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let list: ConflictList = ask(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
         self.0.output.tell(&list, || conflicts_text(&list))
     }
 
     /// Prints the digest of a bucket or a snapshot.
-    pub async fn digest(&self, bucket: &str) -> Result<()> {
+    pub(crate) async fn digest(&self, bucket: &str) -> Result<()> {
         let bucket = self.0.past().bucket_named(bucket)?;
         let digest = self.digest_of(peer_of(&bucket)).await.map_err(refused(&bucket))?;
         let text = || format!("{}  {}  {}", digest.digest, bucket.bucket, contents(&digest));

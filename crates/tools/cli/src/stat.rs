@@ -54,7 +54,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn stat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
+    pub(crate) async fn stat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?;
             if target.key.is_empty() {

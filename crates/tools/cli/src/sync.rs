@@ -21,7 +21,7 @@ const WATCH_SHARE: u32 = 10;
 
 /// How files that differ between the source and the target are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Existing {
+pub(crate) enum Existing {
     /// Replace them.
     Overwrite,
     /// Keep them, and report each as a failure.
@@ -30,28 +30,28 @@ pub enum Existing {
 
 /// Limits on the deletion of files that only the target has.
 #[derive(Clone, Copy, Debug)]
-pub struct DeletionLimits {
+pub(crate) struct DeletionLimits {
     /// Whether a source without files may empty the target. A mistyped prefix and an unmounted disk look like that.
-    pub allows_empty_source: bool,
+    pub(crate) allows_empty_source: bool,
     /// The maximum number of deletions. If there are more, nothing is deleted.
-    pub count_max: Option<u64>,
+    pub(crate) count_max: Option<u64>,
 }
 
 /// The options of `sync` and `mirror`.
 #[derive(Clone, Debug)]
-pub struct SyncOptions {
+pub(crate) struct SyncOptions {
     /// The limits on deletions. `None` keeps the files that only the target has.
-    pub deletes: Option<DeletionLimits>,
+    pub(crate) deletes: Option<DeletionLimits>,
     /// How files that differ are handled.
-    pub existing: Existing,
+    pub(crate) existing: Existing,
     /// Whether files of equal size are compared by content instead of modification time.
-    pub by_content: bool,
+    pub(crate) by_content: bool,
     /// Whether this is a dry run.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
     /// Selects the files. Other files are neither copied nor deleted.
-    pub filter: Filter,
+    pub(crate) filter: Filter,
     /// The interval between passes. `None` runs one pass.
-    pub watch: Option<Duration>,
+    pub(crate) watch: Option<Duration>,
 }
 
 impl Shell {
@@ -62,7 +62,7 @@ impl Shell {
     ///
     /// Fails if the arguments are invalid or a whole folder cannot be listed. Failures of single files are reported,
     /// and the command continues.
-    pub async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
+    pub(crate) async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
         let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
         needs_service(&source, &target)?;
         refuse_nested(&source, &target, options).await?;

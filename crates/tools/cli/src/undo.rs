@@ -14,13 +14,13 @@ use crate::{Error, Result, Shell};
 
 /// The options of `undo`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct UndoOptions {
+pub(crate) struct UndoOptions {
     /// Whether all keys below a name are included.
-    pub is_recursive: bool,
+    pub(crate) is_recursive: bool,
     /// How many changes of each object are undone.
-    pub steps: usize,
+    pub(crate) steps: usize,
     /// Whether this is a dry run.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
 }
 
 /// The action that undoes the last changes of an object.
@@ -52,7 +52,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the name is invalid, versioning is not enabled, or a request fails.
-    pub async fn undo(&self, target: &str, options: UndoOptions) -> Result<()> {
+    pub(crate) async fn undo(&self, target: &str, options: UndoOptions) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         if !options.is_recursive {
             target.clone().in_object()?;

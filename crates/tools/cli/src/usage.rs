@@ -6,10 +6,11 @@ use s3_client::{count, printable, size};
 use serde::Serialize;
 
 use crate::copy::inside;
+use crate::output::Output;
 use crate::place::Place;
 use crate::sync::bucket_or_folder;
 use crate::tree::Leaves;
-use crate::{Output, Result, Shell};
+use crate::{Result, Shell};
 
 #[derive(Default, Serialize)]
 struct Usage<'a> {
@@ -25,7 +26,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn usage(&self, places: &[String], depth: usize) -> Result<()> {
+    pub(crate) async fn usage(&self, places: &[String], depth: usize) -> Result<()> {
         for place in places {
             let place = bucket_or_folder(Place::parse(&self.services, place)?)?;
             let mut folders = FolderSizes::new(depth);

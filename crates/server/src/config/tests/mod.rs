@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Parser;
 
 use super::*;
-use crate::cli::{Cli, Command};
+use crate::arguments::{Cli, Command};
 
 /// Calls `read` with the arguments parsed from `flags`, plus a configuration file with the content `file`.
 fn with_file<T>(flags: &[&str], file: &str, read: impl FnOnce(&ServerArguments) -> T) -> T {

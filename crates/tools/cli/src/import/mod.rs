@@ -25,35 +25,36 @@ use self::report::Report;
 use self::settings::Stage;
 use crate::place::Remote;
 use crate::progress::Progress;
-use crate::services::Alias;
+use crate::run::Mode;
+use crate::services::{Alias, OldStore};
 use crate::transfer::Mover;
-use crate::{Error, Mode, OldStore, Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// The options of an import.
 #[derive(Clone, Debug)]
-pub struct ImportOptions {
+pub(crate) struct ImportOptions {
     /// The buckets to import. An empty list selects all buckets and, from MinIO, also the identities.
-    pub buckets: Vec<String>,
+    pub(crate) buckets: Vec<String>,
     /// Whether this is a dry run.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
     /// Whether objects are copied in addition to buckets, settings and identities.
-    pub with_objects: bool,
+    pub(crate) with_objects: bool,
     /// Whether versions that only the target has are deleted, and differing settings are replaced.
-    pub is_exact: bool,
+    pub(crate) is_exact: bool,
     /// Whether an exact import may empty a bucket because the source bucket is empty.
-    pub allows_empty_source: bool,
+    pub(crate) allows_empty_source: bool,
     /// Whether content, metadata and tags are compared at the end. Locks are always compared.
-    pub verifies: bool,
+    pub(crate) verifies: bool,
     /// If set, the import repeats with this interval between passes until it is stopped.
-    pub follow: Option<Duration>,
+    pub(crate) follow: Option<Duration>,
     /// The maximum read rate from the source, in bytes per second.
-    pub rate: Option<u64>,
+    pub(crate) rate: Option<u64>,
     /// The path of MinIO's IAM export.
-    pub iam: Option<PathBuf>,
+    pub(crate) iam: Option<PathBuf>,
     /// The path of MinIO's bucket metadata export.
-    pub bucket_metadata: Option<PathBuf>,
+    pub(crate) bucket_metadata: Option<PathBuf>,
     /// The admin endpoint of the target.
-    pub admin_url: Option<String>,
+    pub(crate) admin_url: Option<String>,
 }
 
 /// The state of a running import.
@@ -72,7 +73,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if a store is unavailable or an export cannot be read. Failures of single objects are only reported.
-    pub async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
+    pub(crate) async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
         let OldStore { url, bucket, keys, region } = self.old_store(from)?;
         options.buckets.extend(bucket);
         let asker = keys.as_ref().map(|keys| keys.access_key.clone());

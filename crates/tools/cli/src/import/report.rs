@@ -8,8 +8,10 @@ use parking_lot::Mutex;
 use s3_client::{count, number, printable, size};
 use serde::Serialize;
 
+use crate::import::ImportOptions;
 use crate::progress::Progress;
-use crate::{ImportOptions, Mode, Result, Shell};
+use crate::run::Mode;
+use crate::{Result, Shell};
 
 /// The kind of a difference.
 #[derive(Clone, Copy)]

@@ -139,13 +139,13 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
+    pub(crate) async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
         Ok(self.tell_changes(&mut Pages::diff(&first.bucket, &second), |_| true).await?.changed())
     }
 
     /// Returns whether `text` is a snapshot name without `s3://`, and is not an existing local path.
-    pub fn names_snapshot(&self, text: &str) -> bool {
+    pub(crate) fn names_snapshot(&self, text: &str) -> bool {
         let first = text.split('/').next().unwrap_or_default();
         let is_path = matches!(Place::parse(&self.services, text), Ok(Place::Local(_)));
         first.contains("--at-") && is_path && UserFiles.stat(Path::new(first)).is_err()

@@ -12,7 +12,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn list_deleted(&self, bucket: Option<&str>) -> Result<()> {
+    pub(crate) async fn list_deleted(&self, bucket: Option<&str>) -> Result<()> {
         let former = match Remote::parse(&self.services, bucket.unwrap_or("s3://")) {
             Ok(service) if service.bucket.is_empty() => service,
             _ => self.bucket_named(bucket.unwrap_or_default())?,
@@ -35,7 +35,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn fork_deleted(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
+    pub(crate) async fn fork_deleted(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
         let former = self.bucket_named(source)?;
         for bucket in deleted_as(&former).await?.iter().rev() {
             let snapshots = unless_gone(bucket, snapshots_of(bucket).await.map(|list| list.snapshots)).await?;

@@ -20,7 +20,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if the name is invalid or a request fails.
-    pub async fn list_changes(&self, name: &str, after: Option<String>) -> Result<()> {
+    pub(crate) async fn list_changes(&self, name: &str, after: Option<String>) -> Result<()> {
         let keys = self.keys_named(name)?;
         let mut page = self.tell_page(&keys, after).await?;
         while page.truncated {
@@ -34,7 +34,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails like [`Past::list_changes`].
-    pub async fn follow_changes(&self, name: &str, after: Option<String>) -> Result<()> {
+    pub(crate) async fn follow_changes(&self, name: &str, after: Option<String>) -> Result<()> {
         let keys = self.keys_named(name)?;
         let mut page = self.tell_page(&keys, after.or_else(|| Some("now".to_owned()))).await?;
         loop {

@@ -8,18 +8,19 @@ use super::changes::{Pages, is_left};
 use super::restore::undo_advice;
 use super::{Consent, Past, ask};
 use crate::place::Place;
+use crate::run::Mode;
 use crate::usage::FolderSizes;
-use crate::{Error, Mode, Result};
+use crate::{Error, Result};
 
 /// The options of a merge.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MergeOptions {
+pub(crate) struct MergeOptions {
     /// The side that wins a conflict: `source`, `target`, `newest`, or one of the two buckets.
-    pub conflicts: Option<String>,
+    pub(crate) conflicts: Option<String>,
     /// Whether objects are merged although their encryption key or too many shards are missing.
-    pub allows_unreadable: bool,
+    pub(crate) allows_unreadable: bool,
     /// Whether this is a dry run.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
 }
 
 impl Past {
@@ -28,7 +29,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn fork(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
+    pub(crate) async fn fork(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
         let (mut source, fork) = self.buckets_named(source, fork)?;
         if let Some(name) = at {
             source.bucket = format!("{}--at-{name}", source.bucket);
@@ -43,7 +44,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid, the snapshot `forked` does not exist, or a request fails.
-    pub async fn own_usage(&self, forks: &[String], depth: usize) -> Result<()> {
+    pub(crate) async fn own_usage(&self, forks: &[String], depth: usize) -> Result<()> {
         for fork in forks {
             let (fork, mut folders) = (self.keys_named(fork)?.as_folder(), FolderSizes::new(depth));
             let mut pages = Pages::diff(&format!("{}--at-forked", fork.bucket), &fork);
@@ -66,7 +67,7 @@ impl Past {
     ///
     /// Returns [`Error::Conflicts`] if there are conflicts and no winning side was chosen. Also fails if a name is
     /// invalid or a request fails.
-    pub async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
+    pub(crate) async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
         let MergeOptions { conflicts, allows_unreadable, mode } = options;
         let (fork, target) = self.buckets_named(fork, target)?;
         let conflicts = match conflicts.as_deref() {
@@ -119,7 +120,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn remove_with_objects(&self, buckets: &[String], consent: Consent) -> Result<()> {
+    pub(crate) async fn remove_with_objects(&self, buckets: &[String], consent: Consent) -> Result<()> {
         let buckets: Result<Vec<_>> = buckets.iter().map(|bucket| self.bucket_named(bucket)).collect();
         for bucket in buckets? {
             consent.confirm(&format!("Permanently delete {} and all its objects?", bucket.shown()))?;

@@ -15,7 +15,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if the service refuses or does not support the request.
-    pub async fn key_usage(&self, name: Option<&str>) -> Result<()> {
+    pub(crate) async fn key_usage(&self, name: Option<&str>) -> Result<()> {
         let service = Remote::parse(&self.services, "s3://")?;
         let mut rows = KeyUsagePage::sum_all(|after| page(&service, after)).await?;
         // `master` also selects `(master)`.

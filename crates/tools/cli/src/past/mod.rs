@@ -21,20 +21,21 @@ use s3_wire::past::SnapshotList;
 use s3_wire::timestamp;
 use serde::de::DeserializeOwned;
 
-pub use self::fork::MergeOptions;
-pub use self::restore::RestoreOptions;
+pub(crate) use self::fork::MergeOptions;
+pub(crate) use self::restore::RestoreOptions;
 pub(crate) use self::restore::read_time;
+use crate::output::Output;
 use crate::place::{Place, Remote};
 use crate::services::Services;
 use crate::text::moment;
-use crate::{Error, Output, Result, Shell};
+use crate::{Error, Result, Shell};
 
 /// The query parameters of a request.
 type Parameters = Vec<(&'static str, String)>;
 
 /// Whether a destructive command prompts for confirmation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Consent {
+pub(crate) enum Consent {
     /// Always prompt.
     Ask,
     /// Prompt only on a terminal, because existing scripts run the command without `--yes`.
@@ -44,7 +45,7 @@ pub enum Consent {
 }
 
 /// The commands for snapshots and forks.
-pub struct Past {
+pub(crate) struct Past {
     env: Env,
     services: Arc<Services>,
     output: Arc<Output>,
@@ -52,7 +53,7 @@ pub struct Past {
 
 impl Shell {
     /// Returns the commands for snapshots and forks.
-    pub fn past(&self) -> Past {
+    pub(crate) fn past(&self) -> Past {
         Past { env: self.env.clone(), services: self.services.clone(), output: self.output.clone() }
     }
 }
@@ -97,7 +98,7 @@ impl Consent {
     /// # Errors
     ///
     /// [`Error::Declined`], or [`Error::Usage`] if the question needs a terminal and there is none.
-    pub fn confirm(self, question: &str) -> Result<()> {
+    pub(crate) fn confirm(self, question: &str) -> Result<()> {
         if self == Self::Given || self == Self::AskOnTerminal && !stdin().is_terminal() {
             return Ok(());
         }

@@ -19,7 +19,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn diff_with_renames(&self, first: &str, second: &str) -> Result<u64> {
+    pub(crate) async fn diff_with_renames(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
         let (mut pages, mut window) = (Pages::diff(&first.bucket, &second), Vec::new());
         while let Some(changes) = pages.next().await? {

@@ -20,7 +20,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn diff_into_inventory(&self, first: &str, second: &str, target: &str) -> Result<()> {
+    pub(crate) async fn diff_into_inventory(&self, first: &str, second: &str, target: &str) -> Result<()> {
         let (first, second) = self.folders_named(first, second)?;
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         let layout = Layout {

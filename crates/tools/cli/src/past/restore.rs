@@ -12,25 +12,26 @@ use serde_json::json;
 use super::changes::{Pages, is_left, selection};
 use super::{Consent, Parameters, Past, ask, decode, shown_time, snapshots_of};
 use crate::place::Remote;
+use crate::run::Mode;
 use crate::text::moment;
-use crate::{Error, Mode, Result};
+use crate::{Error, Result};
 
 /// The time limit for counting changes for the confirmation prompt.
 const COUNTING_TIME: Duration = Duration::from_secs(1);
 
 /// The options of a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RestoreOptions {
+pub(crate) struct RestoreOptions {
     /// The name of a snapshot, or a time in UTC. `None` selects the state before the last restore or merge.
-    pub to: Option<String>,
+    pub(crate) to: Option<String>,
     /// Whether lifecycle rules stay enabled.
-    pub keeps_lifecycle: bool,
+    pub(crate) keeps_lifecycle: bool,
     /// Whether objects are restored although their encryption key or too many shards are missing.
-    pub allows_unreadable: bool,
+    pub(crate) allows_unreadable: bool,
     /// Whether this is a dry run.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
     /// Whether to prompt for confirmation.
-    pub consent: Consent,
+    pub(crate) consent: Consent,
 }
 
 impl Past {
@@ -39,7 +40,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
+    pub(crate) async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
         let target = self.keys_named(target)?;
         let snapshot = match &options.to {
             Some(to) => choose(&target, snapshots_of(&target).await?.snapshots, Some(to))?,

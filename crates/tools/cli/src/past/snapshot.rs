@@ -10,8 +10,9 @@ use serde_json::json;
 
 use super::{Consent, Parameters, Past, ask, refused, shown_time, snapshots_of};
 use crate::place::Remote;
+use crate::run::Mode;
 use crate::sites::warn_of_pinned;
-use crate::{Error, Mode, Result};
+use crate::{Error, Result};
 
 const LOCK_QUESTION: &str =
     "A locked snapshot cannot be deleted, and its space cannot be freed, until the lock expires. Lock?";
@@ -22,7 +23,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn take_snapshot(
+    pub(crate) async fn take_snapshot(
         &self,
         bucket: &str,
         name: Option<String>,
@@ -43,7 +44,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn list_snapshots(&self, bucket: &str) -> Result<()> {
+    pub(crate) async fn list_snapshots(&self, bucket: &str) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         let SnapshotList { snapshots, .. } =
             ask(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
@@ -71,7 +72,13 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn lock_snapshot(&self, bucket: &str, name: String, span: Duration, consent: Consent) -> Result<()> {
+    pub(crate) async fn lock_snapshot(
+        &self,
+        bucket: &str,
+        name: String,
+        span: Duration,
+        consent: Consent,
+    ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         consent.confirm(LOCK_QUESTION)?;
         self.tell_snapshot(&ask(&bucket, Method::POST, "lock", &[("name", name), ("seconds", seconds(span))]).await?)
@@ -82,7 +89,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn expire_snapshot(
+    pub(crate) async fn expire_snapshot(
         &self,
         bucket: &str,
         name: String,
@@ -106,7 +113,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn schedule_snapshots(&self, bucket: &str, rules: &[String], consent: Consent) -> Result<()> {
+    pub(crate) async fn schedule_snapshots(&self, bucket: &str, rules: &[String], consent: Consent) -> Result<()> {
         let (bucket, rules) = (self.bucket_named(bucket)?, rules.join(" "));
         let SnapshotList { snapshots, mut schedule, .. } = snapshots_of(&bucket).await?;
         if !rules.is_empty() && schedule.as_ref() != Some(&rules) {
@@ -130,7 +137,7 @@ impl Past {
     /// # Errors
     ///
     /// Fails if a name is invalid or a request fails.
-    pub async fn delete_snapshots(
+    pub(crate) async fn delete_snapshots(
         &self,
         bucket: &str,
         (names, age): (&[String], Option<Duration>),

@@ -18,7 +18,7 @@ const WRITES: [&str; 4] = ["s3:AbortMultipartUpload", "s3:DeleteObject", "s3:Lis
 
 /// The access that anonymous users have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Openness {
+pub(crate) enum Openness {
     /// No access.
     Private,
     /// Read objects, without listing.
@@ -49,7 +49,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails if the name is invalid or a request fails.
-    pub async fn set_public(&self, target: &str, openness: Openness) -> Result<()> {
+    pub(crate) async fn set_public(&self, target: &str, openness: Openness) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         let mut policy = policy_of(&target).await?;
         change(&mut policy, &target.bucket, &target.key, openness);
@@ -75,7 +75,7 @@ impl Shell {
     /// # Errors
     ///
     /// Fails like [`Shell::set_public`].
-    pub async fn public(&self, target: &str) -> Result<()> {
+    pub(crate) async fn public(&self, target: &str) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         self.tell_public(&target, &policy_of(&target).await?).await
     }

@@ -19,7 +19,7 @@ use s3_client::{Endpoint, Keys, Service};
 
 use crate::{Error, Result};
 use alias_file::AliasFile;
-pub use source::OldStore;
+pub(crate) use source::OldStore;
 
 /// The default address of the local server.
 const OWN_SERVER: &str = "http://127.0.0.1:9000";
@@ -31,27 +31,27 @@ const FILE_SIZE_MAX: u64 = 4 << 20;
 
 /// The client configuration: the options and environment variables that define the service `s3://`.
 #[derive(Clone, Default)]
-pub struct Surroundings {
+pub(crate) struct Surroundings {
     /// Environment variables.
-    pub variables: BTreeMap<String, String>,
+    pub(crate) variables: BTreeMap<String, String>,
     /// Address of the service.
-    pub endpoint: Option<String>,
+    pub(crate) endpoint: Option<String>,
     /// The signing region.
-    pub region: Option<String>,
+    pub(crate) region: Option<String>,
     /// The profile in `~/.aws` to use.
-    pub profile: Option<String>,
+    pub(crate) profile: Option<String>,
     /// A PEM file of CA certificates that are trusted in addition to those of the system.
-    pub ca_bundle: Option<PathBuf>,
+    pub(crate) ca_bundle: Option<PathBuf>,
     /// Whether any certificate is accepted.
-    pub is_insecure: bool,
+    pub(crate) is_insecure: bool,
     /// Whether the program runs as `mc`, so that `MC_INSECURE` and the certificates of `mc` apply.
-    pub is_mc: bool,
+    pub(crate) is_mc: bool,
     /// Whether ETags are never treated as digests.
-    pub has_opaque_etags: bool,
+    pub(crate) has_opaque_etags: bool,
     /// Whether requests are sent without credentials.
-    pub is_anonymous: bool,
+    pub(crate) is_anonymous: bool,
     /// The stored credentials of the local server, if this user can read them.
-    pub kept: Option<Keys>,
+    pub(crate) kept: Option<Keys>,
 }
 
 /// An alias: a short name for a service.

@@ -6,15 +6,15 @@ use super::{Alias, Services};
 use crate::{Error, Result, Shell};
 
 /// A migration source.
-pub struct OldStore {
+pub(crate) struct OldStore {
     /// Scheme, host and port.
-    pub url: String,
+    pub(crate) url: String,
     /// The bucket, if one was named.
-    pub bucket: Option<String>,
+    pub(crate) bucket: Option<String>,
     /// The credentials, or `None` for anonymous requests.
-    pub keys: Option<Keys>,
+    pub(crate) keys: Option<Keys>,
     /// The signing region, if it is known.
-    pub region: Option<String>,
+    pub(crate) region: Option<String>,
 }
 
 impl Shell {
@@ -24,7 +24,7 @@ impl Shell {
     /// # Errors
     ///
     /// Returns [`Error::Usage`] for invalid input, without quoting `text`. Also fails if an alias file is invalid.
-    pub fn old_store(&self, text: &str) -> Result<OldStore> {
+    pub(crate) fn old_store(&self, text: &str) -> Result<OldStore> {
         if text.contains('@') {
             return Err(Error::Usage(
                 "the address must not contain credentials, because other users can read it: put them in an alias, or \

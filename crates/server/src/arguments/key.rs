@@ -1,0 +1,41 @@
+//! Flags of `stonecrop key`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use cli::arguments::ServiceArguments;
+
+/// Arguments of `stonecrop key`, which manages the named keys for SSE-KMS.
+#[derive(Debug, Args)]
+pub(crate) struct KeyArguments {
+    #[command(subcommand)]
+    pub(crate) action: KeyAction,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum KeyAction {
+    /// Add a new key to a key file. Servers load the key at their next start.
+    Create {
+        /// Key name, which clients send in `x-amz-server-side-encryption-aws-kms-key-id`.
+        name: String,
+
+        /// Add the key to this file. A missing file is created.
+        #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE")]
+        key_file: PathBuf,
+
+        /// Print the result as one JSON object.
+        #[arg(long)]
+        json: bool,
+    },
+    /// List the buckets, forks and snapshots that need each key, and report missing keys.
+    Usage(Box<UsageArguments>),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UsageArguments {
+    /// Name of the key to report on [default: all keys].
+    pub(crate) name: Option<String>,
+
+    #[command(flatten)]
+    pub(crate) service: ServiceArguments,
+}

@@ -1,0 +1,103 @@
+//! The top-level command, and the flags of the commands that access storage directories or key files. The crate `cli`
+//! defines the flags of the other commands.
+
+mod container;
+mod examples;
+mod key;
+mod server;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli::arguments::{AdminArguments, ClientCommand, LoginArguments};
+
+pub(crate) use container::without_image;
+pub(crate) use key::{KeyAction, KeyArguments};
+pub(crate) use server::ServerArguments;
+
+/// S3-compatible, erasure-coded object store.
+#[derive(Debug, Parser)]
+#[command(name = "stonecrop", version, about, max_term_width = 100)]
+pub(crate) struct Cli {
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+impl Cli {
+    /// Returns the complete command definition, including examples.
+    pub(crate) fn described() -> clap::Command {
+        examples::add(Self::command(), "")
+    }
+
+    /// Parses a command line whose first word is the program. Exits the process on a usage error or a request for help.
+    pub(crate) fn read(words: Vec<OsString>) -> Self {
+        let matches = Self::described().get_matches_from(words);
+        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    }
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Serve S3 from one or more storage directories, one per disk.
+    Server(Box<ServerArguments>),
+    /// Check that objects and shards are consistent. The server must be stopped.
+    Fsck(FsckArguments),
+    /// Recover a cluster that has permanently lost quorum. The node must be stopped.
+    ///
+    /// Without --take-over, the command only prints the node's last Raft term and index. See
+    /// docs/operate/failure-recovery.md for the procedure.
+    Recover(RecoverArguments),
+    /// Inspect and manage a running server or cluster.
+    ///
+    /// Requests are signed with the root credentials. `user`, `group`, `policy` and `key` also accept other credentials
+    /// with IAM permissions. On the server's machine, the command can read the credentials that the first start
+    /// generated.
+    Admin(Box<AdminArguments>),
+    /// Get temporary credentials by logging in to the console with OpenID Connect, LDAP or an access key.
+    Login(LoginArguments),
+    /// Create encryption keys and show their usage.
+    Key(KeyArguments),
+    #[command(flatten)]
+    Client(ClientCommand),
+    /// Print a shell completion script.
+    Completions {
+        /// Shell for which to print the script.
+        shell: clap_complete::Shell,
+    },
+    /// Write a man page for each command.
+    Manual {
+        /// Existing output directory, such as /usr/local/share/man/man1.
+        directory: PathBuf,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct FsckArguments {
+    /// All storage directories of the server.
+    #[arg(value_name = "DISK", required = true)]
+    pub(crate) disks: Vec<PathBuf>,
+
+    /// Check encrypted objects against the named keys in this file.
+    #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE")]
+    pub(crate) key_file: Option<PathBuf>,
+
+    /// Print the full report as one JSON object.
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RecoverArguments {
+    /// All storage directories of the node.
+    #[arg(value_name = "DISK", required = true)]
+    pub(crate) disks: Vec<PathBuf>,
+
+    /// Make this node the only voter. Without this flag, only the node's Raft state is printed.
+    #[arg(long)]
+    pub(crate) take_over: bool,
+
+    /// Print the result as one JSON object.
+    #[arg(long)]
+    pub(crate) json: bool,
+}

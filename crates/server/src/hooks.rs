@@ -1,0 +1,28 @@
+//! Passes the server's formats and rules to the commands of the crate `cli`.
+
+use cli::{Retention, ServerHooks};
+use s3_client::Keys;
+use store::snapshot::Schedule;
+
+use crate::config::KeyPair;
+use crate::credentials::ROOT;
+
+/// The hooks for every client and admin command.
+pub(crate) static HOOKS: ServerHooks = ServerHooks {
+    stored_root_keys: |env, directory| ROOT.peek(env, directory).map(signing_keys),
+    decode_root_keys: |bytes| (ROOT.decode)(bytes).map(signing_keys),
+    generate_root_secret: |env| (ROOT.generate)(env).secret_key,
+    rotation_proof: identity::rotation_proof,
+    parse_retention,
+    no_parity_warning: cluster::NO_PARITY_WARNING,
+};
+
+fn signing_keys(pair: KeyPair) -> Keys {
+    let (access_key, secret_key) = (pair.access_key.as_str().to_owned(), pair.secret_key.expose().to_owned());
+    Keys { access_key, secret_key, session_token: None }
+}
+
+fn parse_retention(rules: &str) -> Option<Retention> {
+    let schedule = Schedule::parse(rules).ok().filter(|schedule| !schedule.locks())?;
+    Some(Box::new(move |taken| schedule.keeps(taken)))
+}

@@ -1,0 +1,80 @@
+//! `stonecrop admin heal lost`: lists objects that have lost more shards than their parity, with recovery advice.
+
+use std::fmt::Write;
+use std::process::ExitCode;
+
+use admin_wire::cluster::Overview;
+use admin_wire::work::{HealStatus, LostVersion, LostVersions, Unreadable};
+
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::arguments::AdminArguments;
+use crate::exit;
+use crate::terminal::{self, plain};
+
+const INCOMPLETE: &str = "The list is incomplete: repair has not examined all unreadable objects.\n\
+                          Reconnect or replace the missing disks, and run `stonecrop admin heal start --wait`.";
+
+/// Prints one line for each version. The advice goes to standard error.
+pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
+    // The status is read first, so that the list has everything that repair had found by then.
+    let seen: Overview = read(&terminal::plain_answer(&session.request(Request::get("cluster")).await?))?;
+    let (mut request, mut count) = (Some(Request::of(&arguments.command)), 0);
+    while let Some(asked) = request.take() {
+        let LostVersions { versions, next } = read(&session.request(asked).await?)?;
+        for version in &versions {
+            if arguments.json { terminal::print_json_line(version)? } else { terminal::print(&line(version)) }
+        }
+        count += versions.len();
+        request = next.map(|next| Request::of(&arguments.command).with_query(&format!("after={next}")));
+    }
+    let status: HealStatus = read(&terminal::plain_answer(&session.request(Request::get("heal")).await?))?;
+    if let Some(unreadable) = &status.unreadable {
+        // Otherwise only snapshots or unfinished uploads have the data, and the summary names them.
+        eprint!("{}", if 0 < count { advice(unreadable) } else { names(unreadable)? + &advice(unreadable) });
+    }
+    // Repair finds a lost stripe only when it rebuilds the stripe, which needs a disk for the slot.
+    let unexamined =
+        seen.verdict.as_ref().filter(|verdict| verdict.reads.is_none() && !seen.is_repair_blocked_by_loss());
+    if let Some(verdict) = unexamined {
+        eprintln!("{}\n{INCOMPLETE}", verdict.sentence);
+    }
+    Ok(exit::answer(count == 0 && status.unreadable.is_none() && unexamined.is_none()))
+}
+
+fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {
+    let version = if *latest { String::new() } else { format!(" (version {version})") };
+    plain(&format!("{bucket}/{key}{version}")) + "\n"
+}
+
+/// The first objects, and what to do about them.
+pub(super) fn summary(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
+    let mut out = names(unreadable)?;
+    if unreadable.lost {
+        out.push_str(
+            "The count excludes copies that share this data. `stonecrop admin heal lost` lists every version.\n",
+        );
+    }
+    Ok(out + &advice(unreadable))
+}
+
+fn names(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
+    let mut out = String::new();
+    for object in &unreadable.objects {
+        writeln!(out, "  {}: {object}", if unreadable.lost { "lost" } else { "unavailable" })?;
+    }
+    Ok(out)
+}
+
+fn advice(unreadable: &Unreadable) -> String {
+    if unreadable.lost {
+        return "No disk has the shards to repair these objects.\n\
+                Restore them from a backup (`stonecrop backup restore`) or a replica, or delete them.\n"
+            .to_owned();
+    }
+    format!(
+        "The missing shards may be on: {}.\nReconnect these disks, or replace them if they have failed permanently.\n",
+        unreadable.absent_disks.join(", ")
+    )
+}

@@ -1,0 +1,154 @@
+//! `stonecrop admin`: sends requests to a node's admin address and prints the responses.
+//!
+//! [`session`] sends the requests, which [`request`] builds, or [`v1`] for a server of release 0.1. [`text`] formats
+//! the responses. [`wait`] polls until a command has completed.
+
+mod activity;
+mod buckets;
+mod credentials;
+mod iam;
+mod identities;
+mod lost;
+mod overview;
+mod parity;
+mod quantity;
+mod request;
+mod root_secret;
+mod session;
+mod shadow;
+mod speedtest;
+mod table;
+mod targets;
+mod text;
+mod trace;
+mod upgrade;
+mod v1;
+mod wait;
+mod work;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use admin_wire::cluster::Safety;
+use admin_wire::speed::OwnNode;
+use anyhow::Context;
+use serde_json::Value;
+
+use crate::arguments::{
+    AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, RebalanceAction, ScrubAction, Watch,
+};
+use crate::dispatch::shell::consent_on_terminal;
+use crate::hooks::ServerHooks;
+use crate::past::Consent;
+use crate::{exit, terminal};
+pub use quantity::span;
+use session::Session;
+
+/// ANSI escape sequences that move the cursor to the top left, clear the rest of the line, and clear the rest of the
+/// screen.
+const HOME: &str = "\x1b[H";
+const CLEAR_LINE: &str = "\x1b[K";
+const CLEAR_BELOW: &str = "\x1b[J";
+
+/// Runs a subcommand of `stonecrop admin`.
+///
+/// # Errors
+///
+/// Fails if credentials are missing, the node is unreachable, or it rejects the request.
+pub fn run(hooks: &'static ServerHooks, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
+    runtime.block_on(async {
+        let session = Session::open(hooks, &arguments.endpoint, arguments).await?;
+        if let AdminCommand::Trace(wanted) = &arguments.command {
+            return trace::run(session, arguments, wanted).await.map(|()| ExitCode::SUCCESS);
+        }
+        if let AdminCommand::Speedtest(wanted) = &arguments.command {
+            return speedtest::run(&session, arguments, wanted).await;
+        }
+        if let AdminCommand::Identity(command) = &arguments.command {
+            return identities::run(&session, arguments, command).await.map(|()| ExitCode::SUCCESS);
+        }
+        if let AdminCommand::Bucket(BucketAction::Shadow(wanted)) = &arguments.command {
+            return shadow::run(&session, arguments, wanted).await;
+        }
+        if let AdminCommand::RotateRootSecret { file } = &arguments.command {
+            return root_secret::rotate(&session, arguments, file).await;
+        }
+        if let AdminCommand::Notify(action) = &arguments.command {
+            return targets::run(&session, arguments, action).await;
+        }
+        if let AdminCommand::Heal(HealAction::Lost) = &arguments.command {
+            return lost::run(&session, arguments).await;
+        }
+        match watch(&arguments.command).and_then(|watch| watch.watch) {
+            Some(seconds) => follow(&session, arguments, Duration::from_secs(seconds)).await,
+            None => once(&session, arguments).await,
+        }
+    })
+}
+
+async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
+    let AdminArguments { command, json, .. } = arguments;
+    if let AdminCommand::Disk(DiskAction::Add { yes, .. }) = command {
+        parity::confirm_another_disk(session, consent_on_terminal(*yes), "Add the disk?").await?;
+    }
+    if let AdminCommand::Token = command {
+        parity::confirm_another_disk(session, Consent::AskOnTerminal, "Create a join token for more nodes?").await?;
+    }
+    let mut answer = session.ask(command).await?;
+    if let AdminCommand::SafeToStop { node: None } = command {
+        let OwnNode { node, .. } = text::read(&answer)?;
+        answer = session.ask(&AdminCommand::SafeToStop { node: Some(node) }).await?;
+    }
+    if *json {
+        terminal::print_json(&answer)?
+    } else {
+        terminal::print(&shown(command, &answer)?)
+    }
+    if let Some(goal) = wait::Goal::of(command, &answer)? {
+        goal.reach(session).await?;
+    }
+    let is_no = matches!(command, AdminCommand::SafeToStop { .. }) && !text::read::<Safety>(&answer)?.safe;
+    Ok(exit::answer(!is_no))
+}
+
+/// Repeats the request every `period`. A terminal is redrawn in place, and JSON output has one line per response.
+async fn follow(session: &Session, arguments: &AdminArguments, period: Duration) -> anyhow::Result<ExitCode> {
+    let AdminArguments { command, json, .. } = arguments;
+    if terminal::is_watched() && !json {
+        terminal::print(&format!("{HOME}{CLEAR_BELOW}"));
+    }
+    loop {
+        let answer = session.ask(command).await?;
+        if *json {
+            terminal::print_json_line(&answer)?;
+        } else {
+            let text = shown(command, &answer)?;
+            terminal::print(&if terminal::is_watched() { in_place(&text) } else { text + "\n" });
+        }
+        session.env.clock.sleep(period).await;
+    }
+}
+
+/// Returns `text` with the escape sequences that overwrite the previous screen.
+fn in_place(text: &str) -> String {
+    format!("{HOME}{}{CLEAR_BELOW}", text.replace('\n', &format!("{CLEAR_LINE}\n")))
+}
+
+/// Formats a response as text, with unprintable characters escaped.
+fn shown(command: &AdminCommand, answer: &Value) -> anyhow::Result<String> {
+    text::of(command, &terminal::plain_answer(answer))
+}
+
+/// Returns the `--watch` setting, or `None` if the command does not support it.
+fn watch(command: &AdminCommand) -> Option<Watch> {
+    match command {
+        AdminCommand::Info(watch)
+        | AdminCommand::Bucket(BucketAction::List(watch))
+        | AdminCommand::Heal(HealAction::Status(watch))
+        | AdminCommand::Rebalance(RebalanceAction::Status(watch))
+        | AdminCommand::Scrub(ScrubAction::Status(watch)) => Some(*watch),
+        _ => None,
+    }
+}

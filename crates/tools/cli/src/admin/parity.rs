@@ -1,0 +1,24 @@
+//! Asks for confirmation before a store without parity takes another disk.
+
+use std::io::{IsTerminal, stdin};
+
+use super::session::Session;
+use crate::arguments::{AdminCommand, Watch};
+use crate::past::Consent;
+
+/// Asks only on a terminal. A script gets a warning, because scripts add a disk in order to drain the old one.
+pub(super) async fn confirm_another_disk(session: &Session, consent: Consent, question: &str) -> anyhow::Result<()> {
+    if consent == Consent::Given {
+        return Ok(());
+    }
+    // A server that fails this request also rejects the disk, with a more useful message.
+    let Ok(overview) = session.ask(&AdminCommand::Info(Watch { watch: None })).await else { return Ok(()) };
+    if !overview["profile"].as_str().is_some_and(|profile| profile.ends_with("+0")) {
+        return Ok(());
+    }
+    let warning = session.hooks.no_parity_warning;
+    if !stdin().is_terminal() {
+        eprintln!("stonecrop: {warning}");
+    }
+    Ok(consent.confirm(&format!("{warning} {question}"))?)
+}

@@ -1,0 +1,71 @@
+//! `stonecrop admin rotate-root-secret`.
+
+use std::io;
+use std::path::Path;
+use std::process::ExitCode;
+
+use admin_wire::root::{NewRootSecret, NodeRotation, Rotation};
+use anyhow::{Context, ensure};
+use http::Method;
+use iam::SecretKey;
+
+use super::request::Request;
+use super::session::Session;
+use super::text;
+use crate::arguments::{AdminArguments, read_text};
+use crate::terminal;
+
+/// Makes the secret in `file` the root secret. Fails unless every node has confirmed it.
+pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: &Path) -> anyhow::Result<ExitCode> {
+    let (secret, is_generated) = read_or_generate(session, file)?;
+    let proof = (session.hooks.rotation_proof)(&session.keys.1, &secret);
+    let new = NewRootSecret { secret_key: secret.expose().to_owned(), proof };
+    let answer = session.request(Request::new(Method::PUT, "root-secret").with(&new)).await;
+    let mut answer =
+        answer.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
+    let Rotation { nodes } = text::read(&terminal::plain_answer(&answer))?;
+    if arguments.json {
+        answer["generated"] = is_generated.into();
+        terminal::print_json(&answer)?;
+    } else {
+        terminal::print(&if is_generated {
+            format!("A new secret was generated in {file:?}.\n")
+        } else {
+            format!(
+                "No secret was generated, because {file:?} exists. If it is from an earlier rotation, that former \
+                 secret is valid again: repeat the command with a new file.\n"
+            )
+        });
+        terminal::print(&nodes.iter().map(|node| describe(node, file)).collect::<String>());
+    }
+    let advice = "the rotation is incomplete: repeat the command with this file, signed with the new secret";
+    ensure!(nodes.iter().all(|node| node.error.is_none()), advice);
+    if !arguments.json && !nodes.iter().any(|node| node.changed) {
+        terminal::print("All nodes already had this secret. Specify a new file to generate a new secret.\n");
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A generated secret is durable before any node learns it, so an interrupted command cannot lock the operator out.
+/// Returns the secret, and whether this call has generated it.
+fn read_or_generate(session: &Session, path: &Path) -> anyhow::Result<(SecretKey, bool)> {
+    let Session { env, hooks, .. } = session;
+    let is_generated = match env.create_secret_file(path, (hooks.generate_root_secret)(env).expose()) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => false,
+        generated => generated.map(|()| true).with_context(|| format!("cannot write {path:?}"))?,
+    };
+    let text = read_text(env.files.as_ref(), path)?;
+    let secret = SecretKey::parse(text.trim_start_matches('\u{feff}').trim());
+    Ok((secret.with_context(|| format!("cannot use {path:?}"))?, is_generated))
+}
+
+fn describe(NodeRotation { node, configured, error, .. }: &NodeRotation, file: &Path) -> String {
+    match error {
+        Some(error) => format!("node {node} has not confirmed the new secret: {error}\n"),
+        None if *configured => format!(
+            "node {node} uses the secret in {file:?}. Its configuration sets a root secret: update that setting before \
+             the node restarts\n"
+        ),
+        None => format!("node {node} uses the secret in {file:?}, and has stored the secret\n"),
+    }
+}

@@ -1,0 +1,117 @@
+//! `stonecrop admin bucket shadow`.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowState};
+use http::Method;
+
+use super::quantity::bytes;
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::arguments::{AdminArguments, ServiceArguments, ShadowAction, ShadowArguments};
+use crate::dispatch::shell::open;
+use crate::exit::{self, UsageError};
+use crate::hooks::ServerHooks;
+use crate::services::OldStore;
+use crate::terminal::{Column, StatusLine, Table, Tone};
+use crate::{Error, terminal};
+
+/// The polling interval for `--wait`.
+const LOOK_PERIOD: Duration = Duration::from_millis(500);
+
+pub(super) async fn run(
+    session: &Session,
+    arguments: &AdminArguments,
+    wanted: &ShadowArguments,
+) -> anyhow::Result<ExitCode> {
+    let path = format!("buckets/{}/shadow", wanted.name);
+    let request = request(session.hooks, &path, wanted)?;
+    let is_question = request.method == Method::GET || wanted.wait.wait;
+    let mut answer = session.request(request).await?;
+    let line = StatusLine::new();
+    let shadow = loop {
+        let shadow: Shadow = read(&terminal::plain_answer(&answer))?;
+        if !wanted.wait.wait || shadow.state != ShadowState::Copying {
+            break shadow;
+        }
+        line.set(standing(&shadow));
+        session.env.clock.sleep(LOOK_PERIOD).await;
+        answer = session.request(Request::get(&path)).await?;
+    };
+    drop(line);
+    if arguments.json {
+        terminal::print_json(&answer)?
+    } else {
+        terminal::print(&text(&shadow))
+    }
+    let is_proven = shadow.state == ShadowState::Complete && shadow.previous.is_some_and(|pass| pass.conflicts == 0);
+    Ok(exit::answer(is_proven || !is_question))
+}
+
+fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow::Result<Request> {
+    let pace = |paused| ShadowPace { paused, rate: wanted.rate };
+    Ok(match (&wanted.from, wanted.action) {
+        (Some(from), _) => {
+            Request::new(Method::PUT, path).with(&new_shadow(hooks, &wanted.name, from, pace(Some(wanted.paused)))?)
+        }
+        (None, Some(ShadowAction::Abandon)) => Request::new(Method::DELETE, path),
+        (None, Some(ShadowAction::Pause)) => Request::post(path).with(&pace(Some(true))),
+        (None, Some(ShadowAction::Resume)) => Request::post(path).with(&pace(Some(false))),
+        (None, _) if wanted.rate.is_some() => Request::post(path).with(&pace(None)),
+        (None, Some(ShadowAction::Status) | None) => Request::get(path),
+    })
+}
+
+fn new_shadow(hooks: &ServerHooks, name: &str, from: &str, pace: ShadowPace) -> anyhow::Result<NewShadow> {
+    let OldStore { url, bucket, keys, region } = match open(hooks, &ServiceArguments::default()).old_store(from) {
+        Err(Error::Usage(reason)) => return Err(UsageError(reason).into()),
+        found => found?,
+    };
+    if keys.as_ref().is_some_and(|keys| keys.session_token.is_some()) {
+        return Err(UsageError("a shadow requires credentials that do not expire").into());
+    }
+    let (access_key, secret_key) = keys.map(|keys| (keys.access_key, keys.secret_key)).unzip();
+    Ok(NewShadow { from: format!("{url}/{}", bucket.as_deref().unwrap_or(name)), region, access_key, secret_key, pace })
+}
+
+/// Formats the progress line for `--wait`.
+fn standing(Shadow { current, previous, error, .. }: &Shadow) -> String {
+    let failed = current.failed.max(previous.as_ref().map_or(0, |pass| pass.failed));
+    let counts = || format!("{} keys scanned, {} copied, {failed} failed", current.keys, current.copied);
+    error.clone().unwrap_or_else(counts)
+}
+
+fn text(Shadow { bucket, from, state, rate, current, previous, error }: &Shadow) -> String {
+    let has_conflicts = previous.as_ref().is_some_and(|pass| 0 < pass.conflicts);
+    let limit = rate.map(|rate| format!(", at most {}/s", bytes(rate))).unwrap_or_default();
+    let mut text = match state {
+        ShadowState::Complete if has_conflicts => format!(
+            "{bucket} has all objects of {from}, except for conflicting keys that were written in both buckets\n"
+        ),
+        ShadowState::Complete => {
+            format!("{bucket} has all objects of {from}: the migration source is no longer queried\n")
+        }
+        ShadowState::Abandoned => format!("{bucket} no longer shadows {from}: objects may be missing\n"),
+        state => format!("{bucket} shadows {from}: {state}{limit}\n"),
+    };
+    text.extend(error.iter().map(|error| format!("{}\n", Tone::Bad.paint(error))));
+    let mut passes =
+        Table::new(["PASS", "KEYS", "VERSIONS", "SIZE", "COPIED", "FAILED", "CONFLICTS"].map(Column::Right));
+    let mut problems = Table::new(["PROBLEM", "KEY"].map(Column::Left));
+    for (name, pass) in [("last", previous.as_ref()), ("current", Some(current).filter(|pass| 0 < pass.keys))] {
+        let Some(ShadowPass { keys, versions, bytes: size, copied, failed, conflicts, problems: named }) = pass else {
+            continue;
+        };
+        let [keys, versions, copied, failed, conflicts] =
+            [keys, versions, copied, failed, conflicts].map(u64::to_string);
+        passes.row(
+            [name.to_owned(), keys, versions, bytes(*size), copied, failed, conflicts].map(|cell| (cell, Tone::Plain)),
+        );
+        for problem in named {
+            problems.row([(problem.reason.clone(), Tone::Bad), (format!("{bucket}/{}", problem.key), Tone::Plain)]);
+        }
+    }
+    text + &passes.text() + &problems.text()
+}

@@ -1,0 +1,72 @@
+//! `stonecrop admin notify`.
+
+use std::process::ExitCode;
+
+use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
+
+use super::quantity::span;
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::arguments::{AdminArguments, NotifyAction};
+use crate::terminal::{Column, Table, Tone};
+use crate::{exit, terminal};
+
+pub(super) async fn run(
+    session: &Session,
+    arguments: &AdminArguments,
+    action: &NotifyAction,
+) -> anyhow::Result<ExitCode> {
+    let (answer, text, is_good) = match action {
+        NotifyAction::Status => {
+            let answer = session.request(Request::get("notify")).await?;
+            let NotifyTargets { targets } = read(&terminal::plain_answer(&answer))?;
+            (answer, status(&targets), targets.iter().all(|target| target.error.is_none()))
+        }
+        NotifyAction::Test { name } => {
+            let answer = session.request(Request::post(&format!("notify/{name}/test"))).await?;
+            match read(&terminal::plain_answer(&answer))? {
+                NotifyTest { error: None } => (answer, format!("{name}: test succeeded\n"), true),
+                NotifyTest { error: Some(error) } => (answer, format!("{name}: test failed: {error}\n"), false),
+            }
+        }
+        NotifyAction::Discard { name, count } => {
+            let count = discard(session, name, *count).await?;
+            (serde_json::to_value(Discard { count })?, format!("events discarded for {name}: {count}\n"), true)
+        }
+    };
+    if arguments.json {
+        terminal::print_json(&answer)?
+    } else {
+        terminal::print(&text)
+    }
+    Ok(exit::answer(is_good))
+}
+
+async fn discard(session: &Session, name: &str, wanted: usize) -> anyhow::Result<usize> {
+    let (path, mut done) = (format!("notify/{name}/discard"), 0);
+    loop {
+        let request = Request::post(&path).with(&Discard { count: wanted.saturating_sub(done) });
+        let Discard { count } = read(&session.request(request).await?)?;
+        done += count;
+        if count < Discard::COUNT_MAX || wanted <= done {
+            return Ok(done);
+        }
+    }
+}
+
+fn status(targets: &[NotifyTarget]) -> String {
+    if targets.is_empty() {
+        return "There are no notification targets: start the server with --notify NAME=URL.\n".to_owned();
+    }
+    let mut table =
+        Table::new([Column::Left("ARN"), Column::Left("SERVER"), Column::Right("QUEUED"), Column::Right("LAG")]);
+    let mut errors = String::new();
+    for NotifyTarget { name, arn, server, waiting, lag_seconds, error } in targets {
+        let server = server.as_deref().unwrap_or("not configured").to_owned();
+        let tone = if error.is_some() { Tone::Bad } else { Tone::Plain };
+        table.row([arn.clone(), server, waiting.to_string(), span(*lag_seconds)].map(|cell| (cell, tone)));
+        errors.extend(error.iter().map(|error| format!("{name}: {error}\n")));
+    }
+    table.text() + &errors
+}

@@ -1,0 +1,125 @@
+//! Formats admin API responses as text.
+
+use std::fmt::Write;
+
+use admin_wire::accounts::{Account, Accounts, CreatedAccount};
+use admin_wire::cluster::{JoinToken, MetricsToken, Safety};
+use admin_wire::disks::ChangedDisk;
+use anyhow::Context;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::{activity, buckets, overview, table, upgrade, work};
+use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
+use crate::terminal::{Column, Table, Tone};
+
+/// Formats the response to `command`.
+pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<String> {
+    Ok(match command {
+        AdminCommand::Info(_) => overview::of(&read(answer)?)?,
+        AdminCommand::Token => format!("{}\n", read::<JoinToken>(answer)?.token),
+        AdminCommand::Activity => activity::of(&read(answer)?),
+        AdminCommand::Certificates => activity::certificates(&read(answer)?),
+        AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(answer)?.token),
+        AdminCommand::Trace(_)
+        | AdminCommand::Speedtest(_)
+        | AdminCommand::Notify(_)
+        | AdminCommand::Identity(_)
+        | AdminCommand::RotateRootSecret { .. }
+        | AdminCommand::Bucket(BucketAction::Shadow(_)) => {
+            unreachable!("these commands print their own output")
+        }
+        AdminCommand::Account(action) => account(action, answer)?,
+        AdminCommand::Disk(action) => {
+            format!("disk {} {}\n", read::<ChangedDisk>(answer)?.disk, disk_outcome(action))
+        }
+        AdminCommand::Node(action) => node_outcome(action),
+        AdminCommand::Heal(action) => work::heal(action, answer)?,
+        AdminCommand::Rebalance(action) => work::rebalance(action, answer)?,
+        AdminCommand::Scrub(action) => work::scrub(action, answer)?,
+        AdminCommand::Held => work::held(&read(answer)?),
+        AdminCommand::Reclaim => work::reclaimed(&read(answer)?),
+        AdminCommand::Table(TableAction::Show) => table::of(&read(answer)?)?,
+        AdminCommand::Upgrade(_) => upgrade::of(&read(answer)?)?,
+        AdminCommand::Bucket(BucketAction::List(_)) => buckets::list(&read(answer)?),
+        AdminCommand::Bucket(BucketAction::Quota { .. }) => buckets::quota(&read(answer)?),
+        AdminCommand::SafeToStop { .. } => safety(&read(answer)?)?,
+    })
+}
+
+/// Deserializes a response into its admin API type.
+pub(super) fn read<T: DeserializeOwned>(answer: &Value) -> anyhow::Result<T> {
+    T::deserialize(answer).context("cannot parse the response")
+}
+
+fn account(action: &AccountAction, answer: &Value) -> anyhow::Result<String> {
+    let mut out = String::new();
+    match action {
+        AccountAction::Create { .. } => {
+            let CreatedAccount { access_key, account, secret_key } = read(answer)?;
+            for (title, value) in [
+                ("account", account.name),
+                ("account id", account.account_id),
+                ("canonical id", account.canonical_id),
+                ("access key", access_key),
+                ("secret key", secret_key),
+            ] {
+                writeln!(out, "{title:<13} {value}")?;
+            }
+            writeln!(out, "The secret key is shown only once.")?;
+        }
+        AccountAction::List => {
+            let columns = ["NAME", "ACCOUNT ID", "EMAIL", "CANONICAL ID"].map(Column::Left);
+            let mut table = Table::new(columns);
+            for Account { account_id, canonical_id, email, name, .. } in read::<Accounts>(answer)?.accounts {
+                let cells = [name, account_id, email.unwrap_or_default(), canonical_id];
+                table.row(cells.map(|cell| (cell, Tone::Plain)));
+            }
+            out.push_str(&table.text());
+        }
+        AccountAction::Remove { name } => writeln!(out, "account {name} was removed")?,
+    }
+    Ok(out)
+}
+
+fn disk_outcome(action: &DiskAction) -> &'static str {
+    match action {
+        DiskAction::Add { .. } => "was added and is receiving its share of the data: see `stonecrop admin info`",
+        DiskAction::Drain { .. } => "is being drained: see `stonecrop admin info`",
+        DiskAction::Undrain { .. } => "is no longer draining and receives its share of the data again",
+        DiskAction::Offline { .. } => "was taken offline",
+        DiskAction::Online { .. } => "was returned to service",
+        DiskAction::Remove { .. } => {
+            "was removed: its directory is no longer used. Wipe the disk before you dispose of it: it may still \
+             contain the root secret, the master key and data"
+        }
+    }
+}
+
+fn node_outcome(action: &NodeAction) -> String {
+    match action {
+        NodeAction::Drain { node, .. } => {
+            format!("the disks of node {node} are being drained: see `stonecrop admin info`\n")
+        }
+        NodeAction::Undrain { node, .. } => {
+            format!("node {node} stays in the cluster, and its disks receive their share of the data again\n")
+        }
+        NodeAction::Remove { node, .. } => {
+            format!(
+                "node {node} will be removed when its disks are empty: see `stonecrop admin info`. Then wipe its \
+                 disks: they may still contain the root secret, the master key and data\n"
+            )
+        }
+    }
+}
+
+fn safety(Safety { node, reasons, .. }: &Safety) -> Result<String, std::fmt::Error> {
+    if reasons.is_empty() {
+        return Ok(format!("node {node} can be stopped: the other nodes can serve all clients\n"));
+    }
+    let mut out = format!("node {node} cannot be stopped safely:\n");
+    for reason in reasons {
+        writeln!(out, "  {reason}")?;
+    }
+    Ok(out)
+}

@@ -1,0 +1,168 @@
+//! `stonecrop admin trace`: prints client requests as they complete.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use admin_wire::cluster::Overview;
+use admin_wire::trace::{Trace, TracedRequest};
+use anyhow::{Context, bail};
+use http::Uri;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::json;
+use time::OffsetDateTime;
+use tokio::sync::mpsc;
+
+use super::quantity::bytes;
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::arguments::{AdminArguments, TraceArguments};
+use crate::terminal::{self, Tone, plain};
+
+/// Maximum number of responses queued for printing.
+const QUEUE_SIZE: usize = 16;
+
+/// Timeout for probing a guessed admin address.
+const GUESS_PATIENCE: Duration = Duration::from_secs(3);
+
+/// Prints requests as they complete, from every node with a known admin address. Returns only on an error.
+pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &TraceArguments) -> anyhow::Result<()> {
+    let (sender, mut answers) = mpsc::channel(QUEUE_SIZE);
+    let mut followed = BTreeSet::new();
+    for (session, begun) in begin(session, arguments, wanted).await? {
+        if followed.insert(begun.node) {
+            let (spawn, query, sender) = (session.env.spawn.clone(), query(wanted), sender.clone());
+            let following = async move { follow(&session, begun.next, &query, &sender).await };
+            drop(spawn.task("trace", Box::pin(following)));
+        }
+    }
+    drop(sender);
+    while let Some(answer) = answers.recv().await {
+        match answer {
+            Ok(trace) => show(&trace, arguments.json)?,
+            Err(error) if followed.len() == 1 => return Err(error),
+            Err(error) => eprintln!("stonecrop: {error:#}"),
+        }
+    }
+    bail!("all traced nodes have stopped responding")
+}
+
+/// Returns the nodes to trace, each with its starting position. They are the node of `first` and those given with
+/// `--also`. Without `--also`, all other nodes that respond at their guessed admin address are added.
+async fn begin(
+    first: Session,
+    arguments: &AdminArguments,
+    wanted: &TraceArguments,
+) -> anyhow::Result<Vec<(Session, Trace)>> {
+    let seen: Overview = read(&first.request(Request::get("cluster")).await?)?;
+    let begun: Trace = read(&first.request(Request::get("trace")).await?)?;
+    let (mut followed, mut silent) = (Vec::new(), Vec::new());
+    for url in &wanted.also {
+        let session = first.beside(url, arguments)?;
+        let begun = read(&session.request(Request::get("trace")).await?)?;
+        followed.push((session, begun));
+    }
+    let others = seen.nodes.iter().filter(|node| node.id != begun.node && wanted.also.is_empty());
+    for node in others {
+        let Some(url) = likely_url(&arguments.endpoint, &node.address) else { continue };
+        let session = first.beside(&url, arguments)?;
+        let answered = tokio::select! {
+            answered = session.request(Request::get("trace")) => answered.ok(),
+            () = first.env.clock.sleep(GUESS_PATIENCE) => None,
+        };
+        match answered.and_then(|answer| read::<Trace>(&answer).ok()).filter(|begun| begun.node == node.id) {
+            Some(begun) => followed.push((session, begun)),
+            None => silent.push(node.id.to_string()),
+        }
+    }
+    if !silent.is_empty() {
+        let silent = silent.join(", ");
+        eprintln!("stonecrop: some nodes are not traced ({silent}): specify their admin addresses with --also");
+    }
+    followed.push((first, begun));
+    Ok(followed)
+}
+
+/// Guesses the admin URL of the node at `address`, assuming that all nodes use the same admin port.
+fn likely_url(endpoint: &str, address: &str) -> Option<String> {
+    let endpoint: Uri = endpoint.parse().ok()?;
+    let host = address.rsplit_once(':')?.0;
+    Some(format!("{}://{host}:{}", endpoint.scheme_str()?, endpoint.port_u16()?))
+}
+
+/// Polls one node until a request fails or the receiver is dropped.
+async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Sender<anyhow::Result<Trace>>) {
+    loop {
+        let answer = session.request(Request::get("trace").with_query(&format!("after={next}&{query}"))).await;
+        let trace = answer.and_then(|answer| read::<Trace>(&answer));
+        let trace = trace.with_context(|| format!("tracing of {} has stopped", session.url));
+        next = trace.as_ref().map_or(next, |trace| trace.next);
+        let is_over = trace.is_err();
+        if sender.send(trace).await.is_err() || is_over {
+            return;
+        }
+    }
+}
+
+fn show(Trace { node, missed, requests, .. }: &Trace, as_json: bool) -> anyhow::Result<()> {
+    if 0 < *missed {
+        eprintln!("stonecrop: the request rate of node {node} is too high for the trace; requests skipped: {missed}");
+    }
+    for request in requests {
+        if as_json {
+            let mut line = json!(request);
+            line["node"] = (*node).into();
+            terminal::print_json_line(&line)?;
+        } else {
+            terminal::print(&line(*node, request));
+        }
+    }
+    Ok(())
+}
+
+fn query(TraceArguments { errors, bucket, slower, .. }: &TraceArguments) -> String {
+    let mut query = format!("errors={errors}&slower={}", slower.unwrap_or(Duration::ZERO).as_millis());
+    if let Some(bucket) = bucket {
+        query.push_str(&format!("&bucket={}", utf8_percent_encode(bucket, NON_ALPHANUMERIC)));
+    }
+    query
+}
+
+/// Formats one request: time, node, status, duration, size, operation and path.
+fn line(node: u64, request: &TracedRequest) -> String {
+    let moment = OffsetDateTime::from_unix_timestamp_nanos(i128::from(request.ended) * 1_000_000);
+    let (hour, minute, second, milli) = moment.map_or((0, 0, 0, 0), |moment| moment.time().as_hms_milli());
+    let tone = match request.status {
+        Some(..400) if request.error_code.is_none() => Tone::Good,
+        Some(400..500) => Tone::Fair,
+        _ => Tone::Bad,
+    };
+    let status = request.status.map_or("gone".to_owned(), |status| status.to_string());
+    let path: Vec<String> = [&request.bucket, &request.key].into_iter().flatten().map(|name| plain(name)).collect();
+    let code = request.error_code.as_ref().map_or(String::new(), |code| format!(" {}", tone.paint(code)));
+    format!(
+        "{hour:02}:{minute:02}:{second:02}.{milli:03} {node} {} {:>9.1} ms {:>9} {} {}{code}\n",
+        tone.paint(&format!("{status:<4}")),
+        request.milliseconds,
+        bytes(request.received.max(request.sent)),
+        request.operation,
+        path.join("/"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_nodes_are_looked_for_at_the_same_port() {
+        for (endpoint, address, expected) in [
+            ("http://10.0.0.1:9001", "10.0.0.2:9002", Some("http://10.0.0.2:9001")),
+            ("https://a:9001", "[::1]:9002", Some("https://[::1]:9001")),
+            ("http://a", "b:9002", None),
+            ("http://a:9001", "", None),
+        ] {
+            assert_eq!(likely_url(endpoint, address).as_deref(), expected);
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! [`Goal`]: the condition that `--wait` waits for.
+
+use std::time::Duration;
+
+use admin_wire::cluster::{DiskState, Overview};
+use admin_wire::disks::ChangedDisk;
+use admin_wire::work::{HealStatus, Progress};
+use serde_json::Value;
+
+use super::quantity::{pace, tally, time_left};
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::arguments::{AdminCommand, DiskAction, HealAction, NodeAction, RebalanceAction, Wait};
+use crate::terminal::StatusLine;
+
+/// The polling interval.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// Number of polls between progress lines when the output is not a terminal.
+const LOOKS_PER_LINE: u64 = 30;
+
+/// Number of consecutive polls that must find no work. The work for a command starts shortly after the command.
+const CALM_LOOKS: u64 = 3;
+
+/// Number of consecutive polls that must find a drain blocked. A healthy drain is also idle between batches of slots.
+const BLOCKED_DRAIN_LOOKS: u64 = 10;
+
+/// The state in which a command is complete.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// This disk is empty.
+    EmptyDisk(String),
+    /// All disks of this node are empty.
+    EmptyNode(u64),
+    /// This node has left the cluster.
+    Gone(u64),
+    /// No slot is being moved or rebuilt.
+    Settled,
+    /// No shard is missing.
+    Healed,
+}
+
+impl Goal {
+    /// Returns the goal of `command` if `--wait` was given. `answer` identifies the affected disk.
+    pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Option<Self>> {
+        let (goal, Wait { wait }) = match command {
+            AdminCommand::Disk(DiskAction::Drain { wait, .. }) => {
+                (Self::EmptyDisk(read::<ChangedDisk>(answer)?.disk), wait)
+            }
+            AdminCommand::Disk(DiskAction::Add { wait, .. } | DiskAction::Undrain { wait, .. })
+            | AdminCommand::Node(NodeAction::Undrain { wait, .. })
+            | AdminCommand::Rebalance(RebalanceAction::Resume(wait)) => (Self::Settled, wait),
+            AdminCommand::Node(NodeAction::Drain { node, wait }) => (Self::EmptyNode(*node), wait),
+            AdminCommand::Node(NodeAction::Remove { node, wait }) => (Self::Gone(*node), wait),
+            AdminCommand::Heal(HealAction::Start(wait)) => (Self::Healed, wait),
+            _ => return Ok(None),
+        };
+        Ok(wait.then_some(goal))
+    }
+
+    /// Waits until the goal is reached, and reports progress on standard error.
+    pub(super) async fn reach(&self, session: &Session) -> anyhow::Result<()> {
+        let (mut calm, mut blocked, mut looks) = (0, 0, 0_u64);
+        let status = StatusLine::with_bar();
+        loop {
+            let seen: Overview = read(&session.request(Request::get("cluster")).await?)?;
+            let is_reached = match self {
+                Self::Healed => read::<HealStatus>(&session.request(Request::get("heal")).await?)?.complete,
+                _ => self.is_seen(&seen),
+            };
+            calm = if is_reached { calm + 1 } else { 0 };
+            if calm == self.looks() {
+                return Ok(());
+            }
+            blocked = if !is_reached && self.is_blocked(&seen) { blocked + 1 } else { 0 };
+            let (work, blocked_max) = match self {
+                Self::Settled | Self::Healed => ("repair", CALM_LOOKS),
+                Self::EmptyDisk(_) | Self::EmptyNode(_) | Self::Gone(_) => ("drain", BLOCKED_DRAIN_LOOKS),
+            };
+            if blocked == blocked_max {
+                anyhow::bail!("the {work} cannot complete, because objects are lost: see `stonecrop admin heal lost`");
+            }
+            if let Some(left) = if *self == Self::Healed { seen.heal.left } else { seen.rebalance.left } {
+                status.set_left(left.bytes);
+            }
+            status.set(self.progress(&seen));
+            if status.is_hidden() && looks.is_multiple_of(LOOKS_PER_LINE) {
+                eprintln!("{}", self.progress(&seen));
+            }
+            looks += 1;
+            session.env.clock.sleep(PERIOD).await;
+        }
+    }
+
+    /// Returns the number of consecutive polls that must find the goal reached.
+    fn looks(&self) -> u64 {
+        if *self == Self::Settled { CALM_LOOKS } else { 1 }
+    }
+
+    /// Returns whether all possible work is done and lost objects prevent the goal from being reached.
+    fn is_blocked(&self, seen: &Overview) -> bool {
+        let is_moved = seen.rebalance.left.is_some_and(|left| left.shards == 0);
+        let holders = || seen.disks.iter().filter(|disk| 0 < disk.slots);
+        let depends_on_repair = match self {
+            Self::EmptyDisk(id) => holders().any(|disk| disk.id == *id),
+            Self::EmptyNode(node) | Self::Gone(node) => holders().any(|disk| disk.node == *node),
+            Self::Settled | Self::Healed => true,
+        };
+        depends_on_repair && is_moved && seen.is_repair_blocked_by_loss()
+    }
+
+    fn is_seen(&self, seen: &Overview) -> bool {
+        // A disk that was declared lost has no data to move.
+        let is_empty = |state: &DiskState| matches!(state, DiskState::Empty | DiskState::Out | DiskState::Removed);
+        match self {
+            Self::EmptyDisk(id) => seen.disks.iter().filter(|disk| disk.id == *id).all(|disk| is_empty(&disk.state)),
+            Self::EmptyNode(node) => {
+                seen.disks.iter().filter(|disk| disk.node == *node).all(|disk| is_empty(&disk.state))
+            }
+            Self::Gone(node) => seen.nodes.iter().all(|member| member.id != *node),
+            Self::Settled | Self::Healed => seen.slots_moving + seen.slots_rebuilding == 0,
+        }
+    }
+
+    /// Formats the progress as one line.
+    fn progress(&self, seen: &Overview) -> String {
+        let is_repair = *self == Self::Healed;
+        let Progress { paused, left, rate, seconds_left } = if is_repair { &seen.heal } else { &seen.rebalance };
+        let left =
+            left.map_or("the remaining work is being calculated".to_owned(), |left| format!("{} left", tally(left)));
+        match (paused, is_repair) {
+            (true, true) => format!("repair is STOPPED: resume it with `stonecrop admin heal start`; {left}"),
+            (true, false) => {
+                format!("rebalancing is PAUSED: resume it with `stonecrop admin rebalance resume`; {left}")
+            }
+            (false, _) => format!("{left}, {}, time left: {}", pace(*rate), time_left(*seconds_left)),
+        }
+    }
+}

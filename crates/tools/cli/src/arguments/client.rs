@@ -1,0 +1,54 @@
+//! [`ClientCommand`]: the top-level commands for buckets, files, replication, backups and benchmarks.
+
+use clap::{ArgMatches, FromArgMatches, Subcommand};
+
+use super::admin::ReclaimArguments;
+use super::{BackupCommand, BenchArguments, DigestArguments, ReplicateArguments, ShellCommand, SiteCommand, With};
+
+/// A client command, which the binary flattens into its top-level command. The wrapper keeps the flags private.
+#[derive(Debug)]
+pub struct ClientCommand(pub(crate) Command);
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Benchmark any S3 endpoint, and print its throughput and latency.
+    Bench(Box<BenchArguments>),
+    #[command(flatten)]
+    Shell(Box<ShellCommand>),
+    /// Manage the remote sites to which buckets are replicated.
+    #[command(subcommand)]
+    Site(Box<SiteCommand>),
+    /// Replicate a bucket to a site, or manage its replication.
+    Replicate(Box<ReplicateArguments>),
+    /// Print a digest of all versions in a bucket, to compare it with a replica or a restored backup.
+    Digest(Box<With<DigestArguments>>),
+    /// Back up buckets and identities to a directory or any S3 service, and restore them.
+    #[command(subcommand)]
+    Backup(Box<BackupCommand>),
+    /// Start garbage collection now, to free the space that only deleted snapshots used.
+    Reclaim(Box<ReclaimArguments>),
+}
+
+impl Subcommand for ClientCommand {
+    fn augment_subcommands(command: clap::Command) -> clap::Command {
+        Command::augment_subcommands(command)
+    }
+
+    fn augment_subcommands_for_update(command: clap::Command) -> clap::Command {
+        Command::augment_subcommands_for_update(command)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        Command::has_subcommand(name)
+    }
+}
+
+impl FromArgMatches for ClientCommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Command::from_arg_matches(matches).map(Self)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        self.0.update_from_arg_matches(matches)
+    }
+}

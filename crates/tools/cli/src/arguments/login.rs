@@ -1,0 +1,22 @@
+//! Flags of `stonecrop login`.
+
+use std::ffi::OsString;
+
+use clap::Args;
+
+/// Flags of `stonecrop login`.
+#[derive(Debug, Args)]
+pub struct LoginArguments {
+    /// URL of the console.
+    #[arg(value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = "http://127.0.0.1:9001")]
+    pub(crate) url: String,
+    /// Store the credentials under this alias.
+    #[arg(long, value_name = "NAME", default_value = "sso")]
+    pub(crate) alias: String,
+    /// Print the credentials as AWS environment variables for a shell to evaluate, instead of storing them.
+    #[arg(long, conflicts_with = "alias")]
+    pub(crate) export: bool,
+    /// Trust the CA certificates (PEM) in this file, in addition to the system trust store.
+    #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE")]
+    pub(crate) ca_bundle: Option<OsString>,
+}

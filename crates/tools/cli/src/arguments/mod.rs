@@ -1,0 +1,39 @@
+//! The flags and environment variables of the commands, their examples, and parsers for flag values.
+
+mod admin;
+mod bench;
+mod client;
+mod examples;
+mod identities;
+mod login;
+mod shadow;
+mod shell;
+mod signing;
+mod targets;
+mod text_file;
+
+pub use admin::{AdminArguments, read_size};
+pub use client::ClientCommand;
+pub use examples::EXAMPLES;
+pub use login::LoginArguments;
+pub use shell::{ServiceArguments, read_span};
+pub use text_file::read_text;
+
+pub(crate) use admin::{
+    AccountAction, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction, ScrubAction,
+    SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
+};
+pub(crate) use bench::{BenchArguments, BenchOperation};
+pub(crate) use client::Command;
+pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityCommand, PolicyAction, UserAction};
+pub(crate) use shadow::{ShadowAction, ShadowArguments};
+pub(crate) use shell::{
+    AliasAction, BackupCommand, CopyArguments, DiffArguments, DigestArguments, FilterArguments, FindArguments,
+    FolderArguments, In, MirrorArguments, Openness, PastCommand, RemoveArguments, ReplicateArguments, ReplicateCommand,
+    Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,
+};
+pub(crate) use signing::Signing;
+pub(crate) use targets::NotifyAction;
+
+/// The help heading for the endpoint and credential flags.
+const CONNECTION: &str = "Connection";

@@ -1,0 +1,77 @@
+//! Flags of `import`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::span::read_span;
+use crate::arguments::read_size;
+use crate::import::ImportOptions;
+use crate::run::Mode;
+
+#[derive(Debug, Args)]
+pub(crate) struct ImportArguments {
+    /// Migration source, as a URL or an alias. The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and
+    /// STONECROP_SOURCE_SECRET_KEY.
+    #[arg(value_name = "URL")]
+    pub(crate) from: String,
+    /// Import only this bucket. Repeatable. Identities are then imported only with --iam [default: all buckets, and the
+    /// identities if the source is MinIO].
+    #[arg(long, value_name = "NAME")]
+    bucket: Vec<String>,
+    /// Keep running until stopped, and copy new objects. Run a final import without this flag to copy policies and
+    /// lifecycle rules.
+    #[arg(long, conflicts_with_all = ["verify", "dry_run", "no_objects"])]
+    follow: bool,
+    /// Wait this long between two passes of --follow. The units are d, h, m and s.
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = read_span)]
+    interval: Duration,
+    /// Read every version from both stores after the import, and compare content, metadata, tags and locks.
+    #[arg(long, conflicts_with = "no_objects")]
+    verify: bool,
+    /// Print the table of differences, without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+    /// Delete versions that exist only in the target, and replace objects and settings that differ.
+    #[arg(long)]
+    exact: bool,
+    /// Allow --exact to delete all versions of a bucket that is empty in the source.
+    #[arg(long, requires = "exact")]
+    allow_empty_source: bool,
+    /// Import only buckets, their settings and identities. Use this with shadow buckets, which copy only objects.
+    #[arg(long)]
+    no_objects: bool,
+    /// Limit reads from the source to this many bytes per second, such as 100MiB. 0 means no limit.
+    #[arg(long, value_name = "SIZE", value_parser = read_size)]
+    rate: Option<u64>,
+    /// Read identities from this output file of `mc admin cluster iam export` [default: request them from MinIO].
+    #[arg(long, value_name = "FILE")]
+    iam: Option<PathBuf>,
+    /// Read bucket settings from this output file of `mc admin cluster bucket export` [default: request them from the
+    /// source].
+    #[arg(long, value_name = "FILE")]
+    bucket_metadata: Option<PathBuf>,
+    /// Use this admin address of the target for identities and quotas [default: that of the server on this machine, if
+    /// it is the target].
+    #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL")]
+    admin_endpoint: Option<String>,
+}
+
+impl ImportArguments {
+    pub(crate) fn options(&self) -> ImportOptions {
+        ImportOptions {
+            buckets: self.bucket.clone(),
+            mode: if self.dry_run { Mode::DryRun } else { Mode::Act },
+            with_objects: !self.no_objects,
+            is_exact: self.exact,
+            allows_empty_source: self.allow_empty_source,
+            verifies: self.verify,
+            follow: self.follow.then_some(self.interval),
+            rate: self.rate.filter(|rate| 0 < *rate),
+            iam: self.iam.clone(),
+            bucket_metadata: self.bucket_metadata.clone(),
+            admin_url: self.admin_endpoint.clone(),
+        }
+    }
+}

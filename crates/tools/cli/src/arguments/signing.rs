@@ -1,0 +1,67 @@
+//! [`Signing`]: the credential flags of `admin` and `bench`.
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use anyhow::Context;
+use clap::Args;
+use env::Env;
+use s3_client::Endpoint;
+
+use super::{CONNECTION, read_text};
+use crate::exit::UsageError;
+
+/// The flags for signing requests and verifying the endpoint's certificate.
+#[derive(Debug, Args)]
+pub(crate) struct Signing {
+    /// Sign requests for this region.
+    #[arg(long, value_name = "NAME", env = "AWS_DEFAULT_REGION", default_value = "us-east-1")]
+    #[arg(global = true, help_heading = CONNECTION)]
+    region: String,
+
+    /// Sign requests with this access key.
+    #[arg(long, value_name = "KEY", env = "AWS_ACCESS_KEY_ID", hide_env_values = true)]
+    #[arg(global = true, help_heading = CONNECTION)]
+    access_key: Option<String>,
+
+    /// Sign requests with this secret key. Prefer the environment variable, because other users of the machine can read
+    /// flags.
+    #[arg(long, value_name = "SECRET", env = "AWS_SECRET_ACCESS_KEY", hide_env_values = true)]
+    #[arg(global = true, help_heading = CONNECTION)]
+    secret_key: Option<String>,
+
+    /// Trust the CA certificates (PEM) in this file, in addition to the system trust store.
+    // Not a `PathBuf`, because clap rejects an empty path. An empty variable means no file.
+    #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE", global = true, help_heading = CONNECTION)]
+    ca_bundle: Option<OsString>,
+}
+
+impl Signing {
+    /// Creates an endpoint that signs with the given credentials.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Endpoint::new`], if the CA bundle is unusable, or if no credentials are given.
+    pub(crate) fn endpoint(&self, url: &str) -> anyhow::Result<Endpoint> {
+        const LACKING: &str = "no credentials are given: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+        let (access_key, secret_key) = self.keys().ok_or(UsageError(LACKING))?;
+        self.endpoint_as(url, access_key, secret_key)
+    }
+
+    /// Returns the given access key and secret key.
+    pub(crate) fn keys(&self) -> Option<(&str, &str)> {
+        self.access_key.as_deref().zip(self.secret_key.as_deref())
+    }
+
+    /// Works like [`Signing::endpoint`], but with other credentials.
+    pub(crate) fn endpoint_as(&self, url: &str, access_key: &str, secret_key: &str) -> anyhow::Result<Endpoint> {
+        let endpoint = Endpoint::new(url, &self.region, access_key, secret_key)?;
+        match self.ca_bundle.as_deref().map(Path::new) {
+            Some(path) if endpoint.is_encrypted() && !path.as_os_str().is_empty() => {
+                let certificates = read_text(Env::real().files.as_ref(), path)?;
+                endpoint.trust(certificates.as_bytes()).with_context(|| format!("cannot use {}", path.display()))
+            }
+            _ => Ok(endpoint),
+        }
+    }
+}

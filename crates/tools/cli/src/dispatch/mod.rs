@@ -1,0 +1,42 @@
+//! Runs parsed commands: converts their flags and the environment into options, and their results into exit codes.
+
+mod backup;
+pub mod mc;
+mod replicate;
+pub(crate) mod shell;
+
+use std::process::ExitCode;
+
+use crate::arguments::{ClientCommand, Command, ServiceArguments};
+use crate::bench;
+use crate::hooks::ServerHooks;
+
+pub use crate::admin::run as admin;
+pub use crate::login::run as login;
+
+/// Runs a client command.
+///
+/// # Errors
+///
+/// Fails if the runtime cannot start, or if `bench` or `reclaim` fails. The other commands print their errors and
+/// report them in the exit code.
+pub fn client(hooks: &'static ServerHooks, command: ClientCommand) -> anyhow::Result<ExitCode> {
+    match command.0 {
+        Command::Bench(arguments) => bench::run(&arguments),
+        Command::Shell(command) => shell::run(hooks, *command),
+        Command::Site(command) => replicate::site(hooks, *command),
+        Command::Replicate(arguments) => replicate::run(hooks, *arguments),
+        Command::Digest(arguments) => replicate::digest(hooks, *arguments),
+        Command::Backup(command) => backup::run(hooks, *command),
+        Command::Reclaim(arguments) => admin(hooks, &(*arguments).into()),
+    }
+}
+
+/// Runs `stonecrop key usage` for the encryption key `name`, or for all keys.
+///
+/// # Errors
+///
+/// Fails only if the runtime cannot start. Errors of the command are printed and reflected in the exit code.
+pub fn key_usage(hooks: &ServerHooks, service: &ServiceArguments, name: Option<&str>) -> anyhow::Result<ExitCode> {
+    shell::just(hooks, service, async |shell| shell.past().key_usage(name).await)
+}

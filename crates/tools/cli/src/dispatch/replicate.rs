@@ -1,0 +1,76 @@
+//! Dispatches `site`, `replicate` and `digest`.
+
+use std::process::ExitCode;
+
+use s3_wire::sites::SiteOptions;
+
+use crate::arguments::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand, With};
+use crate::dispatch::shell::{consent, just, with_shell};
+use crate::exit;
+use crate::hooks::ServerHooks;
+use crate::sites::ReplicateOptions;
+
+pub(crate) fn site(hooks: &ServerHooks, command: SiteCommand) -> anyhow::Result<ExitCode> {
+    match command {
+        SiteCommand::Add(With { own, service }) => {
+            let options = SiteOptions {
+                url: own.url,
+                region: own.site_region,
+                plain: own.plain,
+                identities: own.identities,
+                every_seconds: own.every.as_secs(),
+                hold_seconds: own.hold.as_secs(),
+                limits: own.limit,
+            };
+            just(hooks, &service, async |shell| shell.replication().add_site(own.name, options, own.access_key).await)
+        }
+        SiteCommand::List(service) => just(hooks, &service, async |shell| shell.replication().list_sites().await),
+        SiteCommand::Remove(With { own, service }) => {
+            just(hooks, &service, async |shell| shell.replication().remove_site(&own.name).await)
+        }
+    }
+}
+
+pub(crate) fn run(hooks: &ServerHooks, arguments: ReplicateArguments) -> anyhow::Result<ExitCode> {
+    let ReplicateArguments {
+        command,
+        bucket,
+        site,
+        to,
+        keep_deleted,
+        overwrite,
+        two_way,
+        last_writer_wins,
+        yes,
+        service,
+    } = arguments;
+    match command {
+        None => {
+            let (bucket, site) = bucket.zip(site).expect("the bucket and the site are required without a subcommand");
+            let options = ReplicateOptions {
+                to,
+                keeps_deleted: keep_deleted,
+                overwrite: overwrite.then(|| consent(yes)),
+                is_two_way: two_way,
+                last_writer_wins,
+            };
+            just(hooks, &service, async |shell| shell.replication().start(&bucket, &site, options).await)
+        }
+        Some(ReplicateCommand::Status(With { own, service })) => with_shell(hooks, &service, async |shell| {
+            shell.replication().status(&own.bucket, own.wait.unwrap_or_default()).await.map(exit::answer)
+        }),
+        Some(ReplicateCommand::Conflicts(With { own, service })) => {
+            just(hooks, &service, async |shell| shell.replication().conflicts(&own.bucket).await)
+        }
+        Some(ReplicateCommand::Stop(With { own, service })) => {
+            just(hooks, &service, async |shell| shell.replication().stop(&own.bucket, &own.site).await)
+        }
+        Some(ReplicateCommand::Promote(With { own, service })) => {
+            just(hooks, &service, async |shell| shell.replication().promote(&own.bucket, consent(own.yes)).await)
+        }
+    }
+}
+
+pub(crate) fn digest(hooks: &ServerHooks, With { own, service }: With<DigestArguments>) -> anyhow::Result<ExitCode> {
+    just(hooks, &service, async |shell| shell.replication().digest(&own.bucket).await)
+}

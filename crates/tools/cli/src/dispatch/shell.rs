@@ -1,0 +1,342 @@
+//! Dispatches the commands for buckets and objects to [`Shell`], with their flags and environment variables.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::Context;
+use env::Env;
+use s3_client::Keys;
+
+use crate::alias::NewAlias;
+use crate::arguments::{
+    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, MirrorArguments,
+    Openness, PastCommand, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
+};
+use crate::buckets::{BucketOptions, Remains};
+use crate::copy::{CopyOptions, FolderNames};
+use crate::diff::Compared;
+use crate::exit::{self, WRONG_USE};
+use crate::find::FindOptions;
+use crate::hooks::ServerHooks;
+use crate::links::Access;
+use crate::list::ListOptions;
+use crate::output::{Form, Output};
+use crate::past::{Consent, MergeOptions, Past, RestoreOptions};
+use crate::pattern::{Filter, PatternScope};
+use crate::remove::RemoveOptions;
+use crate::run::{Afterwards, Mode};
+use crate::services::Surroundings;
+use crate::sync::{DeletionLimits, Existing, SyncOptions};
+use crate::undo::UndoOptions;
+use crate::{Error, Result, Shell, public};
+
+/// Common storage directories, searched for root credentials on the server's machine or in its container.
+const USUAL_DISKS: [&str; 4] = ["data", "/data/1", "/data", "/var/lib/stonecrop/data"];
+
+/// Runs the command.
+///
+/// # Errors
+///
+/// Fails only if the runtime cannot start. Errors of the command are printed and reflected in the exit code.
+pub(crate) fn run(hooks: &ServerHooks, command: ShellCommand) -> anyhow::Result<ExitCode> {
+    with_shell(hooks, &command.service().clone(), async |shell| carry_out(shell, command).await)
+}
+
+/// Works like [`run`], for any work that needs a `Shell`.
+pub(crate) fn with_shell(
+    hooks: &ServerHooks,
+    service: &ServiceArguments,
+    work: impl AsyncFnOnce(&Shell) -> Result<ExitCode>,
+) -> anyhow::Result<ExitCode> {
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
+    let shell = open(hooks, service);
+    let done = runtime.block_on(work(&shell));
+    // Do not wait for tasks that are blocked on standard input or on a hung file system.
+    runtime.shutdown_background();
+    Ok(match done {
+        Ok(code) if shell.failures() == 0 => code,
+        Ok(_) => ExitCode::FAILURE,
+        // A broken pipe is normal, as in `stonecrop ls | head`.
+        Err(Error::Pipe(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        Err(error) => {
+            shell.fail(&error);
+            if error.is_usage() { ExitCode::from(WRONG_USE) } else { ExitCode::FAILURE }
+        }
+    })
+}
+
+/// Works like [`with_shell`], for work without its own exit code.
+pub(crate) fn just(
+    hooks: &ServerHooks,
+    service: &ServiceArguments,
+    work: impl AsyncFnOnce(&Shell) -> Result<()>,
+) -> anyhow::Result<ExitCode> {
+    with_shell(hooks, service, async |shell| work(shell).await.map(|()| ExitCode::SUCCESS))
+}
+
+/// Creates a `Shell` from the command's arguments and the environment.
+pub(crate) fn open(hooks: &ServerHooks, service: &ServiceArguments) -> Shell {
+    let env = Env::real();
+    let variables: BTreeMap<String, String> = std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect();
+    let ServiceArguments { endpoint, region, profile, no_sign_request, ca_bundle, insecure, opaque_etags, json } =
+        service.clone();
+    let ca_bundle = ca_bundle.map(PathBuf::from);
+    let kept = kept_keys(hooks, &env, &variables);
+    let surroundings = Surroundings {
+        variables,
+        endpoint,
+        region,
+        profile,
+        ca_bundle,
+        is_insecure: insecure,
+        is_mc: super::mc::is_called(&Vec::from_iter(std::env::args_os().take(1))),
+        has_opaque_etags: opaque_etags,
+        is_anonymous: no_sign_request,
+        kept,
+    };
+    Shell::new(&env, surroundings, Output::new(if json { Form::Json } else { Form::Text }))
+}
+
+/// Returns the root credentials of the local server, if this user can read them.
+fn kept_keys(hooks: &ServerHooks, env: &Env, variables: &BTreeMap<String, String>) -> Option<Keys> {
+    let given = |name: &str| variables.get(name).filter(|value| !value.is_empty()).cloned();
+    if let Some((access_key, secret_key)) = given("STONECROP_ACCESS_KEY").zip(given("STONECROP_SECRET_KEY")) {
+        return Some(Keys { access_key, secret_key, session_token: None });
+    }
+    let named = given("STONECROP_DISKS").unwrap_or_default();
+    let disks = named.split(',').filter(|disk| !disk.is_empty()).chain(USUAL_DISKS);
+    disks.map(PathBuf::from).find_map(|disk| (hooks.stored_root_keys)(env, &disk)).or_else(|| {
+        let (access_key, secret_key) = given("MINIO_ROOT_USER").zip(given("MINIO_ROOT_PASSWORD"))?;
+        Some(Keys { access_key, secret_key, session_token: None })
+    })
+}
+
+pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> Result<ExitCode> {
+    match command {
+        ShellCommand::Ls(With { own, .. }) => {
+            let options = ListOptions { is_recursive: own.recursive, with_versions: own.versions };
+            shell.list(&own.place, options).await?;
+        }
+        ShellCommand::Versions(With { own, .. }) => {
+            shell.list(&own.place, ListOptions { is_recursive: true, with_versions: true }).await?;
+        }
+        ShellCommand::Locate(With { own, .. }) => shell.locate(&own.place).await?,
+        ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep, FolderNames::OfSeveral).await?,
+        ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::OfSeveral).await?,
+        ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,
+        ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::LastPart).await?,
+        ShellCommand::Import(With { own, .. }) => {
+            return Ok(exit::answer(shell.import(&own.from, own.options()).await? == 0));
+        }
+        ShellCommand::Rm(With { own, .. }) => remove(shell, own).await?,
+        ShellCommand::Cat(With { own, .. }) => shell.cat(&own.places, own.version_id.as_deref()).await?,
+        ShellCommand::Head(With { own, .. }) => {
+            shell.head(&own.places, own.lines, own.version_id.as_deref()).await?;
+        }
+        ShellCommand::Stat(With { own, .. }) => shell.stat(&own.places, own.version_id.as_deref()).await?,
+        ShellCommand::Du(With { own, .. }) if own.is_own => shell.past().own_usage(&own.places, own.depth).await?,
+        ShellCommand::Du(With { own, .. }) => shell.usage(&own.places, own.depth).await?,
+        ShellCommand::Put(With { own, .. }) => {
+            let (target, source) = own.places.split_last().ok_or(Error::Usage("specify the object to write"))?;
+            shell.put(source.first().map(String::as_str), target).await?;
+        }
+        ShellCommand::Find(With { own, .. }) => {
+            let FindArguments { place, name: names, older, newer, larger, smaller } = own;
+            shell.find(&place, &FindOptions { names, older, newer, larger, smaller }).await?;
+        }
+        ShellCommand::Diff(With { own: DiffArguments { first, second, inventory: Some(target), .. }, .. }) => {
+            shell.past().diff_into_inventory(&first, &second, &target).await?;
+        }
+        ShellCommand::Diff(With { own, .. }) => {
+            let compared = if own.checksum { Compared::Content } else { Compared::Size };
+            let count = if own.renames {
+                shell.past().diff_with_renames(&own.first, &own.second).await?
+            } else if own.changes || [&own.first, &own.second].iter().any(|name| shell.past().names_snapshot(name)) {
+                shell.past().diff_changes(&own.first, &own.second).await?
+            } else {
+                shell.diff(&own.first, &own.second, compared).await?
+            };
+            return Ok(if count == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+        }
+        other => change(shell, other).await?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Runs the commands that change buckets or their access.
+async fn change(shell: &Shell, command: ShellCommand) -> Result<()> {
+    match command {
+        ShellCommand::Mb(With { own, .. }) => {
+            let (with_lock, with_versioning) = (own.with_lock, own.with_versioning);
+            let options = BucketOptions { with_lock, with_versioning, may_exist: own.ignore_existing };
+            shell.make_buckets(&own.places, options).await
+        }
+        ShellCommand::Past(command) => travel(&shell.past(), command).await,
+        ShellCommand::Rb(With { own, .. }) if own.with_objects && !own.dry_run => {
+            shell.past().remove_with_objects(&own.places, consent(own.yes)).await
+        }
+        ShellCommand::Rb(With { own, .. }) => {
+            let remains = if own.force || own.with_objects { Remains::Delete } else { Remains::Refuse };
+            shell.remove_buckets(&own.places, remains, mode(own.dry_run), consent_on_terminal(own.yes)).await
+        }
+        ShellCommand::Share(With { own, .. }) => {
+            let access = if own.upload { Access::Upload } else { Access::Download };
+            shell.share(&own.places, access, own.expire).await
+        }
+        ShellCommand::Public(With { own, .. }) => match own.openness {
+            None => shell.public(&own.place).await,
+            Some(openness) => shell.set_public(&own.place, openness.into()).await,
+        },
+        ShellCommand::Undo(With { own, .. }) => {
+            let options = UndoOptions { is_recursive: own.recursive, steps: own.last, mode: mode(own.dry_run) };
+            shell.undo(&own.place, options).await
+        }
+        ShellCommand::Alias(With { own, service }) => match own.action {
+            AliasAction::Set { name, url, access_key, secret_key } => {
+                let (region, is_anonymous) = (service.region, service.no_sign_request);
+                shell.set_alias(NewAlias { name, url, access_key, secret_key, region, is_anonymous }).await
+            }
+            AliasAction::List => shell.list_aliases(),
+            AliasAction::Remove { name } => shell.remove_alias(&name),
+        },
+        other => unreachable!("{other:?} is handled by the caller"),
+    }
+}
+
+async fn travel(past: &Past, command: PastCommand) -> Result<()> {
+    match command {
+        PastCommand::Snapshot(command) => snapshot(past, command).await,
+        PastCommand::Restore(With { own, .. }) => {
+            let (to, mode, consent) = (own.to.filter(|_| !own.undo), mode(own.dry_run), consent(own.yes));
+            let (keeps_lifecycle, allows_unreadable) = (own.keep_lifecycle, own.allow_unreadable);
+            past.restore(&own.place, &RestoreOptions { to, keeps_lifecycle, allows_unreadable, mode, consent }).await
+        }
+        PastCommand::Fork(With { own, .. }) if own.deleted => {
+            past.fork_deleted(&own.bucket, &own.fork, own.at.as_deref()).await
+        }
+        PastCommand::Fork(With { own, .. }) => past.fork(&own.bucket, &own.fork, own.at.as_deref()).await,
+        PastCommand::Changes(With { own, .. }) if own.follow => past.follow_changes(&own.bucket, own.after).await,
+        PastCommand::Changes(With { own, .. }) => past.list_changes(&own.bucket, own.after).await,
+        PastCommand::Merge(With { own, .. }) => {
+            let (conflicts, allows_unreadable, mode) = (own.conflicts, own.allow_unreadable, mode(own.dry_run));
+            past.merge(&own.source, &own.target, MergeOptions { conflicts, allows_unreadable, mode }).await
+        }
+    }
+}
+
+async fn snapshot(past: &Past, command: SnapshotCommand) -> Result<()> {
+    match command {
+        SnapshotCommand::Create(With { own, .. }) => {
+            past.take_snapshot(&own.bucket, own.name, (own.lock, own.expire), consent(own.yes)).await
+        }
+        SnapshotCommand::List(With { own, .. }) => match own.bucket {
+            Some(bucket) if !own.deleted => past.list_snapshots(&bucket).await,
+            bucket => past.list_deleted(bucket.as_deref()).await,
+        },
+        SnapshotCommand::Delete(With { own, .. }) => {
+            past.delete_snapshots(&own.bucket, (&own.names, own.older_than), mode(own.dry_run), consent(own.yes)).await
+        }
+        SnapshotCommand::Lock(With { own, .. }) => {
+            past.lock_snapshot(&own.bucket, own.name, own.time, consent(own.yes)).await
+        }
+        SnapshotCommand::Expire(With { own, .. }) => {
+            past.expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never), consent_on_terminal(own.yes))
+                .await
+        }
+        SnapshotCommand::Schedule(With { own, .. }) => {
+            past.schedule_snapshots(&own.bucket, &own.rules, consent(own.yes)).await
+        }
+    }
+}
+
+pub(crate) async fn copy(
+    shell: &Shell,
+    own: CopyArguments,
+    afterwards: Afterwards,
+    folder_names: FolderNames,
+) -> Result<()> {
+    let (is_recursive, mode, filter) = (own.recursive, mode(own.dry_run), filter(own.filter));
+    let options = CopyOptions { is_recursive, afterwards, folder_names, mode, filter };
+    let (target, sources) = own.places.split_last().ok_or(Error::Usage("specify a source and a target"))?;
+    shell.telling(own.verbose).copy(sources, target, &options).await
+}
+
+async fn sync(shell: &Shell, SyncArguments { folders, delete }: SyncArguments) -> Result<()> {
+    let options = SyncOptions {
+        deletes: delete.then(|| deletion_limits(&folders)),
+        existing: Existing::Overwrite,
+        by_content: folders.checksum,
+        mode: mode(folders.dry_run),
+        filter: filter(folders.filter),
+        watch: None,
+    };
+    shell.telling(folders.verbose).sync(&folders.source, &folders.target, &options).await
+}
+
+fn deletion_limits(folders: &FolderArguments) -> DeletionLimits {
+    DeletionLimits { allows_empty_source: folders.allow_empty_source, count_max: folders.max_delete }
+}
+
+pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternScope) -> Result<()> {
+    let folders = own.folders;
+    let options = SyncOptions {
+        deletes: own.remove.then(|| deletion_limits(&folders)),
+        existing: if own.overwrite { Existing::Overwrite } else { Existing::Keep },
+        by_content: folders.checksum,
+        mode: mode(folders.dry_run),
+        filter: Filter { scope, ..filter(folders.filter) },
+        watch: own.watch.then_some(own.interval),
+    };
+    shell.telling(folders.verbose || own.watch).sync(&folders.source, &folders.target, &options).await
+}
+
+async fn remove(shell: &Shell, own: RemoveArguments) -> Result<()> {
+    shell.telling(own.verbose).remove(&own.places, &remove_options(&own)).await
+}
+
+pub(crate) fn remove_options(own: &RemoveArguments) -> RemoveOptions {
+    RemoveOptions {
+        is_recursive: own.recursive,
+        includes_named_object: false,
+        with_versions: own.versions,
+        is_forced: own.force,
+        mode: mode(own.dry_run),
+        filter: Filter {
+            include: own.filter.include.clone(),
+            exclude: own.filter.exclude.clone(),
+            ..Filter::default()
+        },
+    }
+}
+
+pub(crate) fn consent(yes: bool) -> Consent {
+    if yes { Consent::Given } else { Consent::Ask }
+}
+
+pub(crate) fn consent_on_terminal(yes: bool) -> Consent {
+    if yes { Consent::Given } else { Consent::AskOnTerminal }
+}
+
+pub(crate) fn mode(dry_run: bool) -> Mode {
+    if dry_run { Mode::DryRun } else { Mode::Act }
+}
+
+fn filter(FilterArguments { exclude, include }: FilterArguments) -> Filter {
+    Filter { include, exclude, scope: PatternScope::LastPart }
+}
+
+impl From<Openness> for public::Openness {
+    fn from(openness: Openness) -> Self {
+        match openness {
+            Openness::None => Self::Private,
+            Openness::Download => Self::Download,
+            Openness::Upload => Self::Upload,
+            Openness::Public => Self::Public,
+        }
+    }
+}

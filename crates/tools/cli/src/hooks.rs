@@ -1,0 +1,27 @@
+//! [`ServerHooks`]: the formats and rules that the commands share with the server.
+
+use std::path::Path;
+
+use env::{Env, UnixMillis};
+use iam::SecretKey;
+use s3_client::Keys;
+
+/// Takes the timestamps of restore points in order of creation, and returns for each whether it is retained.
+pub type Retention = Box<dyn Fn(&[UnixMillis]) -> Vec<bool>>;
+
+/// The formats and rules that the server's crates define. The binary passes them in, so that this crate does not depend
+/// on the storage crates.
+pub struct ServerHooks {
+    /// Returns the root credentials in a storage directory, if this user can read them.
+    pub stored_root_keys: fn(&Env, &Path) -> Option<Keys>,
+    /// Decodes a file of root credentials. Returns `None` if it is corrupt.
+    pub decode_root_keys: fn(&[u8]) -> Option<Keys>,
+    /// Generates a root secret, as the first start of a server does.
+    pub generate_root_secret: fn(&Env) -> SecretKey,
+    /// Takes the current and the new root secret, and returns the proof that a rotation requires.
+    pub rotation_proof: fn(&str, &SecretKey) -> String,
+    /// Parses the rules of `backup prune`, which are those of a snapshot schedule without locks.
+    pub parse_retention: fn(&str) -> Option<Retention>,
+    /// The warning that is shown before a disk is added to a store without parity.
+    pub no_parity_warning: &'static str,
+}

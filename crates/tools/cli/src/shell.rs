@@ -1,0 +1,43 @@
+//! [`Shell`]: the shared state of the commands for buckets and files. Each command is one of its methods.
+
+use std::sync::Arc;
+
+use env::Env;
+
+use crate::Error;
+use crate::output::Output;
+use crate::services::{Services, Surroundings};
+
+/// The commands and their shared state. Clones share that state.
+#[derive(Clone)]
+pub(crate) struct Shell {
+    pub(crate) env: Env,
+    pub(crate) services: Arc<Services>,
+    pub(crate) output: Arc<Output>,
+    /// Whether each copy and deletion is printed, in addition to the totals.
+    pub(crate) is_verbose: bool,
+}
+
+impl Shell {
+    /// Creates a shell that resolves services from the client configuration in `surroundings`.
+    pub(crate) fn new(env: &Env, surroundings: Surroundings, output: Output) -> Self {
+        let services = Arc::new(Services::new(env, surroundings));
+        Self { env: env.clone(), services, output: Arc::new(output), is_verbose: false }
+    }
+
+    /// Returns a clone that prints each copy and deletion if `is_verbose` is set.
+    #[must_use]
+    pub(crate) fn telling(&self, is_verbose: bool) -> Self {
+        Self { is_verbose, ..self.clone() }
+    }
+
+    /// Prints an error and counts it as a failure.
+    pub(crate) fn fail(&self, error: &Error) {
+        self.output.fail(error);
+    }
+
+    /// Returns the number of failures that were reported without ending the command.
+    pub(crate) fn failures(&self) -> u64 {
+        self.output.failures()
+    }
+}

@@ -1,0 +1,122 @@
+//! Terminal output: colours, and escaping of untrusted names.
+//!
+//! Text is always built with colours. [`print()`] strips them for files, pipes and terminals without colour support,
+//! and when `NO_COLOR` is set.
+
+mod status_line;
+mod table;
+
+use std::io::{IsTerminal, Write};
+
+use anstyle::{AnsiColor, Style};
+use s3_client::{printable, printable_json};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::past::Consent;
+
+pub use crate::admin::span;
+pub(crate) use status_line::StatusLine;
+pub(crate) use table::{Column, Table};
+
+/// The style of a piece of text, mostly by severity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tone {
+    /// Healthy.
+    Good,
+    /// A warning.
+    Fair,
+    /// Action is required.
+    Bad,
+    /// Neutral.
+    Plain,
+    /// A heading.
+    Title,
+}
+
+impl Tone {
+    fn style(self) -> Style {
+        match self {
+            Self::Good => AnsiColor::Green.on_default(),
+            Self::Fair => AnsiColor::Yellow.on_default(),
+            Self::Bad => AnsiColor::Red.on_default().bold(),
+            Self::Plain => Style::new(),
+            Self::Title => Style::new().bold(),
+        }
+    }
+
+    /// Returns `text` in the colour of this tone.
+    pub fn paint(self, text: &str) -> String {
+        let style = self.style();
+        format!("{style}{text}{style:#}")
+    }
+}
+
+/// Prints to standard output. Write errors are ignored, because a reader such as `head` may close the pipe.
+pub fn print(text: &str) {
+    drop(anstream::stdout().write_all(text.as_bytes()));
+}
+
+/// Prints a value as indented JSON.
+///
+/// # Errors
+///
+/// Fails if the value cannot be serialized.
+pub fn print_json(answer: &impl Serialize) -> anyhow::Result<()> {
+    print(&format!("{}\n", printable_json(&serde_json::to_string_pretty(answer)?)));
+    Ok(())
+}
+
+/// Prints a value as one line of JSON.
+///
+/// # Errors
+///
+/// Fails if the value cannot be serialized.
+pub fn print_json_line(answer: &impl Serialize) -> anyhow::Result<()> {
+    print(&format!("{}\n", printable_json(&serde_json::to_string(answer)?)));
+    Ok(())
+}
+
+/// Returns whether standard output is a terminal.
+pub(crate) fn is_watched() -> bool {
+    std::io::stdout().is_terminal()
+}
+
+/// Prompts with `question` if standard input is a terminal. Returns `false` if the user does not agree.
+pub fn confirm(question: &str) -> bool {
+    Consent::AskOnTerminal.confirm(question).is_ok()
+}
+
+/// Escapes unprintable characters in `text`. Names may contain any character.
+pub fn plain(text: &str) -> String {
+    printable(text).into_owned()
+}
+
+/// Escapes unprintable characters in all string values of a response.
+pub(crate) fn plain_answer(answer: &Value) -> Value {
+    match answer {
+        Value::String(text) => Value::String(plain(text)),
+        Value::Array(list) => list.iter().map(plain_answer).collect(),
+        Value::Object(members) => {
+            Value::Object(members.iter().map(|(name, member)| (name.clone(), plain_answer(member))).collect())
+        }
+        other => other.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_text() {
+        assert_eq!(plain("photos/ä\u{1f600}"), "photos/ä\u{1f600}");
+        assert_eq!(plain("a\u{1b}[2Jb\n\u{202e}c"), "a\\u{1b}[2Jb\\n\\u{202e}c");
+        let answer = serde_json::json!({ "names": ["a\u{9b}2J"] });
+        assert_eq!(plain_answer(&answer), serde_json::json!({ "names": ["a\\u{9b}2J"] }));
+        let document = serde_json::to_string_pretty(&answer).unwrap();
+        let printed = printable_json(&document);
+        assert!(!printed.contains('\u{9b}'));
+        assert_eq!(serde_json::from_str::<Value>(&printed).unwrap(), answer, "JSON parsers read the original name");
+    }
+}
