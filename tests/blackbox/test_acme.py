@@ -73,7 +73,7 @@ def test_a_certificate_is_issued_kept_and_renewed_though_the_authority_is_away_a
     authority = Authority(tmp_path / "acme", seconds=60)
     server = make(tmp_path, authority).start()
     try:
-        wait_until(lambda: "no fresh certificate" in server.log(), 30, "a word in the log")
+        wait_until(lambda: "cannot obtain a new certificate" in server.log(), 30, "a word in the log")
         own = shown(server)
         assert "s3.example.com" in names_in(own, tmp_path) and "Pebble" not in names_in(own, tmp_path)
         with authority.running(server):
@@ -86,8 +86,8 @@ def test_a_certificate_is_issued_kept_and_renewed_though_the_authority_is_away_a
         server.restart()
         wait_until(lambda: shown(server) == first, 10, "the certificate that was kept")
         # Its renewal is due after 40 seconds.
-        attempts = server.log().count("no fresh certificate")
-        wait_until(lambda: attempts < server.log().count("no fresh certificate"), 60, "an attempt to renew it")
+        attempts = server.log().count("cannot obtain a new certificate")
+        wait_until(lambda: attempts < server.log().count("cannot obtain a new certificate"), 60, "an attempt to renew it")
         assert shown(server) == first
         with authority.running(server):
             wait_until(lambda: shown(server) != first, 90, "the second certificate")
@@ -106,7 +106,7 @@ def test_another_directory_issues_another_certificate(tmp_path):
         with authority.running(server):
             server.start()
             try:
-                wait_until(lambda: server.log().count("clients see a fresh certificate") > len(certificates), 60, "a certificate")
+                wait_until(lambda: server.log().count("serving a new certificate") > len(certificates), 60, "a certificate")
                 certificates.append(shown(server))
             finally:
                 server.stop()
@@ -120,11 +120,11 @@ def test_a_clock_that_is_ahead_does_not_make_the_server_ask_again_and_again(tmp_
     with authority.running(server):
         server.start()
         try:
-            wait_until(lambda: "by the clock of this machine" in server.log(), 60, "a word in the log")
+            wait_until(lambda: "the clock of this machine must be wrong" in server.log(), 60, "a word in the log")
             first = shown(server)
             assert "Pebble" in names_in(first, tmp_path)
             wait_until(lambda: shown(server) != first, 60, "the next attempt")
-            assert server.log().count("by the clock of this machine") <= 2
+            assert server.log().count("the clock of this machine must be wrong") <= 2
             # Nobody else is shown what is for the ACME server.
             context = ssl._create_unverified_context()
             context.set_alpn_protocols(["acme-tls/1"])

@@ -85,20 +85,20 @@ def test_questions_are_answered_for_people_and_for_machines(operator, words):
 
 # Words after `admin`, the exit code, and what must be said.
 WRONG = [
-    (["disk", "add", "9", "/nowhere"], REFUSED, "there is no node 9"),
-    (["disk", "add", "2", "here"], REFUSED, "name the directory by its whole path"),
-    (["disk", "add", "2", "NODE2/disk1"], REFUSED, "is a disk of this node already"),
-    (["disk", "add", "2", "NODE2/disk1/below"], REFUSED, "lie in one another"),
-    (["disk", "add", "2", "NODE3/disk1"], REFUSED, "of node 3: drain and remove it there first"),
+    (["disk", "add", "9", "/nowhere"], REFUSED, "node 9 does not exist"),
+    (["disk", "add", "2", "here"], REFUSED, "specify the absolute path of the directory"),
+    (["disk", "add", "2", "NODE2/disk1"], REFUSED, "is already a disk of this node"),
+    (["disk", "add", "2", "NODE2/disk1/below"], REFUSED, "contains or is inside the storage directory"),
+    (["disk", "add", "2", "NODE3/disk1"], REFUSED, "of node 3: drain and remove the disk on that node first"),
     (["disk", "add", "2", "/etc"], REFUSED, "is not empty"),
     (["disk", "add", "two", "/etc"], WRONG_USE, "invalid value"),
     (["disk", "drain", ""], REFUSED, "no disk, or more than one"),
     (["disk", "remove", "zz"], REFUSED, "no disk, or more than one"),
     (["disk", "remove", "DISK"], REFUSED, "drain it, and wait"),
-    (["node", "drain", "9"], REFUSED, "there is no node 9"),
-    (["node", "remove", "0"], REFUSED, "there is no node 0"),
+    (["node", "drain", "9"], REFUSED, "node 9 does not exist"),
+    (["node", "remove", "0"], REFUSED, "node 0 does not exist"),
     (["heal", "pause"], WRONG_USE, "unrecognized subcommand"),
-    (["safe-to-stop", "9"], REFUSED, "there is no node 9"),
+    (["safe-to-stop", "9"], REFUSED, "node 9 does not exist"),
 ]
 
 
@@ -220,7 +220,7 @@ def test_a_node_may_stop_only_while_the_others_suffice(cluster, operator):
     wait_until(lambda: operator.run("safe-to-stop", 4).returncode == 0, 20, "a node to be dispensable")
     cluster.run("kill", 5)
     # If node 5 was the leader, `safe-to-stop` also fails during the election, for another reason.
-    wait_until(lambda: "node 5 is down since" in operator.run("info").stdout, 30, "the death to be noticed")
+    wait_until(lambda: "node 5 has been down for" in operator.run("info").stdout, 30, "the death to be noticed")
     wait_until(lambda: "some objects cannot be read" in operator.run("safe-to-stop", 4).stdout, 30, "the reason against a stop")
     assert operator.run("safe-to-stop", 4).returncode == 1
     silent = operator.ask("heal", "status")
@@ -238,7 +238,7 @@ def test_a_node_of_five_leaves_for_good_and_too_many_may_not(cluster, operator):
     with pytest.raises(ClientError) as error:
         cluster.client(5, retries={"total_max_attempts": 1}).get_object(Bucket=BUCKET, Key="object-1")
     assert error.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503, "no member answers it any more"
-    with pytest.raises(RuntimeError, match="node 5 was removed from the cluster: empty its directories and join anew"):
+    with pytest.raises(RuntimeError, match="node 5 was removed from the cluster: empty its directories and join again"):
         cluster.run("restart", 5)
     # With the moves paused, node 4 cannot leave before the removal is cancelled.
     operator.order("rebalance", "pause")

@@ -100,13 +100,13 @@ def test_routes_of_release_0_1_answer_the_same(own):
     status, added = ask(own, "POST", f"/admin/v1/node/1/add-disk/{directory}")
     assert status == 200 and list(added) == ["disk"]
     status, refused = ask(own, "POST", f"/admin/v1/node/1/add-disk/{directory}")
-    assert status == 409 and list(refused) == ["error"] and "is a disk of this node already" in refused["error"]
+    assert status == 409 and list(refused) == ["error"] and "is already a disk of this node" in refused["error"]
     disk = added["disk"]
     for command in ["drain", "undrain", "offline", "online"]:
         assert ask(own, "POST", f"/admin/v1/disk/{disk[:12]}/{command}") == (200, added), command
     assert ask(own, "POST", "/admin/v1/disk/none/explode") == (404, {"error": "there is no such command"})
-    assert ask(own, "POST", "/admin/v1/node/1/add-disk/xy") == (400, {"error": "a directory travels as hexadecimal digits"})
-    assert ask(own, "POST", "/admin/v1/node/7/drain") == (404, {"error": "there is no node 7"})
+    assert ask(own, "POST", "/admin/v1/node/1/add-disk/xy") == (400, {"error": "the directory must be hex-encoded"})
+    assert ask(own, "POST", "/admin/v1/node/7/drain") == (404, {"error": "node 7 does not exist"})
     quota = {"bytes": 1000, "objects": None}
     assert ask(own, "POST", "/admin/v1/bucket/kept/quota/1000/none")[1]["quota"] == quota
     assert ask(own, "POST", "/admin/v1/bucket/kept/quota/none/none")[1]["quota"] == dict.fromkeys(quota)
@@ -175,4 +175,4 @@ def test_a_directory_need_not_be_utf_8(own):
     assert done.returncode == 0, done.stderr
     assert os.path.isdir(directory) and os.listdir(directory)
     status, refused = ask(own, "POST", "/admin/v2/nodes/1/disks", {"directory": {"hex": directory.hex()}})
-    assert status == 409 and "is a disk of this node already" in refused["message"]
+    assert status == 409 and "is already a disk of this node" in refused["message"]

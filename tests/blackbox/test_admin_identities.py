@@ -61,7 +61,7 @@ def test_each_command_changes_what_a_user_may_do(own, tmp_path):
     assert len(ask(own, "key list ann")["keys"]) == 1
     assert after("user remove ann", "group remove all", "policy remove p") == "InvalidAccessKeyId"
     assert ask(own, "user list") == {"users": []} and ask(own, "group list") == {"groups": []}
-    assert "no policy" in refusal(own, "policy", "show", "p") and "NoSuchEntity" in refusal(own, "user", "show", "ann")
+    assert 'policy "p" does not exist' in refusal(own, "policy", "show", "p") and "NoSuchEntity" in refusal(own, "user", "show", "ann")
     assert refusal(own, "key", "create", "")
 
 

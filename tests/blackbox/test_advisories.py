@@ -99,7 +99,7 @@ def test_hard_coded_default_and_derived_secrets(tmp_path, target):
         url, headers, _ = request(target, "GET", "/", b"", "signed", "header", access_key=access_key, secret=secret)
         assert HTTP.request("GET", url, headers=headers).status == 403
     half = subprocess.run([*Server(tmp_path / "half").command()], env={"STONECROP_ACCESS_KEY": "root", "PATH": os.environ["PATH"]}, capture_output=True, timeout=30)
-    assert half.returncode != 0 and b"go together" in half.stderr
+    assert half.returncode != 0 and b"root credentials are incomplete" in half.stderr
     private_key = "PRIVATE " + "KEY-----"
     sources = [path for folder in ("crates", "scripts", "docs") for path in (ROOT / folder).rglob("*") if path.is_file()]
     assert len(sources) > 100

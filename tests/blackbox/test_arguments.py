@@ -39,9 +39,9 @@ TABLE = [
     (("server", "--adress", "x", "d"), {}, WRONG_USE, ["unexpected argument '--adress'", "--address"]),
     (("server", "--erasure", "x", "d"), {}, WRONG_USE, ["--erasure takes data and parity shards such as 4+2", 'got "x"']),
     (("server", "--erasure", "0+0", "d"), {}, WRONG_USE, ["--erasure", 'got "0+0"']),
-    (("server", "--erasure", "200+100", "d"), {}, WRONG_USE, ["at most 256 in all", 'got "200+100"']),
+    (("server", "--erasure", "200+100", "d"), {}, WRONG_USE, ["at most 256 in total", 'got "200+100"']),
     (("server", "--address", "127.0.0.1:0", "--admin-address", "off", "--erasure", "4+2", "a", "b", "c"), {}, REFUSED,
-     ["erasure profile 4+2 needs 6 storage directories, 3 are named: name more, or choose another profile"]),
+     ["erasure profile 4+2 needs 6 storage directories, but got 3: specify more, or choose another profile"]),
     (("server", "--address", "localhost", "d"), {}, WRONG_USE, ["--address takes an IP address and a port such as 127.0.0.1:9000"]),
     (("server", "--admin-address", "on", "d"), {}, WRONG_USE, ["--admin-address", "or `off`"]),
     (("server", "--region", "a b", "d"), {}, WRONG_USE, ["--region takes 1 to 64 letters, digits and dashes"]),
@@ -53,20 +53,24 @@ TABLE = [
     (("server", "d", "./d"), {}, WRONG_USE, ["given twice: each disk needs a directory of its own"]),
     (("server", "d"), {"environment": {"STONECROP_SCRUB_DAYS": "often"}}, WRONG_USE, ["--scrub-days", "a whole number is expected"]),
     (("server", "d"), {"environment": {"STONECROP_ADDRESS": "9000"}}, WRONG_USE, ["--address takes an IP address and a port"]),
-    (("server", "d"), {"environment": {"STONECROP_ACCESS_KEY": "only-one"}}, WRONG_USE, ["go together: set STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY"]),
-    (("server", "d"), {"environment": {"STONECROP_SECRET_KEY": "only-the-other"}}, WRONG_USE, ["go together"]),
+    (("server", "d"), {"environment": {"STONECROP_ACCESS_KEY": "only-one"}}, WRONG_USE,
+     ["root credentials are incomplete: set both STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY"]),
+    (("server", "d"), {"environment": {"STONECROP_SECRET_KEY": "only-the-other"}}, WRONG_USE, ["root credentials are incomplete"]),
     (("server", "d"), {"environment": {"STONECROP_ACCESS_KEY": "key", "STONECROP_SECRET_KEY": "short"}}, WRONG_USE,
      ["STONECROP_SECRET_KEY cannot be used: the secret key must be 8 to 128 visible ASCII characters"]),
     (("server", "d"), {"environment": {"STONECROP_ACCESS_KEY": "a", "STONECROP_SECRET_KEY": "long enough"}}, WRONG_USE, ["the access key must be 3 to 128"]),
-    (("server", "d"), {"environment": {"STONECROP_" "SECRET_KY": "x"}}, WRONG_USE, ["unknown variable STONECROP_" "SECRET_KY: is STONECROP_SECRET_KEY meant?"]),
-    (("server", "d"), {"environment": {"STONECROP_" "TLS_CERT_FILE": "x"}}, WRONG_USE, ["is STONECROP_TLS_CERT meant?", "unset the variable"]),
+    (("server", "d"), {"environment": {"STONECROP_" "SECRET_KY": "x"}}, WRONG_USE,
+     ["unknown variable STONECROP_" "SECRET_KY: did you mean STONECROP_SECRET_KEY?"]),
+    (("server", "d"), {"environment": {"STONECROP_" "TLS_CERT_FILE": "x"}}, WRONG_USE,
+     ["did you mean STONECROP_TLS_CERT?", "unset the variable"]),
     (("server", "--config", "missing.toml", "d"), {}, WRONG_USE, ['cannot read the configuration file "missing.toml"', "No such file"]),
     (("server", "--config", "c", "d"), {"files": {"c": "region = "}}, WRONG_USE, ['the configuration file "c" is not valid', "line 1, column 10"]),
     (("server", "--config", "c", "d"), {"files": {"c": 'regoin = "x"'}}, WRONG_USE, ["unknown field `regoin`", "`region`"]),
     (("server", "--config", "c", "d"), {"files": {"c": 'scrub_days = "x"'}}, WRONG_USE, ["scrub_days", "line 1, column 14"]),
-    (("server", "--address", "127.0.0.1:0", "--admin-address", "off", "f"), {"files": {"f": ""}}, REFUSED, ["is not a directory: name a directory"]),
+    (("server", "--address", "127.0.0.1:0", "--admin-address", "off", "f"), {"files": {"f": ""}}, REFUSED,
+     ["is not a directory: specify a directory"]),
     (("fsck",), {}, WRONG_USE, ["required arguments were not provided", "<DISK>..."]),
-    (("fsck", "d"), {}, REFUSED, ["is not part of the cluster: name the directories that the server was started with"]),
+    (("fsck", "d"), {}, REFUSED, ["is not part of the cluster: specify the directories that the server was started with"]),
 ]
 
 
@@ -111,7 +115,9 @@ def test_a_port_in_use_is_named_with_the_flag_that_changes_it(run, tmp_path):
             flag = words[words.index(address) - 1]
             code, _, errors = run("server", *words, "d")
             assert code == REFUSED
-            assert errors.strip() == f"stonecrop: cannot listen on {address}, choose another with {flag}: Address already in use (os error 98)"
+            assert errors.strip() == (
+                f"stonecrop: cannot listen on {address}, choose another address with {flag}: Address already in use (os error 98)"
+            )
     assert not (tmp_path / "d").exists()
 
 
@@ -143,7 +149,7 @@ def test_another_clusters_directory_is_refused(make_server):
     shutil.rmtree(first.disks[1])
     shutil.copytree(second.disks[1], first.disks[1])
     assert refusal(first) == (
-        f'"{first.disks[0]}" and "{first.disks[1]}" belong to different clusters: name directories of one cluster only'
+        f'"{first.disks[0]}" and "{first.disks[1]}" belong to different clusters: specify the directories of one cluster only'
     )
 
 
@@ -152,7 +158,7 @@ def test_another_versions_directory_is_refused(make_server):
     server.stop()
     change_superblocks(server.disks[0], offset=8, value=9999)
     path = server.disks[0] / "superblock-0"
-    assert refusal(server) == f'"{path}" has format version 9999, this program reads 1: run the version that wrote it'
+    assert refusal(server) == f'"{path}" has format version 9999, but this release supports version 1: run the release that wrote it'
 
 
 def test_damaged_superblocks_are_refused(make_server):
@@ -168,7 +174,7 @@ def test_a_directory_of_somebody_elses_files_is_refused(make_server):
     server.disks[0].mkdir(parents=True)
     (server.disks[0] / "thesis.doc").write_text("all of it")
     assert refusal(server) == (
-        f'"{server.disks[0]}" is not empty and not ours (it holds "thesis.doc"): choose an empty directory'
+        f'"{server.disks[0]}" is not empty and is not a storage directory (it contains "thesis.doc"): choose an empty directory'
     )
     assert (server.disks[0] / "thesis.doc").read_text() == "all of it"
 

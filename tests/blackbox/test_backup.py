@@ -146,7 +146,7 @@ def test_renames_copies_and_forks_add_no_bytes_and_pruning_frees_them(run, s3, b
     s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
     saved = save(run, *both)
     assert saved["added"] < 10_000 and saved["buckets"][bucket]["skipped"] == 1
-    assert "customers' keys" in run("backup", "restore", "vault", bucket, "--into", f"{bucket}-back")
+    assert "encrypted with SSE-C" in run("backup", "restore", "vault", bucket, "--into", f"{bucket}-back")
     assert contents(s3, f"{bucket}-back") == {"copy": body(5 * MIB), "moved": body(5 * MIB)}
 
     for name in both:
@@ -167,7 +167,7 @@ def test_damage_is_found_restores_the_rest_and_is_outgrown(run, s3, bucket):
     data = packs(run)[-1]
     flip(data)
     run("backup", "verify", "vault")
-    run("backup", "verify", "vault", "--read", "100%", code=1, said=f"{data.name} is missing or damaged")
+    run("backup", "verify", "vault", "--read", "100%", code=1, said=f"{data.name} is missing or corrupt")
     run("backup", "restore", "vault", bucket, "--into", f"{bucket}-back", code=1, said=f"{bucket}-back/large")
     assert contents(s3, f"{bucket}-back") == {"a": b"small"}
     save(run, bucket, "--full")
@@ -215,7 +215,7 @@ def test_a_run_without_a_point_is_not_repeated_and_an_overtaken_one_adds_none(ru
     with Link(new.address) as link:
         others = []
         link.on_connection = lambda: others or others.append(save(run, bucket))
-        run("backup", "run", "vault", bucket, "--endpoint", link.endpoint, code=1, said="another run has ended")
+        run("backup", "run", "vault", bucket, "--endpoint", link.endpoint, code=1, said="a concurrent backup run finished first")
     assert others[0]["added"] < 10_000 and len(run.json("backup", "list", "vault")) == 1
     assert run.json("backup", "verify", "vault", "--read", "100%")[0]["read"] == MIB
 
@@ -228,13 +228,13 @@ def test_mistakes_lose_nothing(run, s3, bucket):
     run("backup", "restore", "vault", code=1, said="never replaces")
     assert contents(s3, bucket) == {"key": b"newer"}
     run("backup", "restore", "vault", "--at", "2001-01-01", code=1, said="no such restore point")
-    run("backup", "restore", "vault", "--at", "noon", code=2, said="--at takes")
+    run("backup", "restore", "vault", "--at", "noon", code=2, said="--at requires")
     run("backup", "prune", "vault", "daily:0", code=2, said="rules are")
-    run("backup", "init", "vault", "--key-file", "other.key", code=1, said="an empty place")
-    run("backup", "list", "elsewhere", code=1, said="there is no repository")
+    run("backup", "init", "vault", "--key-file", "other.key", code=1, said="requires an empty location")
+    run("backup", "list", "elsewhere", code=1, said="no repository exists")
     key, other = run.folder / "vault.key", run.folder / "other.key"
     assert key.stat().st_mode & 0o077 == 0 and not other.exists()
-    for content, said in [("0" * 64, "does not open"), ("password", "64 hexadecimal digits")]:
+    for content, said in [("0" * 64, "does not belong to this repository"), ("password", "64 hexadecimal digits")]:
         other.write_text(content)
         run("backup", "list", "vault", "--key-file", "other.key", code=1, said=said)
     for encoding in ("utf-8-sig", "utf-16"):

@@ -57,7 +57,7 @@ def test_runs_during_a_recovery_do_not_displace_the_backup(make_server, tmp_path
     assert points(run) == [1, 2]
     errors = [line["error"] for line in run.json("backup", "run", "vault", "--all", "--allow-missing", code=1) if "error" in line]
     assert errors == ["photos: the bucket was not saved, because its restore is incomplete"]
-    run("backup", "restore", "vault", code=1, said="could not read everything")
+    run("backup", "restore", "vault", code=1, said="could not read all data")
     assert contents(s3, "photos") == objects
     save(run, "--all")
 
@@ -65,7 +65,7 @@ def test_runs_during_a_recovery_do_not_displace_the_backup(make_server, tmp_path
         run("rb", "--with-objects", "--yes", f"s3://{name}")
     is_refused("docs")
     save(run, "--all", "--allow-missing")
-    run("backup", "restore", "vault", code=1, said="point 5 has no buckets, but point 4 has")
+    run("backup", "restore", "vault", code=1, said="restore point 5 contains no buckets, but restore point 4 does")
 
 
 def test_a_bucket_is_recognized_without_its_snapshot_and_its_objects(run, s3, bucket):
@@ -81,7 +81,7 @@ def test_a_run_writes_nothing_into_the_place_of_an_unmounted_repository(run, new
     vault, away = run.folder / "vault", run.folder / "away"
     with Link(new.address) as link:
         link.on_connection = lambda: away.exists() or (vault.rename(away), vault.mkdir())
-        run("backup", "run", "vault", bucket, "--endpoint", link.endpoint, code=1, said="has disappeared")
+        run("backup", "run", "vault", bucket, "--endpoint", link.endpoint, code=1, said="was removed or replaced")
     assert list(vault.iterdir()) == []
 
 
@@ -188,14 +188,14 @@ def test_a_killed_run_does_not_count_as_a_backup(make_server, tmp_path):
     run, s3 = user_with_vault(server, tmp_path), server.client()
     s3.create_bucket(Bucket="photos")
     write(s3, "photos", {"large": body(MIB)})
-    wait_for_warning(server, "no bucket has one")
+    wait_for_warning(server, "no bucket has a backup")
     with Link(server.address) as link:
         link.cut(after=MIB // 2)
         with run.start("backup", "run", "vault", "photos", "--endpoint", link.endpoint) as killed:
             wait_until(lambda: link.limit <= link.count)
             killed.kill()
     assert s3.list_buckets(Prefix="photos--at-")["Buckets"] != []
-    assert "no bucket has one" in str(warnings(server.restart()))
+    assert "no bucket has a backup" in str(warnings(server.restart()))
     save(run, "photos")
     wait_for_warning(server, "the backup of photos is overdue")
 
@@ -216,7 +216,7 @@ def test_renamed_objects_are_kept_and_repaired_in_a_bucket_that_has_changed(make
 
     shutil.copytree(run.folder / "vault", run.folder / "second")
     run("backup", "run", "second", "photos", "--full", code=1, said="moved: cannot be read, so its previous backup is kept")
-    run("backup", "restore", "second", "photos", "--into", "copy", code=1, said="could not read everything")
+    run("backup", "restore", "second", "photos", "--into", "copy", code=1, said="could not read all data")
     assert contents(s3, "copy") == objects
     with run.start("backup", "restore", "vault", "photos") as process:
         told, said = map(bytes.decode, process.communicate())
@@ -234,7 +234,7 @@ def test_a_restore_names_the_missing_key_of_the_default_encryption(make_server, 
     s3.put_bucket_encryption(Bucket="sealed", ServerSideEncryptionConfiguration={"Rules": [{"ApplyServerSideEncryptionByDefault": default}]})
     write(s3, "sealed", {"key": b"saved"})
     save(run, "sealed")
-    run("backup", "restore", "vault", "--endpoint", new.endpoint, code=1, said="names the key payroll")
+    run("backup", "restore", "vault", "--endpoint", new.endpoint, code=1, said="uses the key payroll")
     assert contents(new.client(), "sealed") == {"key": b"saved"}
     run("rb", "--with-objects", "--yes", "s3://sealed")
     run("backup", "restore", "vault")

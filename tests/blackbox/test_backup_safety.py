@@ -68,14 +68,14 @@ def test_a_full_run_keeps_the_backup_of_a_version_that_cannot_be_read(make_serve
     errors = [line["error"] for line in run.json("backup", "run", "vault", "docs", "--full", code=1) if "error" in line]
     assert [error.split(": ")[:2] for error in errors] == [
         ["docs/saved", "cannot be read, so its previous backup is kept"],
-        ["docs/unsaved", "cannot be read, so it is missing from this point"],
+        ["docs/unsaved", "cannot be read, so it is missing from this restore point"],
     ]
     # The cluster dates the last complete backup by this snapshot.
     assert server.client().list_buckets(Prefix="docs--at-")["Buckets"] == complete != []
     for path in [*older, run.folder / "vault/points/0000000001"]:
         path.unlink()
     run("backup", "prune", "vault", ONLY_THE_NEWEST)
-    run("backup", "restore", "vault", "docs", "--into", "docs-back", code=1, said="could not read everything")
+    run("backup", "restore", "vault", "docs", "--into", "docs-back", code=1, said="could not read all data")
     assert contents(server.client(), "docs-back") == {"plain": b"readable", "saved": body(50_000)}
 
 
@@ -100,4 +100,4 @@ def test_a_restore_revives_a_removed_user_only_on_request(make_server, tmp_path)
     run("backup", "restore", "vault", "--with-identities")
     assert contents(ann.s3, "docs") == {"key": b"saved"}
     save(run, "docs")
-    run("backup", "restore", "vault", "--at", "2", "--with-identities", code=1, said="has no identities")
+    run("backup", "restore", "vault", "--at", "2", "--with-identities", code=1, said="contains no identities")

@@ -90,7 +90,7 @@ def keys(s3, bucket):
 def test_one_object_from_its_bucket_to_its_end(run, s3, tmp_path):
     place = f"s3://life-{os.getpid()}"
     run("mb", place)
-    run("mb", place, code=1, said="there already")
+    run("mb", place, code=1, said="already exists")
     run("mb", "--ignore-existing", place)
     assert place[5:] in run("ls")
     run("put", f"{place}/a/notes.txt", standard_input=FILES["notes.txt"])
@@ -166,7 +166,7 @@ def test_only_what_has_changed_is_copied_again(run, s3, bucket, tree, tmp_path):
     run("mirror", "back", place, code=1, said="--overwrite")
     run("mirror", "--overwrite", "back", place)
     assert run("cat", f"{place}/notes.txt") == "newer"
-    run("sync", place, f"{place}/inner", code=2, said="in the other")
+    run("sync", place, f"{place}/inner", code=2, said="one contains the other")
 
 
 @pytest.fixture
@@ -240,15 +240,15 @@ def test_no_key_leaves_its_folder_or_the_line(run, s3, bucket, tmp_path):
 
 def test_failures_say_what_helps(run, bucket):
     place = f"s3://{bucket}"
-    run("ls", place, code=1, said="does not know this access key", AWS_ACCESS_KEY_ID="nobody")
-    run("ls", place, code=1, said="secret key does not belong", AWS_SECRET_ACCESS_KEY="wrong")
-    run("ls", place, code=2, said="there are no credentials", AWS_ACCESS_KEY_ID=None)
-    run("ls", place, code=1, said="Is the server started", AWS_ENDPOINT_URL=f"http://127.0.0.1:{free_port()}")
+    run("ls", place, code=1, said="unknown access key", AWS_ACCESS_KEY_ID="nobody")
+    run("ls", place, code=1, said="secret key does not match", AWS_SECRET_ACCESS_KEY="wrong")
+    run("ls", place, code=2, said="no credentials found", AWS_ACCESS_KEY_ID=None)
+    run("ls", place, code=1, said="Check that the server is running", AWS_ENDPOINT_URL=f"http://127.0.0.1:{free_port()}")
     run("ls", "s3://no-such-bucket", code=1, said="no such bucket")
     run("ls", "nowhere/bucket", code=2, said="alias")
     run("cat", f"{place}/nothing", code=1, said="no such object")
     run("cp", "missing", place, code=1, said="No such file")
-    run("cp", "home", "elsewhere", code=2, said="on this machine")
+    run("cp", "home", "elsewhere", code=2, said="are both local")
 
 
 def test_aliases_lead_to_services_and_objects_between_them(run, server, s3, bucket, tmp_path):
@@ -267,7 +267,7 @@ def test_aliases_lead_to_services_and_objects_between_them(run, server, s3, buck
     assert s3.get_object(Bucket=bucket, Key="to/large")["Body"].read() == body(20 * MIB)
     assert keys(s3, bucket) == {"from/small", "from/large", "to/small", "to/large"}
     run("alias", "remove", "here")
-    run("ls", f"here/{bucket}", code=2, said="in no service", **nobody)
+    run("ls", f"here/{bucket}", code=2, said="is not a remote location", **nobody)
 
 
 def test_links_and_policies_open_objects_to_others(run, server, bucket):
@@ -279,7 +279,7 @@ def test_links_and_policies_open_objects_to_others(run, server, bucket):
     upload = run("share", "--upload", f"{place}/open/new").strip()
     with urllib.request.urlopen(urllib.request.Request(upload, b"theirs", method="PUT"), timeout=30):
         assert run("cat", f"{place}/open/new") == "theirs"
-    run("share", "--expire", "8d", f"{place}/open/new", code=2, said="seven days")
+    run("share", "--expire", "8d", f"{place}/open/new", code=2, said="7 days")
     url = f"{server.endpoint}/{bucket}/open/new"
 
     def status():
@@ -301,7 +301,7 @@ def test_links_and_policies_open_objects_to_others(run, server, bucket):
 def test_changes_are_undone_and_nothing_is_lost(run, bucket):
     place = f"s3://{bucket}/a"
     run("put", place, standard_input=b"one")
-    run("undo", place, code=2, said="keeps no versions")
+    run("undo", place, code=2, said="versioning is not enabled")
     run("mb", "--ignore-existing", "--with-versioning", f"s3://{bucket}")
     run("put", place, standard_input=b"two")
     run("undo", place)

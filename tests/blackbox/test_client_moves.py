@@ -118,7 +118,7 @@ def test_mv_keeps_an_object_that_was_overwritten_during_the_transfer(tmp_path):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), OverwrittenObject) as mock:
         mock.methods = []
         threading.Thread(target=mock.serve_forever, daemon=True).start()
-        Commands(tmp_path, f"http://127.0.0.1:{mock.server_port}")("mv", "s3://inbox/key", "file", code=1, said="has changed")
+        Commands(tmp_path, f"http://127.0.0.1:{mock.server_port}")("mv", "s3://inbox/key", "file", code=1, said="was modified")
         mock.shutdown()
     assert "DELETE" not in mock.methods
 
@@ -194,7 +194,7 @@ def test_a_prefix_without_objects_is_an_error(run, s3, bucket):
     fill(s3, bucket, {"empty/": b""})
     run("cp", "-r", f"s3://{bucket}/empty/", "out")
     for command in ("cp", "mv"):
-        run(command, "-r", f"s3://{bucket}/mistyped/", "out", code=1, said="nothing begins with")
+        run(command, "-r", f"s3://{bucket}/mistyped/", "out", code=1, said="no objects found at")
 
 
 def test_an_exclude_protects_a_folder_and_a_single_object(run, s3, bucket, tmp_path):

@@ -128,7 +128,7 @@ def test_a_copy_is_verified_by_its_etag_where_the_source_has_no_checksum(run, se
         alias = f"http://{ACCESS_KEY}:{SECRET_KEY}@127.0.0.1:{proxy.server_port}"
         for proxy.corrupts in (True, False):
             for target in ("file", f"s3://{bucket}/copy"):
-                said = "checksum differs" if proxy.corrupts else ""
+                said = "checksum mismatch" if proxy.corrupts else ""
                 run("cp", f"other/{bucket}/large", target, code=int(proxy.corrupts), said=said, MC_HOST_other=alias)
             assert (tmp_path / "file").exists() == ("copy" in keys(s3, bucket)) == (not proxy.corrupts)
     assert hashlib.md5((tmp_path / "file").read_bytes()).digest() == hashlib.md5(content).digest()

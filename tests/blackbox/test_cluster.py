@@ -152,14 +152,14 @@ def test_a_minority_refuses_writes_and_reads_and_says_when_to_ask_again(cluster,
 
 # What a new node is started with, the exit code, and what must be said.
 WRONG = [
-    (["--node-address", "HERE", "--join", "THERE"], REFUSED, "join one with --join and --token"),
+    (["--node-address", "HERE", "--join", "THERE"], REFUSED, "join a cluster with --join and --token"),
     (["--node-address", "HERE", "--init", "--join", "THERE", "--token", "TOKEN"], WRONG_USE, "cannot be used with"),
     (["--join", "THERE", "--token", "TOKEN"], WRONG_USE, "add --node-address HOST:PORT"),
     (["--init"], WRONG_USE, "add --node-address HOST:PORT"),
     (["--node-address", "nonsense", "--init"], WRONG_USE, 'take addresses with a port such as node1.example.com:9002; got "nonsense"'),
     (["--node-address", "HERE", "--join", "nonsense", "--token", "TOKEN"], WRONG_USE, 'got "nonsense"'),
-    (["--node-address", "HERE", "--join", "THERE", "--token", "nonsense"], REFUSED, "this is no join token"),
-    (["--node-address", "HERE"], REFUSED, "begin a cluster with --init, or join one with --join and --token"),
+    (["--node-address", "HERE", "--join", "THERE", "--token", "nonsense"], REFUSED, "invalid join token"),
+    (["--node-address", "HERE"], REFUSED, "create a cluster with --init, or join a cluster with --join and --token"),
 ]
 
 
@@ -178,13 +178,13 @@ def test_a_member_is_neither_begun_again_nor_moved_to_another_cluster(cluster, m
     token = join_token(first.output_path)
     first.stop()
     assert first.spawn().process.wait(20) == REFUSED
-    assert "belongs to a cluster already: start without --init" in first.log()
+    assert "already belongs to a cluster: start without --init" in first.log()
     first.flags = first.flags[:2] + ["--join", cluster.node_addresses[1], "--token", cluster.token]
     assert first.spawn().process.wait(20) == REFUSED
-    assert "the token is for another cluster" in first.log()
+    assert "the join token is for another cluster" in first.log()
     first.flags = first.flags[:2]
     first.start().stop()
 
     stranger = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", "--join", cluster.node_addresses[1], "--token", token])
     assert stranger.spawn().process.wait(20) == REFUSED
-    assert "it is of another cluster than the token" in stranger.log()
+    assert "the node belongs to another cluster, not to the token's cluster" in stranger.log()

@@ -107,7 +107,7 @@ def test_every_key_is_on_exactly_one_page(tab, s3, bucket):
             tab.follow("Next page")
             seen += tab.page.locator("a.entry").all_inner_texts()
         assert [name[:5] for name in seen] == [name[:5] for name in names]
-    tab.submit("Find", {"Name begins with": "a10"})
+    tab.submit("Find", {"Search by prefix": "a10"})
     expect(tab.page.locator("a.entry")).to_have_count(5)
 
 
@@ -125,9 +125,9 @@ def test_an_object_is_shown_shared_and_described(tab, s3, bucket):
     with tab.page.expect_download() as download:
         tab.main.get_by_role("link", name="Download").click()
     assert (download.value.suggested_filename, download.value.path().read_bytes()) == ("alps.svg", PICTURE)
-    tab.dialog("Share", "Make a link", {"The link works for": "1 day"})
+    tab.dialog("Share", "Create presigned URL", {"Expires after": "1 day"})
     tab.audit("share")
-    assert "X-Amz-Expires=86400" in tab.snippet("Link") and urllib.request.urlopen(tab.snippet("Link")).read() == PICTURE
+    assert "X-Amz-Expires=86400" in tab.snippet("URL") and urllib.request.urlopen(tab.snippet("URL")).read() == PICTURE
     for encoding in ["utf-8-sig", "utf-16"]:
         s3.put_object(Bucket=bucket, Key="towns.csv", Body='town;note\r\nZürich;"a;""b"""'.encode(encoding))
         tab.go("object", bucket=bucket, key="towns.csv")
@@ -137,7 +137,7 @@ def test_an_object_is_shown_shared_and_described(tab, s3, bucket):
 
 @pytest.mark.nightly
 def test_versions_are_undeleted_reverted_and_locked(tab, s3):
-    tab.dialog("New bucket", "Create", {"Bucket name": "records", "Allow object lock": True})
+    tab.dialog("New bucket", "Create", {"Bucket name": "records", "Enable object lock": True})
     where = {"Bucket": "records", "Key": "notes/a.txt"}
     for content in [b"first", b"second"]:
         s3.put_object(**where, Body=content)
@@ -153,14 +153,14 @@ def test_versions_are_undeleted_reverted_and_locked(tab, s3):
     tab.submit("Make current")
     assert read(s3, "records", "notes/a.txt") == b"first"
     day = datetime.date.today() + datetime.timedelta(days=3)
-    tab.dialog("Set retention", "Save", {"Retention mode": "Governance", "Until the end": str(day)})
+    tab.dialog("Set retention", "Save", {"Retention mode": "Governance", "Last day": str(day)})
     tab.submit("Place legal hold")
     head = s3.head_object(**where)
     assert (head["ObjectLockRetainUntilDate"].date(), head["ObjectLockLegalHoldStatus"]) == (day, "ON")
     assert "lock" in tab.attempt("Remove", confirm=True)
     tab.audit("object-versions")
-    tab.submit("Lift legal hold")
-    tab.dialog("Set retention", "Save", {"Retention mode": "None", "Override": True})
+    tab.submit("Remove legal hold")
+    tab.dialog("Set retention", "Save", {"Retention mode": "None", "Bypass": True})
     tab.submit("Remove", confirm=True)
     s3.delete_object(**where)
     tab.go("objects", bucket="records", deleted="yes")
@@ -173,18 +173,19 @@ def test_the_settings_of_a_bucket(tab, s3, bucket, tmp_path):
     tab.go("settings", bucket=bucket)
     tab.submit("Save tags", {"Tag name": "team", "Tag value": "lab"})
     for title, fields, get, expected in [
-        ("Versioning", {"Keep what": "On"}, s3.get_bucket_versioning, "Enabled"),
-        ("Encryption", {"Encrypt new": "The server's key (SSE-S3)", "Refuse keys": True}, s3.get_bucket_encryption, "AES256.*SSE-C"),
-        ("Attribute-based access", {"Policies see": "On"}, s3.get_bucket_abac, "Enabled"),
-        ("Requester pays", {"Other accounts": "On"}, s3.get_bucket_request_payment, "Requester"),
-        ("Acceleration", {"Answer at": "On"}, s3.get_bucket_accelerate_configuration, "Enabled"),
-        ("Storage class", {"New objects": "Intelligent tiering"}, s3.get_bucket_default_storage_class, "INTELLIGENT"),
+        ("Versioning", {"Keep overwritten": "On"}, s3.get_bucket_versioning, "Enabled"),
+        ("Encryption", {"Encryption of new": "Server-managed key (SSE-S3)", "Block customer": True},
+         s3.get_bucket_encryption, "AES256.*SSE-C"),
+        ("Attribute-based access", {"Allow bucket tags": "On"}, s3.get_bucket_abac, "Enabled"),
+        ("Requester pays", {"Require other accounts": "On"}, s3.get_bucket_request_payment, "Requester"),
+        ("Acceleration", {"Serve the accelerate": "On"}, s3.get_bucket_accelerate_configuration, "Enabled"),
+        ("Storage class", {"Storage class": "Intelligent tiering"}, s3.get_bucket_default_storage_class, "INTELLIGENT"),
     ]:
         tab.submit("Save", fields, tab.card(title))
         assert re.search(expected, str(get(Bucket=bucket))), title
     assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == [{"Key": "team", "Value": "lab"}]
     tab.submit("Save", {"Size limit": "2", "Unit": "KiB"}, tab.card("Quota"))
-    tab.submit("Turn on object lock", {"Default mode": "Governance", "Period": "1"}, confirm=True)
+    tab.submit("Enable object lock", {"Default mode": "Governance", "Period": "1"}, confirm=True)
     tab.audit("settings")
     tab.follow("Objects")
     for name, size in [("small", 1500), ("large", 3000)]:
@@ -200,8 +201,8 @@ def test_the_settings_of_a_bucket(tab, s3, bucket, tmp_path):
 @pytest.mark.nightly
 def test_the_rules_of_a_bucket(tab, s3, bucket):
     tab.go("document", bucket=bucket, setting="lifecycle")
-    tab.submit("Add rule", {"Whose keys": "tmp/", "After days": "3"}, confirm=True)
-    tab.submit("Add rule", {"Delete": "Old versions"}, confirm=True)
+    tab.submit("Add rule", {"Key prefix": "tmp/", "Age in days": "3"}, confirm=True)
+    tab.submit("Add rule", {"Delete": "Noncurrent versions"}, confirm=True)
     tab.submit("Save")
     tab.audit("document")
     first, second = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
@@ -227,16 +228,16 @@ def test_the_policy_editor_says_what_a_draft_allows_and_to_whom(tab, own, s3, bu
     tab.fill({"Policy (JSON)": "{"})
     tab.sees("This is not a valid policy")
     tab.follow("Public downloads")
-    tab.sees(f"Anybody, even without a key, may download objects. This applies to all objects in {bucket}.")
+    tab.sees(f"Anyone, including anonymous users, may download objects. This applies to all objects in {bucket}.")
     tab.submit("Save policy", confirm=True)
     tab.audit("access")
     assert urllib.request.urlopen(f"{own.endpoint}/{bucket}/key").read() == b"open"
     tab.go("buckets", search=bucket)
     tab.sees("Public")
     tab.go("access", bucket=bucket)
-    tab.submit("Save", {"Let no outsider": True}, tab.card("Block public access"))
+    tab.submit("Save", {"Block anonymous": True}, tab.card("Block public access"))
     tab.sees("Private")
-    tab.submit("Save", {"New objects": "The bucket's owner; ACLs are off"}, tab.card("Object ownership"))
+    tab.submit("Save", {"New objects": "The bucket owner (ACLs disabled)"}, tab.card("Object ownership"))
     assert "BucketOwnerEnforced" in str(s3.get_bucket_ownership_controls(Bucket=bucket))
 
 
@@ -278,9 +279,9 @@ def test_snapshots_are_browsed_compared_and_restored(tab, s3):
 @pytest.mark.nightly
 def test_an_application_gets_a_key_for_one_bucket(tab, open_tab, own, s3, bucket, tmp_path):
     s3.create_bucket(Bucket="not-for-it")
-    tab.follow("Make a key")
+    tab.follow("Create access key")
     tab.audit("connect")
-    tab.submit("Make a key", {"Name of the": "backup", "Bucket": bucket})
+    tab.submit("Create access key", {"Application name": "backup", "Bucket": bucket})
     tab.audit("new-key")
     (tmp_path / "a.py").write_text(tab.snippet("boto3"))
     (tmp_path / "conf").write_text(tab.snippet("rclone.conf"))
@@ -372,7 +373,7 @@ def test_hostile_names_stay_text(tab, own, s3, bucket, tmp_path):
     expect(tab.page.locator("#confirm")).to_contain_text("id=planted")
     tab.check_hostile()
     tab.page.keyboard.press("Escape")
-    tab.dialog("Share", "Make a link")
+    tab.dialog("Share", "Create presigned URL")
     tab.check_hostile()
     headers = tab.context.request.get(tab.address("download", bucket=bucket, key=key)).headers
     assert headers["content-type"] == "application/octet-stream" and headers["content-disposition"].startswith("attachment;")
@@ -408,7 +409,7 @@ def test_forms_work_by_keyboard_on_a_phone_without_scripts(open_tab, own, s3, bu
     tab.sees("Are you sure?")
     s3.head_bucket(Bucket=bucket)
     tab.press("Confirm")
-    tab.sees(f"The bucket {bucket} is deleted.")
+    tab.sees(f"The bucket {bucket} was deleted.")
     tab.press("Menu")
     tab.press("Log out")
     tab.sees("Log in")

@@ -27,20 +27,20 @@ def test_a_disk_is_added_drained_replaced_and_removed(make_server, open_tab):
     tab.dialog("Add a disk", "Add", {"Directory": str(server.root / "disk4")})
     tab.audit("node")
     tab.go("work")
-    tab.submit("Pause moves")
+    tab.submit("Pause rebalancing")
     tab.follow("disk1")
     tab.submit("Drain", confirm=True)
     tab.sees("paused by an operator")
     tab.audit("disk")
     tab.go("")
     tab.audit("overview-draining")
-    tab.submit("Resume moves")
+    tab.submit("Resume rebalancing")
     tab.follow("Remove the unused disk")
     tab.submit("Remove", confirm=True)
     tab.follow("disk2")
     odd = HOSTILE.replace("/", "")
     tab.dialog("Replace", "Add and drain", {"Directory": str(server.root / odd)})
-    tab.sees("It holds nothing any more")
+    tab.sees("The disk is empty")
     tab.submit("Remove", confirm=True)
     tab.follow("Node 1")
     tab.check_hostile()
@@ -51,7 +51,7 @@ def test_a_disk_is_added_drained_replaced_and_removed(make_server, open_tab):
     tab.go("")
     tab.follow("Replace the disk")
     tab.dialog("Replace", "Add and drain", {"Directory": str(server.root / "disk5")})
-    tab.sees("No data is placed on it any more")
+    tab.sees("No data is assigned to this disk")
     tab.submit("Remove", confirm=True)
     assert all(s3.get_object(Bucket="kept", Key=str(number))["Body"].read() == body(200_000, number) for number in range(8))
 
@@ -63,7 +63,7 @@ def test_work_trace_and_accounts(make_server, open_tab):
     tab.go("work")
     tab.submit("Stop repair", confirm=True)
     assert json.loads(admin(server.admin_port, "heal", "status", "--json").stdout)["stopped"]
-    for button in ["Resume repair", "Scrub now", "Free it now"]:
+    for button in ["Resume repair", "Scrub now", "Run now"]:
         tab.submit(button)
     tab.sees("0 findings")
     tab.audit("work")
@@ -85,7 +85,7 @@ def test_work_trace_and_accounts(make_server, open_tab):
     tab.go("")
     tab.sees("Requests5")
     server.kill()
-    tab.sees("This page is out of date. The server does not answer.")
+    tab.sees("This page is out of date. The server is not responding.")
 
 
 def test_certificates_and_cookies_under_tls(open_tab, tmp_path):
@@ -124,10 +124,10 @@ def test_the_first_screen_follows_a_cluster_down_to_a_lost_majority(cluster, ope
     tab.go("")
     cluster.every("kill", nodes=[4])
     tab.follow("Check node 4")
-    tab.sees("This node does not answer")
+    tab.sees("This node is not responding")
     cluster.every("kill", nodes=[2, 3])
     tab.submit("Log out")
     tab.audit("login")
     tab.log_in()
-    expect(tab.page.locator(".verdict.bad")).to_contain_text("nothing is served")
+    expect(tab.page.locator(".verdict.bad")).to_contain_text("no requests can be served")
     tab.audit("overview-unavailable")
