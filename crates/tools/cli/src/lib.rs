@@ -1,63 +1,43 @@
-//! The client commands for buckets and files, such as list, copy, compare, remove and share.
+//! The command line: the client commands for buckets and files, and `stonecrop admin`.
 //!
-//! A [`Shell`] has one method for each command. It parses names (`place`: `s3://BUCKET/KEY`, an alias or a path),
-//! resolves endpoints and credentials (`services`), and prints results (`output`). A bulk copy lists and compares two
-//! trees (`tree`, `compare`). `run` executes the resulting jobs, and `transfer` copies each file. `import` migrates a
-//! whole store.
+//! The binary embeds the flags of [`arguments`] in its top-level command, and passes the parsed command to
+//! [`dispatch`], together with its [`ServerHooks`].
 //!
-//! Invariants: a file or object appears complete or not at all, even if the command is killed. No key can escape the
-//! folder that it is copied into. The commands work with any S3 service, except for snapshots, restores and forks
-//! (`past`), replication (`sites`) and `backups`.
+//! | module | purpose |
+//! |---|---|
+//! | [`arguments`] | flags, their variables, help texts and examples |
+//! | [`dispatch`] | converts flags and the environment into a call of a command; emulates `mc` |
+//! | `admin` | `stonecrop admin`, a client of the admin API |
+//! | `commands` | all other commands; most are methods of `shell::Shell` |
+//! | `services` | resolves `s3://`, aliases and paths to endpoints and credentials |
+//! | `bulk` | lists and compares two trees, and runs the resulting jobs |
+//! | `transfer` | copies one file or object |
+//! | [`terminal`] | text and JSON output, tables, progress and prompts |
+//! | [`exit`], [`manual`] | exit codes; man pages and shell completions |
+//!
+//! Invariants:
+//!
+//! * A file or object appears complete or not at all, even if the command is killed.
+//! * No key can escape the folder that it is copied into.
+//! * Only `arguments`, `dispatch` and `admin` read the environment of the process.
+//! * This crate does not depend on the storage crates, so it compiles in parallel with them.
+
+pub mod arguments;
+pub mod dispatch;
 
 mod admin;
-mod alias;
-pub mod arguments;
-mod backups;
-mod bench;
-mod buckets;
-mod compare;
-mod content;
-mod copy;
-mod crew;
-mod diff;
-pub mod dispatch;
+mod commands;
+mod shell;
+
+mod bulk;
+mod services;
+mod transfer;
+
 mod error;
 pub mod exit;
-mod file_name;
-mod find;
-mod freshness;
 mod hooks;
-mod import;
-mod links;
-mod list;
-mod locate;
-mod login;
 pub mod manual;
-mod minio_export;
-mod output;
-mod overlap;
-mod past;
-mod pattern;
-mod place;
-mod progress;
-mod public;
-mod ready;
-mod remove;
-mod replica_warnings;
-mod run;
-mod services;
-mod shell;
-mod show;
-mod site_texts;
-mod sites;
-mod stat;
-mod sync;
 pub mod terminal;
-mod text;
-mod transfer;
-mod tree;
-mod undo;
-mod usage;
 
 pub use hooks::{Retention, ServerHooks};
 

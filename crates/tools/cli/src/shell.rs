@@ -5,8 +5,8 @@ use std::sync::Arc;
 use env::Env;
 
 use crate::Error;
-use crate::output::Output;
 use crate::services::{Services, Surroundings};
+use crate::terminal::output::Output;
 
 /// The commands and their shared state. Clones share that state.
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 
 use admin_wire::activity::{Activity, Certificate, Certificates, Growth, Requests};
 
-use super::quantity::{bytes, day, span};
+use crate::terminal::quantity::{bytes, day, span};
 use crate::terminal::{Column, Table, Tone};
 
 pub(super) fn of(activity: &Activity) -> String {

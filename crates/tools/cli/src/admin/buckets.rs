@@ -2,7 +2,7 @@
 
 use admin_wire::buckets::{BucketQuota, Buckets};
 
-use super::quantity::{bytes, day};
+use crate::terminal::quantity::{bytes, day};
 use crate::terminal::{Column, Table, Tone};
 
 /// A bucket is almost full when it uses this many tenths of its quota.

@@ -11,7 +11,6 @@ mod identities;
 mod lost;
 mod overview;
 mod parity;
-mod quantity;
 mod request;
 mod root_secret;
 mod session;
@@ -39,9 +38,8 @@ use crate::arguments::{
 };
 use crate::dispatch::shell::consent_on_terminal;
 use crate::hooks::ServerHooks;
-use crate::past::Consent;
+use crate::terminal::Consent;
 use crate::{exit, terminal};
-pub use quantity::span;
 use session::Session;
 
 /// ANSI escape sequences that move the cursor to the top left, clear the rest of the line, and clear the rest of the

@@ -6,7 +6,7 @@ use admin_wire::cluster::{Capacity, DiskState, Node, NodeState, Overview, Verdic
 use admin_wire::work::Progress;
 
 use super::lost;
-use super::quantity::{bytes, pace, span, tally, time_left};
+use crate::terminal::quantity::{bytes, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone};
 
 /// Clock errors up to this size are not reported.

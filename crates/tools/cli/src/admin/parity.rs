@@ -4,7 +4,7 @@ use std::io::{IsTerminal, stdin};
 
 use super::session::Session;
 use crate::arguments::{AdminCommand, Watch};
-use crate::past::Consent;
+use crate::terminal::Consent;
 
 /// Asks only on a terminal. A script gets a warning, because scripts add a disk in order to drain the old one.
 pub(super) async fn confirm_another_disk(session: &Session, consent: Consent, question: &str) -> anyhow::Result<()> {

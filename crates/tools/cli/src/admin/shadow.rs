@@ -6,7 +6,6 @@ use std::time::Duration;
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowState};
 use http::Method;
 
-use super::quantity::bytes;
 use super::request::Request;
 use super::session::Session;
 use super::text::read;
@@ -15,6 +14,7 @@ use crate::dispatch::shell::open;
 use crate::exit::{self, UsageError};
 use crate::hooks::ServerHooks;
 use crate::services::OldStore;
+use crate::terminal::quantity::bytes;
 use crate::terminal::{Column, StatusLine, Table, Tone};
 use crate::{Error, terminal};
 

@@ -4,11 +4,11 @@ use std::process::ExitCode;
 
 use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
 
-use super::quantity::span;
 use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminArguments, NotifyAction};
+use crate::terminal::quantity::span;
 use crate::terminal::{Column, Table, Tone};
 use crate::{exit, terminal};
 

@@ -12,11 +12,11 @@ use serde_json::json;
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
 
-use super::quantity::bytes;
 use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminArguments, TraceArguments};
+use crate::terminal::quantity::bytes;
 use crate::terminal::{self, Tone, plain};
 
 /// Maximum number of responses queued for printing.

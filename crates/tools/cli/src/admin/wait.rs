@@ -7,12 +7,12 @@ use admin_wire::disks::ChangedDisk;
 use admin_wire::work::{HealStatus, Progress};
 use serde_json::Value;
 
-use super::quantity::{pace, tally, time_left};
 use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminCommand, DiskAction, HealAction, NodeAction, RebalanceAction, Wait};
 use crate::terminal::StatusLine;
+use crate::terminal::quantity::{pace, tally, time_left};
 
 /// The polling interval.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -10,9 +10,9 @@ use env::Env;
 use serde_json::Value;
 
 use super::lost;
-use super::quantity::{bytes, day, pace, span, tally, time_left};
 use super::text::read;
 use crate::arguments::{HealAction, RebalanceAction, ScrubAction};
+use crate::terminal::quantity::{bytes, day, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone};
 
 pub(super) fn heal(action: &HealAction, answer: &Value) -> anyhow::Result<String> {

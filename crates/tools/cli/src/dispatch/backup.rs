@@ -6,7 +6,7 @@ use backup::RunOptions;
 use replication_wire::protocol::Secrets;
 
 use crate::arguments::{BackupCommand, In, Repository};
-use crate::backups::{Backups, IdentityChoice, RecoveryOptions};
+use crate::commands::backups::{Backups, IdentityChoice, RecoveryOptions};
 use crate::dispatch::shell::{just, mode};
 use crate::hooks::ServerHooks;
 use crate::{Error, Result};

@@ -10,14 +10,15 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::{Args, Parser, Subcommand};
 
+use crate::Error;
 use crate::arguments::{Openness, ShellCommand, With};
-use crate::copy::FolderNames;
+use crate::bulk::pattern::PatternScope;
+use crate::bulk::run::Afterwards;
+use crate::commands::copy::FolderNames;
+use crate::commands::public;
+use crate::commands::remove::RemoveOptions;
 use crate::dispatch::shell::{carry_out, copy, mirror, remove_options, with_shell};
 use crate::hooks::ServerHooks;
-use crate::pattern::PatternScope;
-use crate::remove::RemoveOptions;
-use crate::run::Afterwards;
-use crate::{Error, public};
 
 /// Flags that are accepted and ignored.
 const IGNORED: [&str; 5] = ["--quiet", "-q", "--no-color", "--disable-pager", "--dp"];

@@ -8,11 +8,11 @@ pub(crate) mod shell;
 use std::process::ExitCode;
 
 use crate::arguments::{ClientCommand, Command, ServiceArguments};
-use crate::bench;
+use crate::commands::bench;
 use crate::hooks::ServerHooks;
 
 pub use crate::admin::run as admin;
-pub use crate::login::run as login;
+pub use crate::commands::login::run as login;
 
 /// Runs a client command.
 ///

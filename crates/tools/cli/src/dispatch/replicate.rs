@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use s3_wire::sites::SiteOptions;
 
 use crate::arguments::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand, With};
+use crate::commands::sites::ReplicateOptions;
 use crate::dispatch::shell::{consent, just, with_shell};
 use crate::exit;
 use crate::hooks::ServerHooks;
-use crate::sites::ReplicateOptions;
 
 pub(crate) fn site(hooks: &ServerHooks, command: SiteCommand) -> anyhow::Result<ExitCode> {
     match command {

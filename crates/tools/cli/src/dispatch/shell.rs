@@ -9,28 +9,30 @@ use anyhow::Context;
 use env::Env;
 use s3_client::Keys;
 
-use crate::alias::NewAlias;
 use crate::arguments::{
     AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, MirrorArguments,
     Openness, PastCommand, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
-use crate::buckets::{BucketOptions, Remains};
-use crate::copy::{CopyOptions, FolderNames};
-use crate::diff::Compared;
+use crate::bulk::pattern::{Filter, PatternScope};
+use crate::bulk::run::{Afterwards, Mode};
+use crate::commands::alias::NewAlias;
+use crate::commands::buckets::{BucketOptions, Remains};
+use crate::commands::copy::{CopyOptions, FolderNames};
+use crate::commands::diff::Compared;
+use crate::commands::find::FindOptions;
+use crate::commands::links::Access;
+use crate::commands::list::ListOptions;
+use crate::commands::past::{MergeOptions, Past, RestoreOptions};
+use crate::commands::public;
+use crate::commands::remove::RemoveOptions;
+use crate::commands::sync::{DeletionLimits, Existing, SyncOptions};
+use crate::commands::undo::UndoOptions;
 use crate::exit::{self, WRONG_USE};
-use crate::find::FindOptions;
 use crate::hooks::ServerHooks;
-use crate::links::Access;
-use crate::list::ListOptions;
-use crate::output::{Form, Output};
-use crate::past::{Consent, MergeOptions, Past, RestoreOptions};
-use crate::pattern::{Filter, PatternScope};
-use crate::remove::RemoveOptions;
-use crate::run::{Afterwards, Mode};
 use crate::services::Surroundings;
-use crate::sync::{DeletionLimits, Existing, SyncOptions};
-use crate::undo::UndoOptions;
-use crate::{Error, Result, Shell, public};
+use crate::terminal::Consent;
+use crate::terminal::output::{Form, Output};
+use crate::{Error, Result, Shell};
 
 /// Common storage directories, searched for root credentials on the server's machine or in its container.
 const USUAL_DISKS: [&str; 4] = ["data", "/data/1", "/data", "/var/lib/stonecrop/data"];

@@ -7,6 +7,7 @@
 mod alias_file;
 mod aws_profile;
 mod mc_config;
+pub(crate) mod place;
 mod source;
 
 use std::collections::BTreeMap;

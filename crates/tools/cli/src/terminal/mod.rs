@@ -1,10 +1,17 @@
-//! Terminal output: colours, and escaping of untrusted names.
+//! Terminal output: colours, tables, progress, prompts, and escaping of untrusted names.
+//!
+//! The commands for buckets and files print through `output`. The other commands use the functions of this module.
 //!
 //! Text is always built with colours. [`print()`] strips them for files, pipes and terminals without colour support,
 //! and when `NO_COLOR` is set.
 
+mod consent;
+pub(crate) mod output;
+pub(crate) mod progress;
+pub(crate) mod quantity;
 mod status_line;
 mod table;
+pub(crate) mod text;
 
 use std::io::{IsTerminal, Write};
 
@@ -13,9 +20,10 @@ use s3_client::{printable, printable_json};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::past::Consent;
+pub use consent::confirm;
+pub use quantity::span;
 
-pub use crate::admin::span;
+pub(crate) use consent::Consent;
 pub(crate) use status_line::StatusLine;
 pub(crate) use table::{Column, Table};
 
@@ -80,11 +88,6 @@ pub fn print_json_line(answer: &impl Serialize) -> anyhow::Result<()> {
 /// Returns whether standard output is a terminal.
 pub(crate) fn is_watched() -> bool {
     std::io::stdout().is_terminal()
-}
-
-/// Prompts with `question` if standard input is a terminal. Returns `false` if the user does not agree.
-pub fn confirm(question: &str) -> bool {
-    Consent::AskOnTerminal.confirm(question).is_ok()
 }
 
 /// Escapes unprintable characters in `text`. Names may contain any character.

@@ -11,8 +11,8 @@ use s3_client::{Checksum, ChecksumKind, Description, Download, Summing, Verifier
 
 use super::partial::Partial;
 use super::{Mover, PART_SIZE, PARTS_AT_ONCE, part_size, ranges};
-use crate::freshness::file_date;
-use crate::place::Remote;
+use crate::bulk::freshness::file_date;
+use crate::services::place::Remote;
 use crate::{Error, Result};
 
 type Fetched<'a> = Pin<Box<dyn Future<Output = Result<Checksum>> + Send + 'a>>;

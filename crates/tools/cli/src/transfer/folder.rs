@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use env::{Env, UserFiles};
 use parking_lot::Mutex;
 
-use crate::file_name::{PARTIAL, relative};
+use crate::bulk::file_name::{PARTIAL, relative};
 use crate::{Error, Result};
 
 /// A local folder that objects are downloaded into.

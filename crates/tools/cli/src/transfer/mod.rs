@@ -23,8 +23,8 @@ use env::{Env, Throttle};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::place::Place;
-use crate::progress::Progress;
+use crate::services::place::Place;
+use crate::terminal::progress::Progress;
 use crate::{Error, Result};
 pub(crate) use folder::Folder;
 

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use env::{Env, FileKind, FileStat, UnixMillis, UserFiles};
 use s3_client::hex_md5;
 
-use crate::file_name::PARTIAL;
+use crate::bulk::file_name::PARTIAL;
 
 /// The size of the object fingerprint in the trailer, in bytes.
 const IDENTITY_SIZE: usize = 32;

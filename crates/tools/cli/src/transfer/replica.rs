@@ -7,7 +7,7 @@ use s3_client::{Checksum, ChecksumKind, Object};
 
 use super::source::Source;
 use super::{Mover, PART_SIZE, download};
-use crate::place::Remote;
+use crate::services::place::Remote;
 use crate::{Error, Result};
 
 impl Mover {

@@ -16,8 +16,8 @@ use s3_client::{Checksum, ChecksumKind, Description, Verifier};
 use super::PART_SIZE;
 use super::download::RangeReader;
 use super::download::verifier_of;
-use crate::place::Remote;
-use crate::progress::Progress;
+use crate::services::place::Remote;
+use crate::terminal::progress::Progress;
 use crate::{Error, Result};
 
 /// The content of an upload.

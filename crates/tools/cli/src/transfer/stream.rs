@@ -9,7 +9,7 @@ use s3_client::{Checksum, ChecksumKind, Part};
 
 use super::source::headers_of;
 use super::{Mover, PART_SIZE, PARTS_AT_ONCE};
-use crate::place::Remote;
+use crate::services::place::Remote;
 use crate::{Error, Result};
 
 /// The part size doubles after this many parts, so that 10,000 parts hold about a terabyte.

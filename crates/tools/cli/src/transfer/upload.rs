@@ -12,7 +12,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::source::Source;
 use super::upload_record::UploadRecord;
 use super::{Mover, PART_SIZE, PARTS_AT_ONCE, part_size, ranges};
-use crate::place::Remote;
+use crate::services::place::Remote;
 use crate::{Error, Result};
 
 /// The maximum object size for one CopyObject request, in bytes.

@@ -9,7 +9,7 @@ use env::{Env, File, FileLock, OpenMode};
 use s3_client::hex_md5;
 use std::sync::Arc;
 
-use crate::place::Remote;
+use crate::services::place::Remote;
 
 /// The maximum length of an upload ID, in bytes.
 const ID_SIZE_MAX: u64 = 4096;

@@ -4,8 +4,8 @@ use admin_wire::speed::{DiskSpeed, LinkSpeed};
 use s3_client::load;
 use serde::Serialize;
 
-use crate::admin::quantity::bytes;
 use crate::terminal::Column::{Left, Right};
+use crate::terminal::quantity::bytes;
 use crate::terminal::{Table, Tone, plain};
 
 /// A measured speed, or the error that prevented the measurement.

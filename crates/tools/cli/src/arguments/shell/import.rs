@@ -7,8 +7,8 @@ use clap::Args;
 
 use super::span::read_span;
 use crate::arguments::read_size;
-use crate::import::ImportOptions;
-use crate::run::Mode;
+use crate::bulk::run::Mode;
+use crate::commands::import::ImportOptions;
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArguments {

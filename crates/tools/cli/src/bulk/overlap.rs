@@ -1,0 +1,96 @@
+//! Keeps a command from overwriting or deleting its own sources and results (decision 0041).
+
+use std::collections::BTreeSet;
+
+use http::HeaderMap;
+use md5::{Digest, Md5};
+
+use crate::bulk::file_name::PARTIAL;
+use crate::bulk::run::{Job, Target};
+use crate::services::place::Remote;
+use crate::{Error, Result};
+
+/// The error for a source and a target that overlap.
+pub(crate) const NESTED: Error = Error::Usage("the source and the target are the same, or one contains the other");
+
+/// Returns whether the bucket names are equal and one key is the other or lies below it. The services may differ.
+pub(crate) fn have_nested_names(source: &Remote, target: &Remote) -> bool {
+    let [one, other] = [source, target].map(|place| place.as_folder().key);
+    source.bucket == target.bucket && (one.starts_with(&other) || other.starts_with(&one))
+}
+
+/// Returns whether two places with nested names are in one bucket, whatever their addresses and credentials are.
+///
+/// The probe is an empty multipart upload, which is started in the target and looked up in the source. Unlike an
+/// object, it leaves no version and causes no event.
+///
+/// # Errors
+///
+/// [`Error::UnknownOverlap`] if the source refuses the lookup, and the errors of the target.
+pub(crate) async fn probe_same_bucket(source: &Remote, target: &Remote) -> Result<bool> {
+    // The longer key lies within both places, so policies that are limited to these allow it.
+    let inner = if source.key.len() < target.key.len() { target } else { source };
+    let key = if inner.is_folder() { format!("{}{PARTIAL}probe", inner.key) } else { inner.key.clone() };
+    let upload = target.service.begin_upload(target.at(key).name(), HeaderMap::new()).await.map_err(target.error())?;
+    let found = source.service.parts(&upload).await;
+    // An upload that remains has no parts, and the result holds without the abort.
+    let _ = target.service.abort_upload(&upload).await;
+    match found {
+        Ok(_) => Ok(true),
+        // Some services reject the form of a foreign upload ID.
+        Err(error) if error.is_not_found() || error.has_code(&["InvalidArgument"]) => Ok(false),
+        Err(error) if error.has_code(&["AccessDenied"]) => {
+            Err(Error::UnknownOverlap { name: source.shown(), target: target.shown() })
+        }
+        Err(error) => Err(source.error()(error)),
+    }
+}
+
+/// The names that the remaining copies of one `cp` or `mv` must not write.
+pub(crate) struct Reserved {
+    /// The keys of the sources that are in the bucket of the target.
+    keys: BTreeSet<String>,
+    /// The prefixes of those sources that are read recursively.
+    prefixes: Vec<String>,
+    /// Digests of the targets so far. A single source needs none, because its names are distinct.
+    targets: Option<BTreeSet<[u8; 16]>>,
+}
+
+impl Reserved {
+    pub(crate) fn new(source_count: usize) -> Self {
+        Self { keys: BTreeSet::new(), prefixes: Vec::new(), targets: (1 < source_count).then(BTreeSet::new) }
+    }
+
+    /// Reserves the key of a source.
+    pub(crate) fn add_object(&mut self, source: &Remote) {
+        self.keys.insert(source.key.clone());
+    }
+
+    /// Reserves all keys below a source.
+    pub(crate) fn add_folder(&mut self, source: &Remote) {
+        self.prefixes.push(source.as_folder().key);
+    }
+
+    /// Reserves the target of `job`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Collision`] if it is reserved already.
+    pub(crate) fn claim(&mut self, job: &Job) -> Result<()> {
+        let refuse = |reason| Err(Error::Collision { name: job.source.shown(), target: job.target.shown(), reason });
+        if let Target::Object(Remote { key, .. }) = &job.target
+            && (self.keys.contains(key) || self.prefixes.iter().any(|prefix| key.starts_with(prefix)))
+        {
+            return refuse("belongs to a source of this command");
+        }
+        // The marker of a folder has no content to lose, and merged folders may share it.
+        let is_marker = job.leaf.size == 0 && job.leaf.name.ends_with('/');
+        if let Some(targets) = &mut self.targets
+            && !is_marker
+            && !targets.insert(Md5::digest(job.target.shown().as_bytes()).into())
+        {
+            return refuse("is also the target of another source");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,416 @@
+//! [`Run`]: executes the copies and deletions of one command, and reports their totals.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::{Task, UserFiles};
+use parking_lot::Mutex;
+use s3_client::{count, number, printable, size};
+use serde::Serialize;
+
+use crate::bulk::crew::Crew;
+use crate::bulk::file_name::relative;
+use crate::bulk::freshness::{compare_and_unmark, is_current};
+use crate::bulk::tree::Leaf;
+use crate::services::place::{Place, Remote};
+use crate::terminal::progress::Progress;
+use crate::transfer::{Folder, Mover, needs_service};
+use crate::{Error, Result, Shell};
+
+/// The maximum number of upload attempts for a file that keeps changing.
+const UPLOADS_MAX: usize = 3;
+
+/// The destination of a copy.
+#[derive(Clone)]
+pub(crate) enum Target {
+    Object(Remote),
+    File(PathBuf),
+    /// The file for a key in a local folder.
+    InFolder(Arc<Folder>, String),
+}
+
+/// The treatment of the source after a copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Afterwards {
+    /// The source is kept.
+    Keep,
+    /// The source is deleted, which makes the copy a move.
+    Delete,
+}
+
+/// Whether a command makes changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// Make the changes.
+    Act,
+    /// Only print the changes that would be made.
+    DryRun,
+}
+
+/// One copy to make.
+pub(crate) struct Job {
+    pub(crate) source: Place,
+    /// The listed metadata of the source.
+    pub(crate) leaf: Leaf,
+    pub(crate) target: Target,
+    pub(crate) afterwards: Afterwards,
+    /// The existing target. The copy is skipped if it has the same content.
+    pub(crate) twin: Option<Twin>,
+}
+
+/// A file or object of the same size at the target of a copy.
+pub(crate) struct Twin {
+    pub(crate) place: Place,
+    /// Whether it counts as equal if the digests cannot be compared.
+    pub(crate) is_presumed_same: bool,
+}
+
+/// The outcome of a job.
+enum Made {
+    Copy,
+    Nothing,
+}
+
+/// Runs copies concurrently, then deletions. A failed job is reported, and the other jobs continue.
+pub(crate) struct Run {
+    shell: Shell,
+    mover: Mover,
+    crew: Crew,
+    mode: Mode,
+    tally: Arc<Tally>,
+    begun: Duration,
+    /// The number of failures before this run.
+    failures_before: u64,
+    /// Whether this is one of repeated runs. Such a run prints no summary if it did nothing.
+    is_repeated: bool,
+    bar: Option<Task>,
+    /// The files and objects to delete after all copies have finished.
+    unwanted: Mutex<Vec<Place>>,
+}
+
+#[derive(Default)]
+struct Tally {
+    copied: AtomicU64,
+    deleted: AtomicU64,
+    same: AtomicU64,
+    /// Copies that failed.
+    uncopied: AtomicU64,
+    /// The ancestor folders of downloads that were refused for their names. A file at such a path blocks the download.
+    needed_folders: Mutex<BTreeSet<PathBuf>>,
+}
+
+impl Tally {
+    fn count_failure(&self, job: &Job, error: &Error) {
+        self.uncopied.fetch_add(1, Relaxed);
+        if matches!(error, Error::Unnameable { key, .. } if relative(key).is_ok()) {
+            self.needed_folders.lock().extend(Path::new(&job.target.shown()).ancestors().skip(1).map(Path::to_owned));
+        }
+    }
+}
+
+/// One result in the JSON output.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Event<'a> {
+    status: &'static str,
+    action: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    source: Option<&'a str>,
+    target: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    size: Option<u64>,
+}
+
+/// The totals of a run, which are printed last.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Summary {
+    status: &'static str,
+    copied: u64,
+    deleted: u64,
+    unchanged: u64,
+    failed: u64,
+    /// Bytes that were sent or received.
+    transferred: u64,
+    /// Bytes that an earlier run had copied.
+    resumed: u64,
+    seconds: f64,
+}
+
+impl Run {
+    pub(crate) fn new(shell: &Shell, mode: Mode) -> Self {
+        let progress = Arc::new(Progress::default());
+        let records = shell.services.upload_records();
+        let is_shown = mode == Mode::Act && shell.output.is_watched();
+        let bar = is_shown.then(|| progress.clone().show(&shell.env, shell.output.clone()));
+        Self {
+            shell: shell.clone(),
+            mover: Mover::new(&shell.env, progress, records),
+            crew: Crew::new(&shell.env),
+            mode,
+            tally: Arc::default(),
+            begun: shell.env.clock.monotonic(),
+            failures_before: shell.output.failures(),
+            is_repeated: false,
+            bar,
+            unwanted: Mutex::default(),
+        }
+    }
+
+    /// Marks this as one of repeated runs, which prints a summary only if it did something.
+    pub(crate) fn repeated(self) -> Self {
+        Self { is_repeated: true, ..self }
+    }
+
+    /// Counts a file that is already up to date.
+    pub(crate) fn keep(&self) {
+        self.tally.same.fetch_add(1, Relaxed);
+    }
+
+    /// Starts a copy as soon as the task pool has a free slot.
+    pub(crate) async fn copy(&self, job: Job) {
+        if self.mode == Mode::DryRun {
+            if let Target::InFolder(_, key) = &job.target
+                && let Err(error) = relative(key)
+            {
+                self.tally.count_failure(&job, &error);
+                return self.shell.output.fail(&error);
+            }
+            self.tally.copied.fetch_add(1, Relaxed);
+            return self.shell.tell_copy("would", &job);
+        }
+        self.mover.progress.plan(job.leaf.size);
+        let (shell, mover, tally) = (self.shell.clone(), self.mover.clone(), self.tally.clone());
+        let work = async move {
+            let made = job.make(&shell, &mover).await;
+            mover.progress.end_file();
+            match made {
+                Ok(Made::Nothing) => drop(tally.same.fetch_add(1, Relaxed)),
+                Ok(Made::Copy) => {
+                    tally.copied.fetch_add(1, Relaxed);
+                    if shell.output.is_json() || shell.is_verbose {
+                        shell.tell_copy("success", &job);
+                    }
+                }
+                Err(error) => {
+                    tally.count_failure(&job, &error);
+                    shell.output.fail(&error);
+                }
+            }
+        };
+        self.crew.begin(work).await;
+    }
+
+    /// Uploads a stream, such as standard input.
+    pub(crate) async fn copy_stream(&self, read: fn(u64) -> io::Result<Bytes>, target: &Remote) -> Result<()> {
+        self.mover.upload_stream(read, target).await?;
+        self.tally.copied.fetch_add(1, Relaxed);
+        Ok(())
+    }
+
+    /// Schedules deletions for the end of the run.
+    pub(crate) fn delete_later(&self, places: Vec<Place>) {
+        self.unwanted.lock().extend(places);
+    }
+
+    /// Cancels all deletions, and reports a failure, if there are more than `limit`.
+    pub(crate) fn limit_deletions(&self, limit: u64) {
+        let mut unwanted = self.unwanted.lock();
+        if limit < unwanted.len() as u64 {
+            self.shell.output.fail(&Error::TooManyDeletions { files: unwanted.len() as u64, limit });
+            unwanted.clear();
+        }
+    }
+
+    /// Cancels the deletions, waits for the running copies, and returns `error`.
+    pub(crate) async fn abandon(self, error: Error) -> Result<()> {
+        self.unwanted.lock().clear();
+        self.finish().await?;
+        Err(error)
+    }
+
+    /// Waits for all copies, then runs the scheduled deletions.
+    pub(crate) async fn finish(mut self) -> Result<()> {
+        self.mover.progress.plan_ends();
+        self.crew.finish().await;
+        let mut unwanted = std::mem::take(&mut *self.unwanted.lock());
+        if 0 < self.tally.uncopied.load(Relaxed) && !unwanted.is_empty() {
+            // A file may have been renamed, so its old name holds the only copy in the target. A file that blocks a
+            // folder must still be deleted, or no later run could succeed.
+            let needed = self.tally.needed_folders.lock();
+            unwanted.retain(|place| matches!(place, Place::Local(path) if needed.contains(path)));
+            self.shell.output.notice(if unwanted.is_empty() {
+                "nothing is deleted, because some files could not be copied"
+            } else {
+                "some files could not be copied, so only files that block a folder are deleted: run the command again"
+            });
+        }
+        let deleted = self.shell.delete_places(unwanted, self.mode).await?;
+        self.tally.deleted.fetch_add(deleted, Relaxed);
+        if let Some(bar) = self.bar.take() {
+            bar.abort();
+            drop(self.shell.output.clear_bar());
+        }
+        self.summarise()
+    }
+
+    fn summarise(&self) -> Result<()> {
+        let Tally { copied, deleted, same, .. } = &*self.tally;
+        let (transferred, resumed) = self.mover.progress.bytes();
+        let summary = Summary {
+            status: "summary",
+            copied: copied.load(Relaxed),
+            deleted: deleted.load(Relaxed),
+            unchanged: same.load(Relaxed),
+            failed: self.shell.output.failures() - self.failures_before,
+            transferred,
+            resumed,
+            seconds: (self.shell.env.clock.monotonic() - self.begun).as_secs_f64(),
+        };
+        let is_idle = summary.copied + summary.deleted + summary.failed == 0;
+        if self.is_repeated && is_idle {
+            return Ok(());
+        }
+        self.shell.output.tell(&summary, || summary.text(self.mode))
+    }
+}
+
+impl Summary {
+    fn text(&self, mode: Mode) -> String {
+        let Self { copied, deleted, unchanged, failed, transferred, resumed, seconds, .. } = self;
+        if mode == Mode::DryRun {
+            return format!("nothing was changed: {} to copy, {} to delete", count(*copied, "file"), number(*deleted));
+        }
+        let mut text = format!("{} copied, {} in {seconds:.1} s", count(*copied, "file"), size(*transferred));
+        for (files, what) in [(deleted, "deleted"), (unchanged, "unchanged"), (failed, "failed")] {
+            if 0 < *files {
+                text.push_str(&format!(", {} {what}", number(*files)));
+            }
+        }
+        if 0 < *resumed {
+            text.push_str(&format!(", {} resumed from an earlier run", size(*resumed)));
+        }
+        text
+    }
+}
+
+impl Target {
+    pub(crate) fn shown(&self) -> String {
+        match self {
+            Self::Object(remote) => remote.shown(),
+            Self::File(path) => path.to_string_lossy().into_owned(),
+            Self::InFolder(folder, key) => folder.shown(key),
+        }
+    }
+}
+
+impl Shell {
+    /// Prints one completed or planned copy. Output errors are ignored, so that copying continues.
+    fn tell_copy(&self, status: &'static str, job: &Job) {
+        let action = if job.afterwards == Afterwards::Delete { "move" } else { "copy" };
+        let (source, target) = (job.source.shown(), job.target.shown());
+        let event = Event { status, action, source: Some(&source), target: &target, size: Some(job.leaf.size) };
+        let _ = self.output.tell(&event, || format!("{action} {} -> {}", printable(&source), printable(&target)));
+    }
+
+    /// Reports the files that are not deleted because they are behind symbolic links.
+    pub(crate) fn tell_linked(&self, files: u64) {
+        if 0 < files {
+            self.output.notice(&format!("not deleted: {} behind a symbolic link", count(files, "file")));
+        }
+    }
+
+    /// Prints one deletion.
+    pub(crate) fn tell_deletion(&self, status: &'static str, target: &str) {
+        let event = Event { status, action: "delete", source: None, target, size: None };
+        let _ = self.output.tell(&event, || format!("delete {}", printable(target)));
+    }
+}
+
+impl Job {
+    /// Creates a job that keeps its source.
+    pub(crate) fn new(source: Place, leaf: Leaf, target: Target) -> Self {
+        Self { source, leaf, target, afterwards: Afterwards::Keep, twin: None }
+    }
+
+    async fn make(&self, shell: &Shell, mover: &Mover) -> Result<Made> {
+        if let Some(twin) = &self.twin
+            && is_current(&compare_and_unmark(shell, &self.source, &twin.place).await).unwrap_or(twin.is_presumed_same)
+        {
+            return Ok(Made::Nothing);
+        }
+        self.transfer(mover).await?;
+        if self.afterwards == Afterwards::Delete {
+            self.delete_source(mover).await?;
+        }
+        Ok(Made::Copy)
+    }
+
+    async fn transfer(&self, mover: &Mover) -> Result<()> {
+        let path = match (&self.source, &self.target) {
+            (Place::Local(path), Target::Object(target)) => {
+                return self.upload(mover, path, target).await;
+            }
+            (Place::Remote(source), Target::Object(target)) => {
+                return mover.relay(source, self.leaf.size, target).await;
+            }
+            (_, Target::File(path)) => path.clone(),
+            (_, Target::InFolder(folder, key)) => {
+                let (folder, key) = (folder.clone(), key.clone());
+                mover.env.blocking(move || folder.place(&key)).await?
+            }
+        };
+        match &self.source {
+            Place::Remote(source) => {
+                mover.download(source, self.leaf.size, &path).await?;
+                if self.afterwards == Afterwards::Delete { mover.sync_name(&path).await } else { Ok(()) }
+            }
+            Place::Local(_) => needs_service(&self.source, &Place::Local(path)),
+        }
+    }
+
+    /// Uploads a file, and repeats the upload if the file was overwritten with the same size meanwhile. The object
+    /// would have the later timestamp, so no later `sync` would notice the change.
+    async fn upload(&self, mover: &Mover, path: &Path, target: &Remote) -> Result<()> {
+        let mut modified = self.leaf.modified;
+        for _ in 0..UPLOADS_MAX {
+            mover.upload(path, self.leaf.size, target).await?;
+            match UserFiles.stat(path) {
+                Ok(now) if now.size == self.leaf.size && now.modified != modified => modified = now.modified,
+                _ => return Ok(()),
+            }
+        }
+        Err(Error::Changed { name: self.source.shown() })
+    }
+
+    /// Deletes the source of a move, unless it has changed since it was listed.
+    async fn delete_source(&self, mover: &Mover) -> Result<()> {
+        let changed = || Error::Changed { name: self.source.shown() };
+        match &self.source {
+            Place::Local(path) => {
+                let found = UserFiles.stat(path).map_err(Error::file("delete", path))?;
+                if (found.size, found.modified) != (self.leaf.size, self.leaf.modified) {
+                    return Err(changed());
+                }
+                mover.env.files.remove(path).map_err(Error::file("delete", path))
+            }
+            Place::Remote(remote) => {
+                // MinIO ignores `If-Match` on a DELETE.
+                let found = remote.service.head(remote.name()).await.map_err(remote.error())?;
+                if self.leaf.etag.as_ref() != Some(&found.etag) {
+                    return Err(changed());
+                }
+                let deleted = remote.service.delete_same(remote.name(), self.leaf.etag.as_deref()).await;
+                deleted.map_err(|error| {
+                    let has_changed = error.refusal().is_some_and(|refusal| refusal.code == "PreconditionFailed");
+                    if has_changed { changed() } else { remote.error()(error) }
+                })
+            }
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! The `mb` and `rb` commands, which create and remove buckets.
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderValue};
+use s3_client::{Scope, count};
+use s3_wire::xml::Writer;
+use serde::Serialize;
+
+use crate::bulk::pattern::Filter;
+use crate::bulk::run::Mode;
+use crate::commands::remove::RemoveOptions;
+use crate::commands::sites::warn_of_pinned;
+use crate::services::place::Remote;
+use crate::terminal::Consent;
+use crate::{Error, Result, Shell};
+
+/// The options for a new bucket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BucketOptions {
+    /// Whether object lock is enabled. It requires versioning.
+    pub(crate) with_lock: bool,
+    /// Whether versioning is enabled.
+    pub(crate) with_versioning: bool,
+    /// Whether an existing bucket is accepted without an error.
+    pub(crate) may_exist: bool,
+}
+
+/// How the removal of a bucket treats its objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remains {
+    /// Fail if the bucket is not empty.
+    Refuse,
+    /// Delete the objects with all their versions.
+    Delete,
+}
+
+#[derive(Serialize)]
+struct Event<'a> {
+    status: &'static str,
+    action: &'static str,
+    bucket: &'a str,
+}
+
+impl Shell {
+    /// Creates buckets.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
+        for target in self.whole_buckets(targets)? {
+            let mut headers = HeaderMap::new();
+            if options.with_lock {
+                headers.insert("x-amz-bucket-object-lock-enabled", HeaderValue::from_static("true"));
+            }
+            // Amazon S3 in us-east-1 and some other services report success for a bucket that already exists.
+            let is_there = target.service.has_bucket(&target.bucket).await.unwrap_or(false);
+            if is_there && !options.may_exist {
+                return Err(Error::BucketExists { name: target.shown() });
+            }
+            if !is_there {
+                target.service.create_bucket(&target.bucket, headers).await.map_err(target.error())?;
+            }
+            if options.with_versioning {
+                enable_versions(&target).await?;
+            }
+            let event = Event { status: "success", action: "make", bucket: &target.bucket };
+            self.output.tell(&event, || format!("created {}", target.shown()))?;
+        }
+        Ok(())
+    }
+
+    /// Enables versioning on buckets.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn enable_versioning(&self, targets: &[String]) -> Result<()> {
+        for target in self.whole_buckets(targets)? {
+            enable_versions(&target).await?;
+            let event = Event { status: "success", action: "enable", bucket: &target.bucket };
+            self.output.tell(&event, || format!("versioning is enabled for {}", target.shown()))?;
+        }
+        Ok(())
+    }
+
+    /// Removes buckets.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn remove_buckets(
+        &self,
+        targets: &[String],
+        remains: Remains,
+        mode: Mode,
+        consent: Consent,
+    ) -> Result<()> {
+        for target in self.whole_buckets(targets)? {
+            // Unlike a bucket, a snapshot is deleted even if it contains objects.
+            let is_snapshot = target.bucket.contains("--at-");
+            if let Some((bucket, snapshot)) = target.bucket.rsplit_once("--at-") {
+                warn_of_pinned(&self.output, &target.with_bucket(bucket), &[snapshot]).await;
+            }
+            if is_snapshot && mode == Mode::Act {
+                consent.confirm(&format!("Permanently delete the snapshot {}?", target.shown()))?;
+            }
+            let is_removed = remains == Remains::Delete && mode == Mode::Act && remove_if_empty(&target).await?;
+            if remains == Remains::Delete && !is_removed {
+                self.empty_bucket(&target, mode).await?;
+            }
+            if mode == Mode::Act && !is_removed {
+                target.service.delete_bucket(&target.bucket).await.map_err(target.error())?;
+            } else if remains == Remains::Refuse && has_versions(&target).await? && !is_snapshot {
+                return Err(Error::Refused { place: target.shown(), message: "the bucket is not empty".to_owned() });
+            }
+            let (status, verb) = if mode == Mode::Act { ("success", "removed") } else { ("would", "would remove") };
+            let event = Event { status, action: "remove", bucket: &target.bucket };
+            self.output.tell(&event, || format!("{verb} {}", target.shown()))?;
+        }
+        Ok(())
+    }
+
+    /// Deletes all versions. Fails if any remains.
+    async fn empty_bucket(&self, bucket: &Remote, mode: Mode) -> Result<()> {
+        self.refuse_locked_versions(bucket).await?;
+        let options = RemoveOptions {
+            is_recursive: true,
+            includes_named_object: false,
+            with_versions: true,
+            is_forced: true,
+            mode,
+            filter: Filter::default(),
+        };
+        let failures = self.failures();
+        let deleted = count(self.remove_all(bucket, &options).await?, "version");
+        if self.failures() == failures {
+            return Ok(());
+        }
+        let message = format!("{deleted} deleted, but the bucket remains because its other versions cannot be deleted");
+        Err(Error::Refused { place: bucket.shown(), message })
+    }
+
+    /// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.
+    async fn refuse_locked_versions(&self, bucket: &Remote) -> Result<()> {
+        // A user who may not read the setting cannot read the locks either.
+        if !matches!(bucket.service.bucket_document(&bucket.bucket, "object-lock").await, Ok(Some(_))) {
+            return Ok(());
+        }
+        let (scope, mut next) = (Scope { prefix: "", is_folded: false }, None);
+        loop {
+            let page = bucket.service.list_versions(&bucket.bucket, scope, next.as_ref()).await;
+            let page = page.map_err(bucket.error())?;
+            for version in page.objects.iter().filter(|version| !version.is_marker()).map(|it| bucket.at_version(it)) {
+                let message = match version.service.is_locked(version.name()).await {
+                    Ok(false) => continue,
+                    Ok(true) => "the version is locked, so nothing was deleted from the bucket".to_owned(),
+                    Err(error) => {
+                        let reason = error.refusal().map_or_else(|| error.to_string(), |refusal| refusal.code);
+                        format!(
+                            "the object lock of the version cannot be read ({reason}): delete the version with `rm \
+                             --versions` first"
+                        )
+                    }
+                };
+                return Err(Error::Refused { place: version.shown(), message });
+            }
+            next = page.next;
+            if next.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Parses bucket names. All names are validated before any bucket is changed.
+    fn whole_buckets(&self, targets: &[String]) -> Result<Vec<Remote>> {
+        let parse = |text: &String| {
+            let bucket = Remote::parse(&self.services, text)?.in_bucket()?;
+            let is_whole = bucket.key.trim_matches('/').is_empty();
+            if is_whole {
+                Ok(bucket.at(""))
+            } else {
+                Err(Error::Usage("expected a bucket without a key, as in s3://BUCKET"))
+            }
+        };
+        targets.iter().map(parse).collect()
+    }
+}
+
+/// Returns whether the bucket was empty and is removed. Any obstacle other than its objects, such as a shadow or a
+/// missing permission, fails here, before an object is deleted.
+async fn remove_if_empty(bucket: &Remote) -> Result<bool> {
+    let has_objects =
+        |refusal: s3_client::Refusal| refusal.code == "BucketNotEmpty" && !refusal.message.contains("snapshots");
+    match bucket.service.delete_bucket(&bucket.bucket).await {
+        Ok(()) => Ok(true),
+        Err(error) if error.refusal().is_some_and(has_objects) => Ok(false),
+        Err(error) => Err(bucket.error()(error)),
+    }
+}
+
+async fn has_versions(bucket: &Remote) -> Result<bool> {
+    let page = bucket.service.list_versions(&bucket.bucket, Scope { prefix: "", is_folded: false }, None).await;
+    Ok(!page.map_err(bucket.error())?.objects.is_empty())
+}
+
+async fn enable_versions(target: &Remote) -> Result<()> {
+    let mut document = Writer::new("VersioningConfiguration");
+    document.text("Status", "Enabled");
+    let document = Some(Bytes::from(document.finish()));
+    target.service.set_bucket_document(&target.bucket, "versioning", document).await.map_err(target.error())
+}

@@ -1,0 +1,221 @@
+//! Imports identities with their secrets, and quotas. Only MinIO's exports contain them. Both are set through the admin
+//! API.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
+
+use admin_wire::Refusal;
+use admin_wire::buckets::{BucketQuota, NewQuota};
+use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
+use env::UserFiles;
+use http::{Method, StatusCode};
+use s3_client::Service;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::Import;
+use super::objects::Pair;
+use super::report::Kind;
+use crate::commands::minio_export::{self, Archive, Identities, Remark};
+use crate::{Error, Result};
+
+const NO_ADMIN: &str = "--admin-endpoint must specify the admin address of the target store";
+
+/// The exports of the migration source, if there are any.
+pub(super) struct Exports {
+    identities: Option<Identities>,
+    /// Whether the source identifies itself as MinIO, or a MinIO export was given.
+    pub(super) is_minio: bool,
+    buckets: Option<Archive>,
+    /// Whether `buckets` was given as a file. It then takes precedence over the source's S3 responses.
+    is_given: bool,
+    /// The admin API of the target.
+    admin: Option<Service>,
+}
+
+impl Exports {
+    /// Reads the given export files, and fetches the others if the source is MinIO.
+    pub(super) async fn gather(import: &Import, asker: Option<&str>) -> Result<Self> {
+        let Import { shell, options, source, .. } = import;
+        let bucket = options.buckets.first().map(String::as_str);
+        let is_minio = source.service.is_minio(bucket).await.map_err(|error| match bucket {
+            Some(bucket) if error.is_not_found() => Error::Refused {
+                place: source.with_bucket(bucket).shown(),
+                message: "there is no such bucket".to_owned(),
+            },
+            _ => source.error()(error),
+        })?;
+        let iam = match &options.iam {
+            Some(path) => Some(read(path)?),
+            None if is_minio && bucket.is_none() => import.fetch("export-iam", "identities").await?,
+            None => None,
+        };
+        let buckets = match &options.bucket_metadata {
+            Some(path) => Some(read(path)?),
+            None if is_minio => import.fetch("export-bucket-metadata", "quotas").await?,
+            None => None,
+        };
+        let identities =
+            iam.map(|iam| Identities::read(&iam, asker)).transpose().map_err(unusable("the IAM export"))?;
+        let admin = shell.services.admin(options.admin_url.as_deref())?.map(|admin| Service::new(&shell.env, admin));
+        Ok(Self {
+            is_minio: is_minio || identities.is_some() || buckets.is_some(),
+            identities,
+            buckets,
+            is_given: options.bucket_metadata.is_some(),
+            admin,
+        })
+    }
+
+    /// Returns the given export file, if it contains the settings of `bucket`.
+    pub(super) fn of_bucket(&self, bucket: &str) -> Option<&Archive> {
+        self.buckets.as_ref().filter(|archive| self.is_given && archive.has_bucket(bucket))
+    }
+}
+
+impl Import {
+    /// Fetches an export from MinIO's admin API. A refusal is reported as a difference.
+    async fn fetch(&self, export: &str, subject: &str) -> Result<Option<Archive>> {
+        match self.source.service.administer(Method::GET, &format!("/minio/admin/v3/{export}"), Vec::new()).await {
+            Ok(bytes) => Archive::unpack(&bytes).map(Some).map_err(unusable(export)),
+            Err(s3_client::Error::Refused { status, .. }) => {
+                let text = format!(
+                    "MinIO returned {status} for {export}: use its root credentials, or specify an export file"
+                );
+                self.report.row(Kind::Missing, subject, &text).map(|()| None)
+            }
+            Err(error) => Err(self.source.error()(error)),
+        }
+    }
+
+    /// Creates each identity whose dependencies are identical in the source and the target.
+    pub(super) async fn import_identities(&self, exports: &Exports) -> Result<()> {
+        let Some(Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
+        let mut present = BTreeSet::new();
+        remarks.iter().try_for_each(|Remark { subject, text }| self.report.row(Kind::Differs, subject, text))?;
+        for (name, identity) in entries {
+            let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
+            let (subject, needs) = describe(name, identity);
+            // Two entries may have the same name. Neither then satisfies a dependency, unless they are identical.
+            let is_repeated = present.remove(&subject);
+            if let Some(lacking) = needs.iter().find(|needed| !present.contains(*needed)) {
+                self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is missing"))?;
+                continue;
+            }
+            let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run: !self.acts() };
+            match ask(admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found) {
+                Ok(Presence::Missing) if sent.dry_run => {
+                    self.report.row(Kind::Missing, &subject, "the identity")?;
+                    present.insert(subject);
+                }
+                Ok(Presence::Missing | Presence::Same) => {
+                    self.report.identities.fetch_add(u64::from(!is_repeated), Relaxed);
+                    present.insert(subject);
+                }
+                Ok(_) => self.report.row(Kind::Differs, &subject, "the target's identity is left unchanged")?,
+                Err(reason) => self.report.row(Kind::Missing, &subject, &reason)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports the active keys that the export lacks, because they may have been removed since an earlier import.
+    ///
+    /// An imported user has a key of its own name. The keys of other users count only if the export has the user.
+    pub(super) async fn tell_extra_keys(&self, exports: &Exports) -> Result<()> {
+        let Some(Identities { entries, .. }) = &exports.identities else { return Ok(()) };
+        let exported = BTreeSet::from_iter(entries.iter().map(|(name, identity)| describe(name, identity).0));
+        let service = &self.target.service;
+        let users = match service.user_names().await {
+            Err(s3_client::Error::Refused { status, .. }) => {
+                return self.report.row(
+                    Kind::Differs,
+                    "identities",
+                    &format!("the target returned {status} for ListUsers"),
+                );
+            }
+            users => users.map_err(self.target.error())?,
+        };
+        for user in users {
+            let keys = service.active_keys(&user).await.map_err(self.target.error())?;
+            if !keys.contains(&user) && !exported.contains(&format!("user {user}")) {
+                continue;
+            }
+            for subject in keys.iter().map(|key| format!("key {key}")).filter(|key| !exported.contains(key)) {
+                self.report.row(
+                    Kind::Extra,
+                    &subject,
+                    &format!("belongs to the user {user} and stays active in the target"),
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn import_quota(&self, pair: &Pair, exports: &Exports) -> Result<()> {
+        let (bucket, subject) = (&pair.target.bucket, format!("{}?quota", pair.target.shown()));
+        let bytes = exports.buckets.as_ref().map_or(Ok(None), |archive| archive.quota(bucket));
+        let bytes @ Some(_) = bytes.map_err(unusable("the bucket export"))? else { return Ok(()) };
+        let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, &subject, NO_ADMIN) };
+        let path = format!("buckets/{bucket}/quota");
+        let mut found = ask::<BucketQuota>(admin, Method::GET, &path, None::<&()>).await?;
+        if let Ok(BucketQuota { quota, .. }) = &found
+            && self.acts()
+            && (quota.bytes.is_none() || self.options.is_exact)
+        {
+            found = ask(admin, Method::PUT, &path, Some(&NewQuota { bytes, objects: quota.objects })).await?;
+        }
+        match found.map(|found| found.quota.bytes) {
+            Ok(found) if found == bytes => Ok(()),
+            Ok(Some(_)) => self.report.row(Kind::Differs, &subject, "the target's quota is left unchanged"),
+            Ok(None) | Err(_) => self.report.row(Kind::Missing, &subject, "the setting"),
+        }
+    }
+}
+
+/// Returns the label of an identity in the report, and the labels of its dependencies.
+fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
+    let policy = |name: &String| format!("policy {name}");
+    let (kind, needs) = match identity {
+        Identity::Policy { .. } => ("policy", Vec::new()),
+        Identity::Group { policies } => ("group", policies.iter().map(policy).collect()),
+        Identity::User { policies, groups, boundary } => {
+            let groups = groups.iter().map(|group| format!("group {group}"));
+            ("user", policies.iter().chain(boundary).map(policy).chain(groups).collect())
+        }
+        Identity::Key { user, .. } => ("key", vec![format!("user {user}")]),
+    };
+    (format!("{kind} {name}"), needs)
+}
+
+/// Sends a request to the admin API. The inner error is the reason for a refusal of only this request.
+async fn ask<T: DeserializeOwned>(
+    admin: &Service,
+    method: Method,
+    path: &str,
+    body: Option<&impl Serialize>,
+) -> Result<std::result::Result<T, String>> {
+    let body = body.map(|body| serde_json::to_vec(body).expect("requests are plain values, which always serialize"));
+    let place = admin.endpoint().to_string();
+    let understood = match admin.administer(method, &format!("/admin/v2/{path}"), body.unwrap_or_default()).await {
+        Ok(answer) => serde_json::from_slice(&answer).map(Ok),
+        Err(s3_client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {
+            serde_json::from_str(&body).map(|Refusal { message, .. }| Err(message))
+        }
+        Err(source) => return Err(Error::Service { place, source }),
+    };
+    understood.map_err(|_| Error::Refused { place, message: NO_ADMIN.to_owned() })
+}
+
+fn read(path: &Path) -> Result<Archive> {
+    let mut bytes = Vec::new();
+    let read = UserFiles.open(path).and_then(|file| file.take(Archive::SIZE_MAX as u64).read_to_end(&mut bytes));
+    read.map_err(Error::file("read", path))?;
+    Archive::unpack(&bytes).map_err(|error| Error::Settings { path: path.to_owned(), reason: error.to_string() })
+}
+
+fn unusable(what: &str) -> impl FnOnce(minio_export::Error) -> Error {
+    move |error| Error::Refused { place: what.to_owned(), message: error.to_string() }
+}

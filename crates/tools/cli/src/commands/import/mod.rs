@@ -1,0 +1,156 @@
+//! `stonecrop import`: migrates the buckets, settings, versions and identities of another store (decision 0023).
+//!
+//! An import keeps no state between runs. Each run compares both stores and does the remaining work. `objects` compares
+//! the listings of two buckets, `plan` computes the changes for one key, and `verify` compares the properties that
+//! listings omit. `settings` copies bucket configurations, and `minio` imports the data that only MinIO's exports
+//! contain. Each remaining difference is a row of the `report`.
+
+mod minio;
+mod objects;
+mod plan;
+mod report;
+mod settings;
+mod verify;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use s3_client::Service;
+
+use self::minio::Exports;
+use self::objects::{Pair, Pass};
+use self::report::Report;
+use self::settings::Stage;
+use crate::bulk::run::Mode;
+use crate::services::place::Remote;
+use crate::services::{Alias, OldStore};
+use crate::terminal::progress::Progress;
+use crate::transfer::Mover;
+use crate::{Error, Result, Shell};
+
+/// The options of an import.
+#[derive(Clone, Debug)]
+pub(crate) struct ImportOptions {
+    /// The buckets to import. An empty list selects all buckets and, from MinIO, also the identities.
+    pub(crate) buckets: Vec<String>,
+    /// Whether this is a dry run.
+    pub(crate) mode: Mode,
+    /// Whether objects are copied in addition to buckets, settings and identities.
+    pub(crate) with_objects: bool,
+    /// Whether versions that only the target has are deleted, and differing settings are replaced.
+    pub(crate) is_exact: bool,
+    /// Whether an exact import may empty a bucket because the source bucket is empty.
+    pub(crate) allows_empty_source: bool,
+    /// Whether content, metadata and tags are compared at the end. Locks are always compared.
+    pub(crate) verifies: bool,
+    /// If set, the import repeats with this interval between passes until it is stopped.
+    pub(crate) follow: Option<Duration>,
+    /// The maximum read rate from the source, in bytes per second.
+    pub(crate) rate: Option<u64>,
+    /// The path of MinIO's IAM export.
+    pub(crate) iam: Option<PathBuf>,
+    /// The path of MinIO's bucket metadata export.
+    pub(crate) bucket_metadata: Option<PathBuf>,
+    /// The admin endpoint of the target.
+    pub(crate) admin_url: Option<String>,
+}
+
+/// The state of a running import.
+struct Import {
+    shell: Shell,
+    options: ImportOptions,
+    source: Remote,
+    target: Remote,
+    mover: Mover,
+    report: Report,
+}
+
+impl Shell {
+    /// Imports the store `from` into the service `s3://`. Returns the number of remaining differences.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a store is unavailable or an export cannot be read. Failures of single objects are only reported.
+    pub(crate) async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
+        let OldStore { url, bucket, keys, region } = self.old_store(from)?;
+        options.buckets.extend(bucket);
+        let asker = keys.as_ref().map(|keys| keys.access_key.clone());
+        let service = Service::new(&self.env, self.services.endpoint(&Alias { url: url.clone(), keys, region })?);
+        let (source, target) = (Remote::new(service, format!("{url}/"), ""), Remote::parse(&self.services, "s3://")?);
+        if url == target.service.endpoint().to_string() {
+            return Err(Error::Usage(
+                "the migration source and the target are the same store: specify the target with --endpoint",
+            ));
+        }
+        let progress = Arc::new(Progress::default());
+        let mover = Mover::new(&self.env, progress.clone(), self.services.upload_records()).limited(options.rate);
+        let bar = self.output.is_watched().then(|| progress.clone().show(&self.env, self.output.clone()));
+        let report = Report::new(self, progress);
+        let import = Arc::new(Import { shell: self.clone(), options, source, target, mover, report });
+        let done = import.run(asker.as_deref()).await;
+        bar.inspect(|bar| bar.abort());
+        drop(self.output.clear_bar());
+        done.and_then(|()| import.report.finish(&import.options))
+    }
+}
+
+impl Import {
+    async fn run(self: &Arc<Self>, asker: Option<&str>) -> Result<()> {
+        let exports = Exports::gather(self, asker).await?;
+        let pairs = self.prepare(&exports).await?;
+        self.tell_extra_buckets(&pairs).await?;
+        self.import_identities(&exports).await?;
+        self.tell_extra_keys(&exports).await?;
+        if let Some(interval) = self.options.follow {
+            return self.follow(&exports, interval).await;
+        }
+        let copied = if self.options.with_objects { &pairs[..] } else { &[] };
+        if self.acts() {
+            self.walk_all(copied, Pass::Copy).await?;
+            if self.report.was_overtaken.swap(false, Relaxed) {
+                self.walk_all(copied, Pass::Copy).await?;
+            }
+        }
+        self.walk_all(copied, Pass::Compare).await?;
+        for pair in &pairs {
+            self.import_settings(pair, &exports, Stage::AfterObjects).await?;
+            self.import_quota(pair, &exports).await?;
+        }
+        Ok(())
+    }
+
+    /// Copies new versions in an endless loop. A temporary outage of a store does not end it.
+    async fn follow(self: &Arc<Self>, exports: &Exports, interval: Duration) -> Result<()> {
+        let mut told = None;
+        loop {
+            match async { self.walk_all(&self.prepare(exports).await?, Pass::Copy).await }.await {
+                Ok(()) => self.report.tell_news(&mut told)?,
+                Err(error @ Error::Service { .. }) => self.shell.fail(&error),
+                Err(error) => return Err(error),
+            }
+            self.shell.env.clock.sleep(interval).await;
+        }
+    }
+
+    /// Creates the buckets, with the settings that determine how objects are stored.
+    async fn prepare(&self, exports: &Exports) -> Result<Vec<Arc<Pair>>> {
+        let mut names = self.options.buckets.clone();
+        if names.is_empty() {
+            let all = self.source.service.buckets().await.map_err(self.source.error())?;
+            names.extend(all.into_iter().map(|bucket| bucket.name));
+        }
+        names.sort();
+        names.dedup();
+        let mut pairs = Vec::new();
+        for name in names {
+            pairs.push(Arc::new(self.prepare_bucket(&name, exports).await?));
+        }
+        Ok(pairs)
+    }
+
+    fn acts(&self) -> bool {
+        self.options.mode == Mode::Act
+    }
+}

@@ -1,0 +1,231 @@
+//! Imports buckets and their configurations. Each configuration is read back, so a value that the target ignores is
+//! reported as a difference.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::HeaderMap;
+use s3_wire::xml::Element;
+use serde_json::Value;
+
+use super::Import;
+use super::minio::Exports;
+use super::objects::Pair;
+use super::report::Kind;
+use crate::commands::minio_export::{self, BucketPolicy, complete_denials};
+use crate::{Error, Result};
+
+/// The stage of an import at which a configuration is set.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// For configurations that determine how objects are stored, or that protect them.
+    BeforeObjects,
+    /// For configurations that could expire partly copied objects, or deny the import access.
+    AfterObjects,
+}
+
+/// A configuration of a bucket.
+struct Setting {
+    /// The subresource name in requests.
+    name: &'static str,
+    /// The root element of the XML document.
+    root: &'static str,
+    /// The file name in MinIO's export, if the export contains this configuration.
+    file: Option<&'static str>,
+}
+
+const fn setting(name: &'static str, root: &'static str, file: Option<&'static str>) -> Setting {
+    Setting { name, root, file }
+}
+
+/// All configurations, in dependency order. The first [`EARLY_COUNT`] are set before objects are copied.
+const SETTINGS: [Setting; 15] = [
+    setting("versioning", "VersioningConfiguration", Some("versioning.xml")),
+    setting("object-lock", "ObjectLockConfiguration", Some("object-lock.xml")),
+    setting("encryption", "ServerSideEncryptionConfiguration", Some("bucket-encryption.xml")),
+    setting("publicAccessBlock", "PublicAccessBlockConfiguration", None),
+    setting("tagging", "Tagging", Some("tagging.xml")),
+    setting("cors", "CORSConfiguration", None),
+    setting("website", "WebsiteConfiguration", None),
+    setting("logging", "BucketLoggingStatus", None),
+    setting("accelerate", "AccelerateConfiguration", None),
+    setting("requestPayment", "RequestPaymentConfiguration", None),
+    setting("ownershipControls", "OwnershipControls", None),
+    setting("notification", "NotificationConfiguration", Some("notification.xml")),
+    setting("replication", "ReplicationConfiguration", Some("replication.xml")),
+    setting("lifecycle", "LifecycleConfiguration", Some("lifecycle.xml")),
+    setting("policy", "", Some("policy.json")),
+];
+const EARLY_COUNT: usize = 4;
+
+/// ACLs grant nothing in MinIO. Without this block, any user who may write an object in the target could make it
+/// public.
+const IGNORE_PUBLIC_ACLS: &[u8] =
+    b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>";
+
+impl Import {
+    /// Creates and configures the target bucket, so that it can receive the objects of the source.
+    pub(super) async fn prepare_bucket(&self, name: &str, exports: &Exports) -> Result<Pair> {
+        let (source, target) = (self.source.with_bucket(name), self.target.with_bucket(name));
+        let (is_versioned, has_lock) = source.service.versioning_and_lock(name).await.map_err(source.error())?;
+        let exists = target.service.has_bucket(name).await.map_err(target.error())?;
+        match (exists, self.acts()) {
+            (true, _) => {}
+            (false, true) => target.service.create_bucket(name, HeaderMap::new()).await.map_err(target.error())?,
+            (false, false) => self.report.row(Kind::Missing, &target.shown(), "the bucket")?,
+        }
+        let pair = Pair { source, target, is_versioned, has_lock, exists: exists || self.acts() };
+        if self.acts() {
+            self.import_settings(&pair, exports, Stage::BeforeObjects).await?;
+            // Without versioning, each version would replace the previous one.
+            if is_versioned && !pair.target.service.versioning_and_lock(name).await.map_err(pair.target.error())?.0 {
+                let message = "the source bucket is versioned: enable versioning on this bucket".to_owned();
+                return Err(Error::Refused { place: pair.target.shown(), message });
+            }
+        }
+        Ok(pair)
+    }
+
+    /// Reports the buckets that only the target has, in an import of all buckets. They may have been removed from the
+    /// source or created in the target, so they count as differences only in an exact import.
+    pub(super) async fn tell_extra_buckets(&self, pairs: &[Arc<Pair>]) -> Result<()> {
+        if !self.options.buckets.is_empty() {
+            return Ok(());
+        }
+        let imported = BTreeSet::from_iter(pairs.iter().map(|pair| &pair.target.bucket));
+        let buckets = match self.target.service.buckets().await {
+            Err(s3_client::Error::Refused { status, .. }) => {
+                self.shell.output.notice(&format!("cannot check for extra buckets: ListBuckets returned {status}"));
+                return Ok(());
+            }
+            buckets => buckets.map_err(self.target.error())?,
+        };
+        for bucket in buckets.iter().filter(|bucket| !imported.contains(&bucket.name)) {
+            let subject = self.target.with_bucket(&bucket.name).shown();
+            if self.options.is_exact {
+                self.report.row(Kind::Extra, &subject, "the bucket is kept in the target")?;
+            } else {
+                self.shell
+                    .output
+                    .notice(&format!("{subject} does not exist in the migration source, and is kept in the target"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the configurations that the bucket lacks. Remaining differences are reported at the later stage.
+    pub(super) async fn import_settings(&self, pair: &Pair, exports: &Exports, stage: Stage) -> Result<()> {
+        let is_late = stage == Stage::AfterObjects;
+        for setting in if is_late { &SETTINGS[..] } else { &SETTINGS[..EARLY_COUNT] } {
+            let difference = match self.import_setting(pair, exports, setting).await {
+                Err(Error::Service { place, source }) if let Some(refusal) = source.refusal() => {
+                    Some((Kind::Missing, format!("{place} returned an error: {}", refusal.message)))
+                }
+                difference => difference?,
+            };
+            if let Some((kind, detail)) = difference.filter(|_| is_late) {
+                self.report.row(kind, &format!("{}?{}", pair.target.shown(), setting.name), &detail)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn import_setting(
+        &self,
+        pair: &Pair,
+        exports: &Exports,
+        setting: &Setting,
+    ) -> Result<Option<(Kind, String)>> {
+        let (Pair { source, target, .. }, bucket) = (pair, &pair.source.bucket);
+        let document = match exports.of_bucket(bucket).zip(setting.file) {
+            Some((archive, file)) => archive.bucket_file(bucket, file).map(Bytes::from),
+            None => source.service.known_document(bucket, setting.name).await.map_err(source.error())?,
+        };
+        let is_implied = exports.is_minio && setting.name == "publicAccessBlock" && document.is_none();
+        let document = match document {
+            Some(policy) if setting.name == "policy" => self.translate_policy(pair, exports, policy)?,
+            _ if is_implied => Some(Bytes::from_static(IGNORE_PUBLIC_ACLS)),
+            document => document,
+        };
+        let wanted = setting.content(document.as_deref());
+        if wanted.is_empty() && !(pair.exists && setting.name == "policy") {
+            return Ok(None);
+        }
+        let read = async || {
+            let found = target.service.known_document(bucket, setting.name).await.map_err(target.error())?;
+            Ok::<_, Error>(setting.content(found.as_deref()))
+        };
+        let mut found = if pair.exists { read().await? } else { Vec::new() };
+        // Replication rules refer to the source's targets, which are not sites of this store.
+        let may_set = self.acts() && setting.name != "replication";
+        if found != wanted && may_set && (found.is_empty() || self.options.is_exact && !is_implied) {
+            target.service.set_bucket_document(bucket, setting.name, document).await.map_err(target.error())?;
+            found = read().await?;
+        }
+        Ok(match wanted.iter().find(|value| !found.contains(value)) {
+            Some(_) if found.is_empty() => Some((Kind::Missing, "the setting".to_owned())),
+            Some(_) if is_implied => Some((Kind::Differs, "set IgnorePublicAcls: MinIO ignores ACLs".to_owned())),
+            Some(value) => Some((Kind::Differs, format!("only the migration source has {value}"))),
+            // Other documents may gain default values, such as rule IDs.
+            None if setting.name == "policy" && found != wanted => {
+                Some((Kind::Differs, "the target's policy has additional statements".to_owned()))
+            }
+            None => None,
+        })
+    }
+
+    /// Translates a bucket policy so that it grants no additional access, and reports the omitted parts.
+    fn translate_policy(&self, pair: &Pair, exports: &Exports, policy: Bytes) -> Result<Option<Bytes>> {
+        let Some(BucketPolicy { document, left_out, denies }) =
+            BucketPolicy::translate(&policy).filter(|_| exports.is_minio)
+        else {
+            return Ok(Some(complete_denials(&policy).map_or(policy, Bytes::from)));
+        };
+        let subject = format!("{}?policy", pair.target.shown());
+        for unknown in left_out {
+            self.report.row(Kind::Differs, &subject, &format!("allows less: {unknown} is not imported"))?;
+        }
+        if denies {
+            self.report.row(
+                Kind::Differs,
+                &subject,
+                "allows less: in the target, its Deny also applies to signed requests",
+            )?;
+        }
+        Ok(document.map(Bytes::from))
+    }
+}
+
+impl Setting {
+    /// Returns the sorted values of a document, so that documents can be compared regardless of formatting.
+    fn content(&self, document: Option<&[u8]>) -> Vec<String> {
+        let Some(document) = document.filter(|document| !document.is_empty()) else { return Vec::new() };
+        let mut values = Vec::new();
+        match (Element::parse(document, self.root), serde_json::from_slice::<Value>(document)) {
+            (Ok(root), _) => collect_values("", &root, &mut values),
+            (_, Ok(policy)) => match minio_export::sorted(policy["Statement"].clone()) {
+                Value::Array(statements) => values.extend(statements.iter().map(Value::to_string)),
+                statement => values.push(statement.to_string()),
+            },
+            _ => values.push("a document that cannot be parsed".to_owned()),
+        }
+        values.sort();
+        values
+    }
+}
+
+fn collect_values(parent: &str, element: &Element, values: &mut Vec<String>) {
+    let (name, text) = (element.name(), element.text().trim());
+    // Stores add these default values on their own.
+    let is_default = matches!(
+        (name, text),
+        (_, "" | "false") | ("ExpiryUpdatedAt", _) | ("Payer", "BucketOwner") | ("MfaDelete", "Disabled")
+    );
+    if !is_default {
+        // The prefix of a rule may be inside or outside its filter.
+        let parent = if name == "Prefix" { "Filter" } else { parent };
+        values.push(format!("{parent}/{name} {}", text.replace(".000Z", "Z")));
+    }
+    element.all_children().iter().for_each(|child| collect_values(name, child, values));
+}

@@ -1,0 +1,80 @@
+//! Compares the properties that listings omit: the locks of each version and, on request, its content, metadata and
+//! tags.
+
+use s3_client::{Checksum, Details};
+use s3_wire::timestamp;
+use s3_wire::xml::Writer;
+
+use super::Import;
+use super::objects::Pair;
+use super::plan::Plan;
+use super::report::Kind;
+use crate::Result;
+use crate::bulk::content::read_object;
+use crate::services::place::Remote;
+use crate::terminal::text::moment;
+
+impl Import {
+    /// Compares the versions that both stores list. An exact import sets the tags and locks that differ.
+    pub(super) async fn verify(&self, pair: &Pair, plan: &Plan<'_>) -> Result<()> {
+        for (there, here) in &plan.same {
+            if there.is_marker() {
+                continue;
+            }
+            self.mover.pace(if self.options.verifies { there.size } else { 0 }).await;
+            let target = pair.target.at_version(here);
+            let ((their_sum, theirs), (our_sum, ours)) =
+                (self.read(&pair.source.at_version(there)).await?, self.read(&target).await?);
+            // The target adds a default content type, so it may have more attributes.
+            let has_attributes = theirs.attributes.iter().all(|(name, value)| ours.attributes.get(name) == Some(value));
+            let fixed = [("content", their_sum == our_sum), ("metadata", has_attributes)];
+            let mut differing: Vec<_> = fixed.into_iter().filter(|(_, same)| !same).map(|(name, _)| name).collect();
+            for (wanted, found) in documents(&theirs).into_iter().zip(documents(&ours)) {
+                match wanted {
+                    wanted if wanted == found => {}
+                    (name, document) if self.options.is_exact && self.acts() => {
+                        target.service.set_detail(target.name(), name, document).await.map_err(target.error())?;
+                    }
+                    (name, _) => differing.push(name),
+                }
+            }
+            if !differing.is_empty() {
+                let text = format!("{} of the version from {}", differing.join(", "), moment(there.modified));
+                self.report.row(Kind::Differs, &target.shown(), &text)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the properties of a version that are compared. Without `verifies`, these are only its locks.
+    async fn read(&self, version: &Remote) -> Result<(Option<Checksum>, Details)> {
+        let Remote { service, .. } = version;
+        if self.options.verifies {
+            let (sum, found) = read_object(version).await?;
+            return Ok((Some(sum), service.details(version.name(), &found).await.map_err(version.error())?));
+        }
+        let mut found = service.head(version.name()).await.map_err(version.error())?;
+        let locks = found.headers.iter().filter(|(name, _)| name.as_str().starts_with("x-amz-object-lock-"));
+        found.headers = locks.map(|(name, value)| (name.clone(), value.clone())).collect();
+        Ok((None, service.details(version.name(), &found).await.map_err(version.error())?))
+    }
+}
+
+/// Returns the XML documents that set the mutable properties of a version.
+fn documents(details: &Details) -> [(&'static str, String); 3] {
+    let [mut tagging, mut retention, mut hold] = ["Tagging", "Retention", "LegalHold"].map(Writer::new);
+    tagging.open("TagSet");
+    for (key, value) in &details.tags {
+        tagging.open("Tag");
+        tagging.text("Key", key);
+        tagging.text("Value", value);
+        tagging.close();
+    }
+    tagging.close();
+    if let Some((mode, until)) = &details.retention {
+        retention.text("Mode", mode);
+        retention.text("RetainUntilDate", &timestamp::iso_8601(*until));
+    }
+    hold.text("Status", if details.is_held { "ON" } else { "OFF" });
+    [("tagging", tagging.finish()), ("retention", retention.finish()), ("legal-hold", hold.finish())]
+}

@@ -1,0 +1,173 @@
+//! Pagination of the changes that diffs, restores and merges return, and the `diff --changes` command.
+
+use std::path::Path;
+
+use env::UserFiles;
+use http::Method;
+use s3_client::{number, printable};
+use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
+use serde::Serialize;
+
+use super::{Parameters, Past, ask};
+use crate::services::place::{Place, Remote};
+use crate::{Error, Result};
+
+/// A paginated request for changes.
+pub(super) struct Pages<'a> {
+    bucket: &'a Remote,
+    method: Method,
+    name: &'static str,
+    parameters: Parameters,
+    pub(super) has_ended: bool,
+    /// The totals of the pages so far.
+    pub(super) tally: Tally,
+    /// The snapshot that undoes the changes, if the server has returned one.
+    pub(super) undo: Option<String>,
+    /// The last warning of the server.
+    pub(super) warning: Option<String>,
+    /// The versions that an atomic restore would remove, as counted by its dry run.
+    pub(super) removed_versions: Option<RemovedVersions>,
+}
+
+/// The number of keys with each outcome.
+#[derive(Clone, Copy, Default, Serialize)]
+pub(super) struct Tally {
+    added: u64,
+    replaced: u64,
+    deleted: u64,
+    pub(super) kept: u64,
+    pub(super) conflicts: u64,
+    pub(super) skipped: u64,
+}
+
+impl<'a> Pages<'a> {
+    pub(super) fn new(bucket: &'a Remote, method: Method, name: &'static str, parameters: Parameters) -> Self {
+        Self {
+            bucket,
+            method,
+            name,
+            parameters,
+            has_ended: false,
+            tally: Tally::default(),
+            undo: None,
+            warning: None,
+            removed_versions: None,
+        }
+    }
+
+    /// Creates the request for the changes from the bucket `from` to `to`, limited to the keys that `to` selects.
+    pub(super) fn diff(from: &str, to: &'a Remote) -> Self {
+        Self::new(to, Method::GET, "diff", [("from", from.to_owned())].into_iter().chain(selection(to)).collect())
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Option<Vec<Change>>> {
+        if self.has_ended {
+            return Ok(None);
+        }
+        let page = ask(self.bucket, self.method.clone(), self.name, &self.parameters).await?;
+        Ok(Some(self.take(page)))
+    }
+
+    /// Adds a page to the totals, advances the cursor, and returns the page's changes.
+    pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
+        self.has_ended = page.next.is_none() && page.checked.is_none();
+        self.undo = page.undo.or(self.undo.take());
+        self.warning = page.warning.or(self.warning.take());
+        self.removed_versions = page.removed_versions.or(self.removed_versions);
+        self.parameters.retain(|(name, _)| !matches!(*name, "after" | "checked"));
+        self.parameters.extend(page.checked.map(|checked| ("checked", checked)));
+        self.parameters.extend(page.next.map(|after| ("after", after)));
+        page.changes.iter().for_each(|change| self.tally.add(change));
+        page.changes
+    }
+}
+
+impl Tally {
+    fn add(&mut self, change: &Change) {
+        *match (change.outcome, change.change) {
+            (Some(Outcome::Kept), _) => &mut self.kept,
+            (Some(Outcome::Conflict), _) => &mut self.conflicts,
+            (Some(Outcome::Skipped), _) => &mut self.skipped,
+            (_, ChangeKind::Added) => &mut self.added,
+            (_, ChangeKind::Replaced) => &mut self.replaced,
+            (_, ChangeKind::Deleted) => &mut self.deleted,
+        } += 1;
+    }
+
+    pub(super) fn changed(&self) -> u64 {
+        self.added + self.replaced + self.deleted
+    }
+
+    pub(super) fn text(&self) -> String {
+        format!("{} added, {} replaced, {} deleted", number(self.added), number(self.replaced), number(self.deleted))
+    }
+
+    /// Fails if keys were skipped or had conflicts.
+    pub(super) fn check_complete(&self) -> Result<()> {
+        match self.skipped + self.conflicts {
+            0 => Ok(()),
+            keys => Err(Error::Skipped { keys }),
+        }
+    }
+}
+
+/// Returns the query parameter that selects the keys: a prefix if the name ends in a slash, otherwise a single key.
+pub(super) fn selection(keys: &Remote) -> Option<(&'static str, String)> {
+    (!keys.key.is_empty()).then(|| (if keys.key.ends_with('/') { "prefix" } else { "key" }, keys.key.clone()))
+}
+
+/// Returns whether a restore or a merge has left a key unchanged because of a conflict or a concurrent write.
+pub(super) fn is_left(change: &Change) -> bool {
+    matches!(change.outcome, Some(Outcome::Conflict | Outcome::Skipped))
+}
+
+/// Returns the label for the outcome of a change.
+pub(super) fn word(change: &Change) -> &'static str {
+    match (change.outcome, change.change) {
+        (Some(Outcome::Kept), _) => "kept",
+        (Some(Outcome::Conflict), _) => "conflict",
+        (Some(Outcome::Skipped), _) => "skipped",
+        (_, ChangeKind::Added) => "added",
+        (_, ChangeKind::Replaced) => "replaced",
+        (_, ChangeKind::Deleted) => "deleted",
+    }
+}
+
+impl Past {
+    /// Prints the changes between two states of a bucket, and returns the number of changed keys.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
+        let (first, second) = self.folders_named(first, second)?;
+        Ok(self.tell_changes(&mut Pages::diff(&first.bucket, &second), |_| true).await?.changed())
+    }
+
+    /// Returns whether `text` is a snapshot name without `s3://`, and is not an existing local path.
+    pub(crate) fn names_snapshot(&self, text: &str) -> bool {
+        let first = text.split('/').next().unwrap_or_default();
+        let is_path = matches!(Place::parse(&self.services, text), Ok(Place::Local(_)));
+        first.contains("--at-") && is_path && UserFiles.stat(Path::new(first)).is_err()
+    }
+
+    pub(super) fn folders_named(&self, first: &str, second: &str) -> Result<(Remote, Remote)> {
+        let (first, second) = (self.keys_named(first)?.as_folder(), self.keys_named(second)?.as_folder());
+        if !first.service.is_same(&second.service) || first.key != second.key {
+            return Err(Error::Usage("--changes requires the same folder in two buckets of the same service"));
+        }
+        Ok((first, second))
+    }
+
+    /// Fetches all pages, and prints the changes that `wanted` selects.
+    pub(super) async fn tell_changes(&self, pages: &mut Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
+        while let Some(changes) = pages.next().await? {
+            changes.iter().filter(|change| wanted(change)).try_for_each(|change| self.tell_change(change))?;
+        }
+        Ok(pages.tally)
+    }
+
+    pub(super) fn tell_change(&self, change: &Change) -> Result<()> {
+        self.output.tell(change, || format!("{:8}  {}", word(change), printable(&change.key)))
+    }
+}

@@ -1,0 +1,134 @@
+//! The `fork`, `merge`, `du --own` and `rb --with-objects` commands.
+
+use http::Method;
+use s3_client::{count, number, printable};
+use serde_json::json;
+
+use super::changes::{Pages, is_left};
+use super::restore::undo_advice;
+use super::{Past, ask};
+use crate::bulk::run::Mode;
+use crate::commands::usage::FolderSizes;
+use crate::services::place::Place;
+use crate::terminal::Consent;
+use crate::{Error, Result};
+
+/// The options of a merge.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MergeOptions {
+    /// The side that wins a conflict: `source`, `target`, `newest`, or one of the two buckets.
+    pub(crate) conflicts: Option<String>,
+    /// Whether objects are merged although their encryption key or too many shards are missing.
+    pub(crate) allows_unreadable: bool,
+    /// Whether this is a dry run.
+    pub(crate) mode: Mode,
+}
+
+impl Past {
+    /// Creates a fork of `source`, or of its snapshot `at`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn fork(&self, source: &str, fork: &str, at: Option<&str>) -> Result<()> {
+        let (mut source, fork) = self.buckets_named(source, fork)?;
+        if let Some(name) = at {
+            source.bucket = format!("{}--at-{name}", source.bucket);
+        }
+        ask::<()>(&source, Method::POST, "fork", &[("to", fork.bucket.clone())]).await?;
+        let event = json!({ "status": "success", "action": "fork", "source": source.bucket, "bucket": fork.bucket });
+        self.output.tell(&event, || format!("created {} as a fork of {}", fork.shown(), source.shown()))
+    }
+
+    /// Prints the usage like `du`, but only of the current objects that each fork has not inherited.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid, the snapshot `forked` does not exist, or a request fails.
+    pub(crate) async fn own_usage(&self, forks: &[String], depth: usize) -> Result<()> {
+        for fork in forks {
+            let (fork, mut folders) = (self.keys_named(fork)?.as_folder(), FolderSizes::new(depth));
+            let mut pages = Pages::diff(&format!("{}--at-forked", fork.bucket), &fork);
+            while let Some(changes) = pages.next().await? {
+                // `before` and `after` are equal if only tags or similar attributes have changed.
+                for change in changes.iter().filter(|change| change.before != change.after) {
+                    if let (Some(object), Some(name)) = (&change.after, change.key.strip_prefix(&fork.key)) {
+                        folders.add(name, object.size);
+                    }
+                }
+            }
+            folders.tell(&self.output, &Place::Remote(fork))?;
+        }
+        Ok(())
+    }
+
+    /// Merges the changes of a fork into `target`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Conflicts`] if there are conflicts and no winning side was chosen. Also fails if a name is
+    /// invalid or a request fails.
+    pub(crate) async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
+        let MergeOptions { conflicts, allows_unreadable, mode } = options;
+        let (fork, target) = self.buckets_named(fork, target)?;
+        let conflicts = match conflicts.as_deref() {
+            None | Some("source" | "target" | "newest") => conflicts,
+            Some(name) if name == fork.bucket => Some("source".to_owned()),
+            Some(name) if name == target.bucket => Some("target".to_owned()),
+            Some(_) => {
+                return Err(Error::Usage("--conflicts must be source, target, newest, or the name of either bucket"));
+            }
+        };
+        let pages = |last| {
+            let rule = conflicts.clone().map(|rule| ("conflicts", rule));
+            let allowance = allows_unreadable.then(|| ("allow-unreadable", String::new()));
+            let parameters = [("from", fork.bucket.clone()), last].into_iter().chain(rule).chain(allowance);
+            Pages::new(&target, Method::POST, "merge", parameters.collect())
+        };
+        let (what, mut trial) =
+            (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
+        // In the dry run, the server also checks all pages against policies, the quota, encryption keys and shards.
+        let tally = self.tell_changes(&mut trial, if mode == Mode::DryRun { |_| true } else { is_left }).await?;
+        if let Some(warning) = &trial.warning {
+            self.output.notice(&printable(warning));
+        }
+        if mode == Mode::DryRun {
+            let event = json!({ "status": "would", "action": "merge", "keys": tally });
+            return self.output.tell(&event, || {
+                format!("would merge {what}: {}, {}", tally.text(), count(tally.conflicts, "conflict"))
+            });
+        }
+        if let keys @ 1.. = tally.conflicts {
+            return Err(Error::Conflicts { keys });
+        }
+        let undo = self.undo_name("merge");
+        let mut pages = pages(("undo", undo.clone()));
+        let tally = self.tell_changes(&mut pages, is_left).await?;
+        let undo = pages.undo.or((0 < tally.changed()).then_some(undo));
+        self.output.tell(
+            &json!({ "status": "success", "action": "merge", "undo": undo, "keys": tally, "warning": trial.warning }),
+            || {
+                let mut text = format!("merged {what}: {}, {} kept", tally.text(), number(tally.kept));
+                text.extend(undo.as_deref().map(|undo| undo_advice(&target, undo)));
+                text
+            },
+        )?;
+        tally.check_complete()
+    }
+
+    /// Removes buckets with all their objects. Each removal is atomic.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn remove_with_objects(&self, buckets: &[String], consent: Consent) -> Result<()> {
+        let buckets: Result<Vec<_>> = buckets.iter().map(|bucket| self.bucket_named(bucket)).collect();
+        for bucket in buckets? {
+            consent.confirm(&format!("Permanently delete {} and all its objects?", bucket.shown()))?;
+            ask::<()>(&bucket, Method::POST, "remove", &[]).await?;
+            let event = json!({ "status": "success", "action": "remove", "bucket": bucket.bucket });
+            self.output.tell(&event, || format!("removed {}", bucket.shown()))?;
+        }
+        Ok(())
+    }
+}

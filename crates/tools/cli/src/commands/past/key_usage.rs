@@ -1,0 +1,49 @@
+//! `key usage`: the buckets, forks and snapshots that need an encryption key.
+
+use http::Method;
+use s3_client::{count, number, printable};
+use s3_wire::past::{KeyUsage, KeyUsagePage};
+use s3_wire::uri::encode;
+
+use super::{Past, refused};
+use crate::services::place::Remote;
+use crate::{Error, Result};
+
+impl Past {
+    /// Lists the buckets, forks and snapshots that need the encryption key `name`, or any key.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the service refuses or does not support the request.
+    pub(crate) async fn key_usage(&self, name: Option<&str>) -> Result<()> {
+        let service = Remote::parse(&self.services, "s3://")?;
+        let mut rows = KeyUsagePage::sum_all(|after| page(&service, after)).await?;
+        // `master` also selects `(master)`.
+        rows.retain(|row| name.is_none_or(|name| name == row.key || name == row.key.trim_matches(['(', ')'])));
+        if rows.is_empty() {
+            let wanted = name.map_or("a key".to_owned(), |name| format!("a key named {}", printable(name)));
+            self.output.notice(&format!("no bucket, fork or snapshot uses {wanted}"));
+        }
+        let width = rows.iter().map(|row| row.key.len()).max().unwrap_or_default();
+        rows.iter().try_for_each(|row| self.output.tell(row, || line(row, width)))
+    }
+}
+
+async fn page(service: &Remote, after: String) -> Result<KeyUsagePage> {
+    let path = format!("/?stonecrop-keys&after={}", encode(&after));
+    let answer = service.service.administer(Method::GET, &path, Vec::new()).await;
+    serde_json::from_slice(&answer.map_err(|error| refused(service, error))?).map_err(|_| Error::Refused {
+        place: service.service.endpoint().to_string(),
+        message: "this service cannot report the usage of encryption keys".to_owned(),
+    })
+}
+
+fn line(KeyUsage { key, bucket, kind, versions, unreadable }: &KeyUsage, width: usize) -> String {
+    let missing = if 0 < *unreadable {
+        format!(", {} unreadable: the key is missing", number(*unreadable))
+    } else {
+        String::new()
+    };
+    let (key, kind, bucket) = (printable(key), printable(kind), printable(bucket));
+    format!("{key:width$}  {kind:8}  {bucket}: {}{missing}", count(*versions, "version"))
+}

@@ -1,0 +1,114 @@
+//! [`Past`]: the snapshot commands `snapshot`, `restore`, `fork`, `merge`, `changes` and `diff --changes`. They use S3
+//! extensions that only Stonecrop implements.
+
+mod changes;
+mod deleted;
+mod feed;
+mod fork;
+mod key_usage;
+mod renames;
+mod report;
+mod restore;
+mod snapshot;
+
+use std::sync::Arc;
+
+use env::Env;
+use http::Method;
+use s3_wire::past::SnapshotList;
+use s3_wire::timestamp;
+use serde::de::DeserializeOwned;
+
+pub(crate) use self::fork::MergeOptions;
+pub(crate) use self::restore::RestoreOptions;
+pub(crate) use self::restore::read_time;
+use crate::services::Services;
+use crate::services::place::{Place, Remote};
+use crate::terminal::output::Output;
+use crate::terminal::text::moment;
+use crate::{Error, Result, Shell};
+
+/// The query parameters of a request.
+type Parameters = Vec<(&'static str, String)>;
+
+/// The commands for snapshots and forks.
+pub(crate) struct Past {
+    env: Env,
+    services: Arc<Services>,
+    output: Arc<Output>,
+}
+
+impl Shell {
+    /// Returns the commands for snapshots and forks.
+    pub(crate) fn past(&self) -> Past {
+        Past { env: self.env.clone(), services: self.services.clone(), output: self.output.clone() }
+    }
+}
+
+impl Past {
+    /// Parses a bucket with an optional key. `s3://` may be omitted, because the argument cannot be a local path.
+    pub(crate) fn keys_named(&self, text: &str) -> Result<Remote> {
+        match Place::parse(&self.services, text)? {
+            Place::Remote(remote) => remote.in_bucket(),
+            Place::Local(_) => Remote::parse(&self.services, &format!("s3://{text}"))?.in_bucket(),
+        }
+    }
+
+    pub(crate) fn bucket_named(&self, text: &str) -> Result<Remote> {
+        let bucket = self.keys_named(text)?;
+        if bucket.key.is_empty() {
+            Ok(bucket)
+        } else {
+            Err(Error::Usage("expected a bucket without a key, as in s3://BUCKET"))
+        }
+    }
+
+    /// Parses two bucket names, which must be in the same service.
+    fn buckets_named(&self, first: &str, second: &str) -> Result<(Remote, Remote)> {
+        let (first, second) = (self.bucket_named(first)?, self.bucket_named(second)?);
+        if first.service.is_same(&second.service) {
+            Ok((first, second))
+        } else {
+            Err(Error::Usage("both buckets must be in the same service"))
+        }
+    }
+
+    /// Returns a unique name for the undo snapshot of a restore or a merge.
+    fn undo_name(&self, command: &str) -> String {
+        format!("before-{command}-{:012x}", self.env.random_u128() >> 80)
+    }
+}
+
+/// Sends the S3 extension request `name` for a bucket, and decodes the response. An empty body decodes as `()`.
+pub(crate) async fn ask<T: DeserializeOwned>(
+    bucket: &Remote,
+    method: Method,
+    name: &str,
+    parameters: &[(&str, String)],
+) -> Result<T> {
+    decode(bucket, bucket.service.extension(method, &bucket.bucket, name, parameters).await)
+}
+
+fn decode<T: DeserializeOwned>(bucket: &Remote, answer: s3_client::Result<bytes::Bytes>) -> Result<T> {
+    let body = answer.map_err(|error| refused(bucket, error))?;
+    serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
+        .map_err(|_| Error::NoPast { place: bucket.shown() })
+}
+
+/// Converts the error of an extension request. Some codes have several meanings here, so the server's message is kept.
+fn refused(bucket: &Remote, error: s3_client::Error) -> Error {
+    const CODES: [&str; 3] = ["AccessDenied", "NoSuchBucket", "BucketAlreadyOwnedByYou"];
+    match error.refusal().filter(|refusal| CODES.contains(&refusal.code.as_str())) {
+        Some(refusal) => Error::Refused { place: bucket.shown(), message: refusal.message },
+        None => bucket.error()(error),
+    }
+}
+
+async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
+    ask(bucket, Method::GET, "snapshots", &[]).await
+}
+
+/// Formats a timestamp from a response for display.
+pub(crate) fn shown_time(time: &str) -> String {
+    timestamp::parse_any(time).map(moment).unwrap_or_default()
+}

@@ -1,0 +1,205 @@
+//! The `restore` command, which returns a bucket, a folder or a key to its state in a snapshot.
+
+use std::time::Duration;
+
+use env::UnixMillis;
+use http::Method;
+use s3_client::{count, printable};
+use s3_wire::past::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UNDO};
+use s3_wire::timestamp;
+use serde_json::json;
+
+use super::changes::{Pages, is_left, selection};
+use super::{Parameters, Past, ask, decode, shown_time, snapshots_of};
+use crate::bulk::run::Mode;
+use crate::services::place::Remote;
+use crate::terminal::Consent;
+use crate::terminal::text::moment;
+use crate::{Error, Result};
+
+/// The time limit for counting changes for the confirmation prompt.
+const COUNTING_TIME: Duration = Duration::from_secs(1);
+
+/// The options of a restore.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RestoreOptions {
+    /// The name of a snapshot, or a time in UTC. `None` selects the state before the last restore or merge.
+    pub(crate) to: Option<String>,
+    /// Whether lifecycle rules stay enabled.
+    pub(crate) keeps_lifecycle: bool,
+    /// Whether objects are restored although their encryption key or too many shards are missing.
+    pub(crate) allows_unreadable: bool,
+    /// Whether this is a dry run.
+    pub(crate) mode: Mode,
+    /// Whether to prompt for confirmation.
+    pub(crate) consent: Consent,
+}
+
+impl Past {
+    /// Restores a bucket, all keys below a name that ends in a slash, or one key.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
+        let target = self.keys_named(target)?;
+        let snapshot = match &options.to {
+            Some(to) => choose(&target, snapshots_of(&target).await?.snapshots, Some(to))?,
+            None => self.choose_undo(&target).await?,
+        };
+        let mut parameters = vec![("to", snapshot.name.clone())];
+        parameters.extend(selection(&target));
+        parameters.extend(options.keeps_lifecycle.then(|| ("keep-lifecycle", String::new())));
+        parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
+        let past = target.with_bucket(&snapshot.bucket).at(&target.key);
+        let mut diff = Pages::diff(&target.bucket, &past);
+        let what = format!("{} to {} ({} UTC)", target.shown(), snapshot.name, shown_time(&snapshot.taken));
+        let what = printable(&what);
+        if options.mode == Mode::DryRun {
+            let tally = self.tell_changes(&mut diff, |_| true).await?;
+            let removed = match self.check_restore(&target, parameters).await {
+                // A user who may only list versions can still see what a restore would change.
+                Err(Error::Refused { message, .. }) => {
+                    self.output.notice(&format!("the restore would be rejected: {}", printable(&message)));
+                    None
+                }
+                checked => checked?,
+            };
+            let event = json!({
+                "status": "would", "action": "restore", "to": snapshot.name, "keys": tally, "removedVersions": removed,
+            });
+            return self.output.tell(&event, || format!("would restore {what}: {}{}", tally.text(), removal(removed)));
+        }
+        let removed = self.check_restore(&target, parameters.clone()).await?;
+        if options.consent == Consent::Ask {
+            let deadline = self.env.clock.monotonic() + COUNTING_TIME;
+            while diff.next().await?.is_some() && self.env.clock.monotonic() < deadline {}
+            let more = if diff.has_ended { "" } else { "at least " };
+            options.consent.confirm(&format!(
+                "Restore {what}, with {more}{}{}?",
+                diff.tally.text(),
+                removal(removed)
+            ))?;
+        }
+        self.restore_to(&target, &snapshot.name, &what, parameters).await
+    }
+
+    /// Returns the snapshot from before the last restore or merge that included any of the keys of `target`.
+    async fn choose_undo(&self, target: &Remote) -> Result<Snapshot> {
+        if let Some((name, keys)) = selection(target) {
+            let scope = [(if name == "key" { "undo-key" } else { "undo-prefix" }, keys)];
+            match ask(target, Method::GET, "snapshots", &scope).await {
+                Ok(SnapshotList { undo: None, .. }) => {
+                    let wanted = format!("from before a restore or a merge of {}", target.key);
+                    return Err(Error::NoSnapshot { bucket: target.at("").shown(), wanted });
+                }
+                Ok(SnapshotList { snapshots, undo, .. }) => return choose(target, snapshots, undo.as_deref()),
+                Err(error) if is_unknown_parameter(&error) => {
+                    self.output.notice("the server cannot report which keys the last restore or merge changed");
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        let SnapshotList { snapshots, undo, .. } = snapshots_of(target).await?;
+        choose(target, snapshots, undo.as_deref())
+    }
+
+    /// Runs a dry run of all pages on the server, so that no page is refused after an earlier one has changed keys.
+    async fn check_restore(&self, target: &Remote, mut parameters: Parameters) -> Result<Option<RemovedVersions>> {
+        parameters.push(("dry-run", String::new()));
+        let mut pages = Pages::new(target, Method::POST, "restore", parameters);
+        match self.tell_changes(&mut pages, |_| false).await {
+            Err(error) if is_unknown_parameter(&error) => {
+                self.output.notice("the server cannot check the quota and the encryption keys before a restore");
+                Ok(None)
+            }
+            checked => checked.map(|_| pages.removed_versions),
+        }
+    }
+
+    async fn restore_to(&self, target: &Remote, name: &str, what: &str, mut parameters: Parameters) -> Result<()> {
+        let undo = self.undo_name("restore");
+        parameters.push(("undo", undo.clone()));
+        let first = match target.service.extension(Method::POST, &target.bucket, "restore", &parameters).await {
+            // Only this command knows the undo name, so the request succeeded and was retried after its response was
+            // lost.
+            Err(error) if error.refusal().is_some_and(|refusal| refusal.code == "BucketAlreadyOwnedByYou") => {
+                self.output.notice("the response was lost: check whether the lifecycle rules were disabled");
+                ChangePage { atomic: true, ..ChangePage::default() }
+            }
+            answer => decode(target, answer)?,
+        };
+        let ChangePage { atomic, lifecycle_disabled, .. } = first;
+        let mut pages = Pages::new(target, Method::POST, "restore", parameters);
+        pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.tell_change(change))?;
+        let tally = self.tell_changes(&mut pages, is_left).await?;
+        let warning = pages.warning.take();
+        let undo = pages.undo.or((atomic || 0 < tally.changed()).then_some(undo));
+        let event = json!({
+            "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
+            "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally), "warning": warning,
+        });
+        self.output.tell(&event, || {
+            let how = if atomic { "objects have their original modification times".to_owned() } else { tally.text() };
+            let mut text = format!("restored {what}: {how}");
+            if lifecycle_disabled {
+                text.push_str(
+                    "\nthe bucket's lifecycle rules are now disabled, because they would expire old objects again",
+                );
+            }
+            text.extend(warning.iter().map(|warning| format!("\nwarning: {}", printable(warning))));
+            if let Some(undo) = &undo {
+                text.push_str(&undo_advice(target, undo));
+            } else if selection(target).is_some_and(|(name, _)| name == "key") {
+                text.push_str("\nto restore all keys under a prefix, end the prefix with a slash");
+            }
+            text
+        })?;
+        tally.check_complete()
+    }
+}
+
+/// Returns the line that explains how to undo a restore or a merge. It names the snapshot, so it stays valid after
+/// later restores.
+pub(super) fn undo_advice(target: &Remote, undo: &str) -> String {
+    format!("\nto undo it within 7 days: stonecrop restore {} --to {}", printable(&target.shown()), printable(undo))
+}
+
+/// Returns the text that follows the key counts if a restore would also remove versions.
+fn removal(removed: Option<RemovedVersions>) -> String {
+    match removed {
+        None | Some(RemovedVersions { count: 0, exact: true }) => String::new(),
+        Some(removed) => {
+            format!(", {}{} removed", if removed.exact { "" } else { "at least " }, count(removed.count, "version"))
+        }
+    }
+}
+
+/// Returns whether this is the error with which release 0.6 rejects an unknown parameter.
+fn is_unknown_parameter(error: &Error) -> bool {
+    matches!(error, Error::Service { source, .. } if source.refusal().is_some_and(|it| it.code == "InvalidArgument"))
+}
+
+/// Returns the snapshot called `to`, or the last one up to that time. Without `to`, returns the newest undo snapshot,
+/// because release 0.6 does not name one for `--undo`.
+fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result<Snapshot> {
+    let mut snapshots = snapshots.into_iter().rev();
+    let (found, wanted) = match (to, to.and_then(read_time)) {
+        (None, _) => (snapshots.find(|snapshot| snapshot.kind == UNDO), "from before a restore or a merge".to_owned()),
+        (Some(name), None) => {
+            (snapshots.find(|snapshot| snapshot.name == name || snapshot.bucket == name), name.to_owned())
+        }
+        (_, Some(time)) => {
+            // Listings show whole seconds.
+            let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;
+            let found = snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(is_earlier));
+            (found, format!("from {} UTC or earlier", moment(time)))
+        }
+    };
+    found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.at("").shown(), wanted })
+}
+
+/// Parses `2026-12-18 14:55`, the same with seconds, or ISO 8601. No snapshot name has one of these forms.
+pub(crate) fn read_time(text: &str) -> Option<UnixMillis> {
+    ["", "Z", ":00Z"].into_iter().find_map(|rest| timestamp::parse_any(&format!("{}{rest}", text.replace(' ', "T"))))
+}

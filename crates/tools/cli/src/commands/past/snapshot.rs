@@ -1,0 +1,224 @@
+//! The `snapshot` commands: create, list, lock, expire, schedule and delete.
+
+use std::time::Duration;
+
+use http::Method;
+use s3_client::{count, number, printable, size};
+use s3_wire::past::{Snapshot, SnapshotList};
+use s3_wire::timestamp;
+use serde_json::json;
+
+use super::{Parameters, Past, ask, refused, shown_time, snapshots_of};
+use crate::bulk::run::Mode;
+use crate::commands::sites::warn_of_pinned;
+use crate::services::place::Remote;
+use crate::terminal::Consent;
+use crate::{Error, Result};
+
+const LOCK_QUESTION: &str =
+    "A locked snapshot cannot be deleted, and its space cannot be freed, until the lock expires. Lock?";
+
+impl Past {
+    /// Takes a snapshot. Its name defaults to its timestamp.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn take_snapshot(
+        &self,
+        bucket: &str,
+        name: Option<String>,
+        (lock, expire): (Option<Duration>, Option<Duration>),
+        consent: Consent,
+    ) -> Result<()> {
+        let bucket = self.bucket_named(bucket)?;
+        if lock.is_some() {
+            consent.confirm(LOCK_QUESTION)?;
+        }
+        let given = [("name", name), ("lock", lock.map(seconds)), ("expire", expire.map(seconds))];
+        let parameters: Parameters = given.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        self.tell_snapshot(&ask(&bucket, Method::POST, "snapshots", &parameters).await?)
+    }
+
+    /// Lists the snapshots of a bucket, the oldest first.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn list_snapshots(&self, bucket: &str) -> Result<()> {
+        let bucket = self.bucket_named(bucket)?;
+        let SnapshotList { snapshots, .. } =
+            ask(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
+        let width = snapshots.iter().map(|snapshot| snapshot.name.len()).fold("NAME".len(), usize::max);
+        let row = |[name, taken, objects, frees, term]: [&str; 5]| {
+            format!("{:width$}  {taken:19}  {objects:>11}  {frees:>11}  {term}", printable(name))
+        };
+        if !self.output.is_json() {
+            let title = row(["NAME", "TAKEN (UTC)", "OBJECTS", "FREES UP TO", "KEPT"]);
+            let title = if snapshots.is_empty() { format!("{} has no snapshots", bucket.shown()) } else { title };
+            self.output.write(format!("{title}\n").as_bytes())?;
+        }
+        for snapshot in &snapshots {
+            let [objects, frees] =
+                [snapshot.objects.map(number), snapshot.frees.map(size)].map(|text| text.unwrap_or("?".to_owned()));
+            self.output.tell(snapshot, || {
+                row([&snapshot.name, &shown_time(&snapshot.taken), &objects, &frees, &term(snapshot)])
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Locks a snapshot against deletion for `span` from now.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn lock_snapshot(
+        &self,
+        bucket: &str,
+        name: String,
+        span: Duration,
+        consent: Consent,
+    ) -> Result<()> {
+        let bucket = self.bucket_named(bucket)?;
+        consent.confirm(LOCK_QUESTION)?;
+        self.tell_snapshot(&ask(&bucket, Method::POST, "lock", &[("name", name), ("seconds", seconds(span))]).await?)
+    }
+
+    /// Sets a snapshot to expire after `span` from now. `None` removes the expiry.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn expire_snapshot(
+        &self,
+        bucket: &str,
+        name: String,
+        span: Option<Duration>,
+        consent: Consent,
+    ) -> Result<()> {
+        let bucket = self.bucket_named(bucket)?;
+        if span.is_some() {
+            warn_of_pinned(&self.output, &bucket, &[&name]).await;
+            consent.confirm(&format!(
+                "The snapshot {name} of {} will be permanently deleted when it expires. Continue?",
+                bucket.shown()
+            ))?;
+        }
+        let parameters = [("name", name), ("seconds", span.map_or("never".to_owned(), seconds))];
+        self.tell_snapshot(&ask(&bucket, Method::POST, "expiry", &parameters).await?)
+    }
+
+    /// Sets the snapshot schedule of a bucket if `rules` is not empty, and prints the schedule.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn schedule_snapshots(&self, bucket: &str, rules: &[String], consent: Consent) -> Result<()> {
+        let (bucket, rules) = (self.bucket_named(bucket)?, rules.join(" "));
+        let SnapshotList { snapshots, mut schedule, .. } = snapshots_of(&bucket).await?;
+        if !rules.is_empty() && schedule.as_ref() != Some(&rules) {
+            if rules != "off" && snapshots.iter().any(|snapshot| snapshot.kind == "scheduled") {
+                consent.confirm("Scheduled snapshots that the new rules do not keep will be deleted. Continue?")?;
+            }
+            if rules.contains("lock:") {
+                consent.confirm(LOCK_QUESTION)?;
+            }
+            ask::<()>(&bucket, Method::POST, "schedule", &[("rules", rules.clone())]).await?;
+            schedule = Some(rules).filter(|rules| rules != "off");
+        }
+        self.output.tell(&json!({ "bucket": bucket.bucket, "schedule": schedule }), || match &schedule {
+            Some(rules) => format!("{} has the schedule {}", bucket.shown(), printable(rules)),
+            None => format!("{} has no schedule", bucket.shown()),
+        })
+    }
+
+    /// Deletes the snapshots with these names, and the unlocked snapshots of at least this age.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails.
+    pub(crate) async fn delete_snapshots(
+        &self,
+        bucket: &str,
+        (names, age): (&[String], Option<Duration>),
+        mode: Mode,
+        consent: Consent,
+    ) -> Result<()> {
+        let bucket = self.bucket_named(bucket)?;
+        let SnapshotList { mut snapshots, .. } =
+            ask(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
+        if let Some(name) = names.iter().find(|name| !snapshots.iter().any(|snapshot| snapshot.name == **name)) {
+            return Err(Error::NoSnapshot { bucket: bucket.shown(), wanted: name.clone() });
+        }
+        let now = self.env.clock.now();
+        let is_old = |snapshot: &Snapshot| {
+            let since =
+                timestamp::parse_any(&snapshot.taken).map(|taken| Duration::from_millis(now.0.saturating_sub(taken.0)));
+            age.is_some() && age <= since && snapshot.locked_until.is_none()
+        };
+        snapshots.retain(|snapshot| names.contains(&snapshot.name) || is_old(snapshot));
+        warn_of_pinned(&self.output, &bucket, &Vec::from_iter(snapshots.iter().map(|it| it.name.as_str()))).await;
+        if snapshots.is_empty() {
+            self.output.notice("no unlocked snapshot is that old");
+        } else if mode == Mode::Act {
+            consent.confirm(&format!(
+                "Permanently delete {} of {}?",
+                count(snapshots.len() as u64, "snapshot"),
+                bucket.shown()
+            ))?;
+        }
+        self.delete_each(&bucket, &snapshots, mode).await
+    }
+
+    async fn delete_each(&self, bucket: &Remote, snapshots: &[Snapshot], mode: Mode) -> Result<()> {
+        let mut gone = Vec::new();
+        let (status, verb) = if mode == Mode::Act { ("success", "deleted") } else { ("would", "would delete") };
+        for listed in snapshots {
+            let snapshot = bucket.with_bucket(&listed.bucket);
+            if mode == Mode::Act
+                && let Err(error) = snapshot.service.delete_bucket(&snapshot.bucket).await
+            {
+                self.output.fail(&refused(&snapshot, error));
+                continue;
+            }
+            let event = json!({ "status": status, "action": "delete", "bucket": snapshot.bucket });
+            self.output.tell(&event, || format!("{verb} {}", printable(&snapshot.shown())))?;
+            gone.push(listed);
+        }
+        let frees = match gone[..] {
+            [one] => one.frees.or(one.holds),
+            _ => gone.iter().map(|snapshot| snapshot.holds).sum(),
+        };
+        if let Some(bytes @ 1..) = frees.filter(|_| !self.output.is_json()) {
+            let will = if mode == Mode::Act { "will" } else { "would" };
+            let when = "within minutes, or within a day on a large cluster; run `stonecrop reclaim` to start garbage \
+                 collection now";
+            self.output.write(format!("up to {} {will} be freed {when}\n", size(bytes)).as_bytes())?;
+        }
+        Ok(())
+    }
+
+    fn tell_snapshot(&self, snapshot: &Snapshot) -> Result<()> {
+        let (name, taken) = (printable(&snapshot.bucket), shown_time(&snapshot.taken));
+        self.output.tell(snapshot, || format!("{name}: taken {taken} UTC, kept {}", term(snapshot)))
+    }
+}
+
+fn seconds(span: Duration) -> String {
+    span.as_secs().to_string()
+}
+
+/// Describes how long a snapshot is kept.
+fn term(snapshot: &Snapshot) -> String {
+    let kept = match (&snapshot.expires, snapshot.kind.as_str()) {
+        (Some(expires), _) => format!("until {}", shown_time(expires)),
+        (None, "scheduled") => "by the schedule".to_owned(),
+        (None, "fork-base") => "as long as the fork exists".to_owned(),
+        (None, _) => "until it is deleted".to_owned(),
+    };
+    match &snapshot.locked_until {
+        Some(until) => format!("{kept}, locked until {}", shown_time(until)),
+        None => kept,
+    }
+}

@@ -1,0 +1,277 @@
+//! The `rm` command, and the batched deletion that other commands use.
+
+use s3_client::{Histories, KeyRange, Object, Scope, Undeleted, count};
+use s3_wire::xml::is_writable;
+
+use crate::bulk::pattern::Filter;
+use crate::bulk::run::Mode;
+use crate::commands::locate::Selection;
+use crate::services::place::{Place, Remote};
+use crate::{Error, Result, Shell};
+
+/// The maximum number of keys in one DeleteObjects request.
+const BATCH_SIZE: usize = 1000;
+
+/// The options of a deletion.
+#[derive(Clone, Debug)]
+pub(crate) struct RemoveOptions {
+    /// Whether all keys below a name are deleted.
+    pub(crate) is_recursive: bool,
+    /// Whether a recursive deletion includes the object that has exactly this name, as in `mc`.
+    pub(crate) includes_named_object: bool,
+    /// Whether all versions are deleted permanently. Otherwise a versioned bucket only adds delete markers.
+    pub(crate) with_versions: bool,
+    /// Whether a whole bucket may be emptied.
+    pub(crate) is_forced: bool,
+    /// Whether this is a dry run.
+    pub(crate) mode: Mode,
+    /// Selects the objects in a recursive deletion.
+    pub(crate) filter: Filter,
+}
+
+impl RemoveOptions {
+    /// Returns whether the listing of `start` has nothing to delete from `key` on. A key sorts before its extensions.
+    fn ends_before(&self, start: &Remote, key: &str) -> bool {
+        !self.is_recursive && key != start.key
+    }
+
+    /// Returns whether a key in the listing of `start` is to be deleted.
+    fn selects(&self, start: &Remote, key: &str) -> bool {
+        let name = key.strip_prefix(&start.key).unwrap_or(key);
+        if self.is_recursive {
+            self.filter.has(name)
+        } else {
+            name.is_empty() && self.filter.has(key.rsplit('/').next().unwrap_or(key))
+        }
+    }
+}
+
+/// Deletes objects of one bucket in batches.
+pub(crate) struct Deleter<'a> {
+    shell: &'a Shell,
+    bucket: Remote,
+    mode: Mode,
+    batch: Vec<(String, Option<String>)>,
+    deleted: u64,
+}
+
+impl<'a> Deleter<'a> {
+    pub(crate) fn new(shell: &'a Shell, bucket: Remote, mode: Mode) -> Self {
+        Self { shell, bucket, mode, batch: Vec::new(), deleted: 0 }
+    }
+
+    /// Adds an object or a version to the batch, and sends the batch if it is full.
+    pub(crate) async fn delete(&mut self, key: String, version: Option<String>) -> Result<()> {
+        self.batch.push((key, version));
+        if self.batch.len() == BATCH_SIZE { self.send().await } else { Ok(()) }
+    }
+
+    /// Sends the last batch, and returns the total number of deletions.
+    pub(crate) async fn finish(mut self) -> Result<u64> {
+        self.send().await?;
+        Ok(self.deleted)
+    }
+
+    async fn send(&mut self) -> Result<()> {
+        let batch = std::mem::take(&mut self.batch);
+        if self.mode == Mode::DryRun {
+            self.deleted += batch.len() as u64;
+            batch.iter().for_each(|(key, _)| self.shell.tell_deletion("would", &self.bucket.shown_key(key)));
+            return Ok(());
+        }
+        // A key that XML cannot represent is deleted by a separate request, which has the key in its path.
+        let (listed, single): (Vec<_>, Vec<_>) = batch.into_iter().partition(|(key, _)| key.chars().all(is_writable));
+        let mut left = Vec::new();
+        if !listed.is_empty() {
+            let Remote { service, bucket, .. } = &self.bucket;
+            left = service.delete_all(bucket, &listed).await.map_err(self.bucket.error())?;
+        }
+        for Undeleted { key, message } in &left {
+            self.shell.output.fail(&Error::Undeleted { name: self.bucket.shown_key(key), message: message.clone() });
+        }
+        for (key, _) in &listed {
+            // Each error in the response corresponds to one version of its key.
+            match left.iter().position(|undeleted| undeleted.key == *key) {
+                Some(at) => drop(left.swap_remove(at)),
+                None => self.tell(key),
+            }
+        }
+        for (key, version) in single {
+            let object = self.bucket.at(&key);
+            let name = s3_client::ObjectName { version: version.as_deref(), ..object.name() };
+            match object.service.delete(name).await {
+                Ok(()) => self.tell(&key),
+                Err(error) => self.shell.output.fail(&object.error()(error)),
+            }
+        }
+        Ok(())
+    }
+
+    fn tell(&mut self, key: &str) {
+        self.deleted += 1;
+        if self.shell.output.is_json() || self.shell.is_verbose {
+            self.shell.tell_deletion("success", &self.bucket.shown_key(key));
+        }
+    }
+}
+
+impl Shell {
+    /// Deletes objects.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the arguments are invalid or a request fails. Objects that cannot be deleted are reported, and the
+    /// command continues.
+    pub(crate) async fn remove(&self, targets: &[String], options: &RemoveOptions) -> Result<()> {
+        if !options.is_recursive && !options.filter.is_empty() {
+            return Err(Error::Usage("--include and --exclude require --recursive"));
+        }
+        let parse = |text: &String| Remote::parse(&self.services, text)?.in_bucket();
+        let targets = targets.iter().map(parse).collect::<Result<Vec<_>>>()?;
+        for target in &targets {
+            let is_folder = target.is_folder();
+            if is_folder && !options.is_recursive {
+                return Err(Error::Usage("deleting a folder or the contents of a bucket requires --recursive"));
+            }
+            if target.key.is_empty() && !options.is_forced && options.mode == Mode::Act {
+                return Err(Error::Usage(
+                    "this deletes all objects in the bucket: pass --force to confirm, or --dry-run to preview",
+                ));
+            }
+        }
+        let mut deleted = 0;
+        for target in targets {
+            if options.is_recursive && options.includes_named_object && !target.is_folder() {
+                deleted += self.remove_named(&target, options).await?;
+            }
+            deleted += match (options.is_recursive, options.with_versions) {
+                (false, false) => self.remove_one(target, options.mode).await?,
+                (true, false) => self.remove_all(&target, options).await?,
+                (_, true) => self.erase(&target, options).await?,
+            };
+        }
+        if !self.output.is_json() {
+            self.output.tell(&(), || match options.mode {
+                Mode::Act => format!("deleted {}", count(deleted, "object")),
+                Mode::DryRun => format!("nothing was changed: {} to delete", count(deleted, "object")),
+            })?;
+        }
+        Ok(())
+    }
+
+    async fn remove_one(&self, target: Remote, mode: Mode) -> Result<u64> {
+        // S3 reports success when a missing key is deleted, which would hide a typing mistake.
+        target.service.head_explained(target.name()).await.map_err(target.error())?;
+        let mut deleter = Deleter::new(self, target.clone(), mode);
+        deleter.delete(target.key, None).await?;
+        deleter.finish().await
+    }
+
+    /// Deletes the object that has the name of the folder `target`, if there is one.
+    async fn remove_named(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
+        let deleted = self.remove_all(target, &RemoveOptions { is_recursive: false, ..options.clone() }).await;
+        // A policy for `home/alice/*` permits no listing of `home/alice`.
+        let is_denied = matches!(&deleted, Err(Error::Service { source, .. }) if source.has_code(&["AccessDenied"]));
+        if is_denied && target.service.head(target.name()).await.is_err() { Ok(0) } else { deleted }
+    }
+
+    /// Deletes all versions, and warns if their data remains elsewhere.
+    async fn erase(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
+        let failures = self.failures();
+        let deleted = self.remove_all(target, options).await?;
+        if !options.is_recursive && deleted == 0 && self.failures() == failures {
+            let message = "no such object; deleting a folder requires --recursive".to_owned();
+            self.fail(&Error::Refused { place: target.shown(), message });
+        }
+        if options.mode == Mode::Act && options.is_recursive {
+            let folder = target.as_folder();
+            self.warn_of_remains(&folder, Selection::Folder(&folder.key, &options.filter)).await;
+        } else if options.mode == Mode::Act {
+            self.warn_of_remains(target, Selection::Key(&target.key)).await;
+        }
+        Ok(deleted)
+    }
+
+    /// Deletes the objects below `target`, or only that object if the deletion is not recursive.
+    ///
+    /// The delete markers of a key are deleted last, and only if no other version remains. Otherwise a deleted object
+    /// would reappear when a version is locked or the command is killed.
+    pub(crate) async fn remove_all(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
+        let start = if options.is_recursive { target.as_folder() } else { target.clone() };
+        let mut deleter = Deleter::new(self, start.clone(), options.mode);
+        let (mut next, mut has_markers) = (None, false);
+        loop {
+            let scope = Scope { prefix: &start.key, is_folded: false };
+            let page = if options.with_versions {
+                start.service.list_versions(&start.bucket, scope, next.as_ref()).await
+            } else {
+                start.service.list(&start.bucket, scope, next.as_ref()).await
+            };
+            let page = page.map_err(start.error())?;
+            let is_past = page.objects.last().is_some_and(|object| options.ends_before(&start, &object.key));
+            for object in page.objects.into_iter().filter(|object| options.selects(&start, &object.key)) {
+                if object.is_marker() && options.mode == Mode::Act {
+                    has_markers = true;
+                } else {
+                    deleter.delete(object.key, object.version.map(|version| version.id)).await?;
+                }
+            }
+            next = page.next;
+            if next.is_none() || is_past {
+                break;
+            }
+        }
+        if has_markers {
+            deleter.send().await?;
+            delete_lone_markers(&mut deleter, &start, options).await?;
+        }
+        deleter.finish().await
+    }
+
+    /// Deletes files and objects; returns their number.
+    pub(crate) async fn delete_places(&self, places: Vec<Place>, mode: Mode) -> Result<u64> {
+        let mut deleter: Option<Deleter<'_>> = None;
+        let mut deleted = 0;
+        for place in places {
+            match place {
+                Place::Remote(remote) => {
+                    let is_elsewhere = |deleter: &mut Deleter<'_>| deleter.bucket.bucket != remote.bucket;
+                    if let Some(former) = deleter.take_if(is_elsewhere) {
+                        deleted += former.finish().await?;
+                    }
+                    let deleter = deleter.get_or_insert_with(|| Deleter::new(self, remote.clone(), mode));
+                    deleter.delete(remote.key, None).await?;
+                }
+                Place::Local(path) if mode == Mode::Act => match self.env.files.remove(&path) {
+                    Ok(()) => deleted += 1,
+                    Err(error) => self.output.fail(&Error::file("delete", path)(error)),
+                },
+                Place::Local(path) => {
+                    deleted += 1;
+                    self.tell_deletion("would", &path.to_string_lossy());
+                }
+            }
+        }
+        match deleter {
+            Some(deleter) => Ok(deleted + deleter.finish().await?),
+            None => Ok(deleted),
+        }
+    }
+}
+
+/// Deletes the delete markers of the selected keys that have no other version.
+async fn delete_lone_markers(deleter: &mut Deleter<'_>, start: &Remote, options: &RemoveOptions) -> Result<()> {
+    let range = KeyRange { prefix: start.key.clone(), with_versions: true, ..KeyRange::default() };
+    let mut histories = Histories::new(&start.service, &start.bucket, range);
+    while let Some(history) = histories.next().await.map_err(start.error())? {
+        if options.ends_before(start, &history.key) {
+            break;
+        }
+        if options.selects(start, &history.key) && history.versions.iter().all(Object::is_marker) {
+            for marker in history.versions {
+                deleter.delete(marker.key, marker.version.map(|version| version.id)).await?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,114 @@
+//! The `cat`, `head` and `put` commands, which stream objects to standard output and from standard input.
+
+use std::io::{self, Read, stdin};
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use s3_client::{ObjectName, Verifier};
+
+use crate::bulk::run::{Job, Mode, Run, Target};
+use crate::services::place::{Place, Remote};
+use crate::{Error, Result, Shell};
+
+impl Shell {
+    /// Writes objects to standard output, in order.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid or a request fails. Returns [`Error::Damaged`] after writing the content if it does
+    /// not match its digest.
+    pub(crate) async fn cat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
+        for target in targets {
+            let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
+            let name = ObjectName { version, ..target.name() };
+            let (found, mut download) = target.service.get(name, None, None).await.map_err(target.error())?;
+            let mut verifier = Verifier::of(&target.service, name, &found).await.map_err(target.error())?;
+            while let Some(piece) = download.next().await.map_err(target.error())? {
+                verifier.iter_mut().for_each(|verifier| verifier.add(&piece));
+                self.output.write(&piece)?;
+            }
+            if !verifier.is_none_or(Verifier::matches) {
+                return Err(Error::Damaged { name: target.shown() });
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the first lines of objects to standard output, and stops each download after them.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Shell::cat`].
+    pub(crate) async fn head(&self, targets: &[String], line_count: u64, version: Option<&str>) -> Result<()> {
+        for target in targets {
+            let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
+            let name = ObjectName { version, ..target.name() };
+            let (_, mut download) = target.service.get(name, None, None).await.map_err(target.error())?;
+            let mut left = line_count;
+            while 0 < left
+                && let Some(piece) = download.next().await.map_err(target.error())?
+            {
+                let (lines, seen) = first_lines(&piece, left);
+                self.output.write(lines)?;
+                left -= seen;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a file, or standard input, to an object.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid, the input cannot be read, or a request fails.
+    pub(crate) async fn put(&self, source: Option<&str>, target: &str) -> Result<()> {
+        let target = Remote::parse(&self.services, target)?.in_bucket()?;
+        let run = Run::new(self, Mode::Act);
+        match source.filter(|source| *source != "-") {
+            Some(path) => {
+                let source = Place::Local(PathBuf::from(path));
+                let is_folder = target.key.is_empty() || target.key.ends_with('/');
+                let name = if is_folder { crate::services::place::last_part(&source)? } else { String::new() };
+                let leaf = self.look_at(&source).await?;
+                let target = Target::Object(target.at(format!("{}{name}", target.key)));
+                run.copy(Job::new(source, leaf, target)).await;
+            }
+            None => {
+                let target = target.in_object()?;
+                run.copy_stream(read_input, &target).await?;
+            }
+        }
+        run.finish().await
+    }
+}
+
+/// Returns at most the first `count` lines of `piece`, and the number of newlines in them.
+fn first_lines(piece: &[u8], count: u64) -> (&[u8], u64) {
+    let mut seen = 0;
+    for (at, _) in piece.iter().enumerate().filter(|(_, byte)| **byte == b'\n') {
+        seen += 1;
+        if seen == count {
+            return (&piece[..=at], seen);
+        }
+    }
+    (piece, seen)
+}
+
+/// Reads `size` bytes from standard input, or fewer at its end. Blocks.
+fn read_input(size: u64) -> io::Result<Bytes> {
+    let mut bytes = Vec::new();
+    stdin().lock().take(size).read_to_end(&mut bytes)?;
+    Ok(bytes.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_end_where_they_end() {
+        assert_eq!(first_lines(b"a\nb\nc", 1), (&b"a\n"[..], 1));
+        assert_eq!(first_lines(b"a\nb\nc", 3), (&b"a\nb\nc"[..], 2));
+        assert_eq!(first_lines(b"", 3), (&b""[..], 0));
+    }
+}

@@ -1,0 +1,289 @@
+//! [`Replication`]: the `site`, `replicate` and `digest` commands.
+
+mod replica_warnings;
+mod site_texts;
+
+use std::time::Duration;
+
+use http::Method;
+use replication_client::Peer;
+use replication_wire::protocol::{Hold, Pairing, Receive};
+use replication_wire::settings::Difference;
+use replication_wire::{Digest, Span};
+use s3_client::{count, printable, size};
+use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState};
+use s3_wire::uri::encode;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::commands::alias;
+use crate::commands::past::ask;
+use crate::services::place::Remote;
+use crate::terminal::Consent;
+use crate::terminal::output::Output;
+use crate::{Error, Result, Shell};
+use replica_warnings::before_promotion;
+use site_texts::{conflicts_text, difference_line, status_text};
+
+const LOOK_PERIOD: Duration = Duration::from_millis(500);
+/// The lifetime of the pinned snapshot of a `digest`, in case the command is killed.
+const DIGEST_HOLD_TIME: Duration = Duration::from_secs(24 * 3600);
+
+/// The commands for sites and replication.
+pub(crate) struct Replication<'a>(&'a Shell);
+
+/// The options for replicating a bucket.
+#[derive(Clone, Debug)]
+pub(crate) struct ReplicateOptions {
+    /// The bucket at the site, if it has another name.
+    pub(crate) to: Option<String>,
+    /// Whether objects that are deleted in the source are kept at the site.
+    pub(crate) keeps_deleted: bool,
+    /// Set to take over a bucket that has other objects.
+    pub(crate) overwrite: Option<Consent>,
+    /// Whether writes at the site are also replicated back.
+    pub(crate) is_two_way: bool,
+    /// Whether two-way replication is allowed without versioning.
+    pub(crate) last_writer_wins: bool,
+}
+
+impl Shell {
+    /// Returns the commands for sites and replication.
+    pub(crate) fn replication(&self) -> Replication<'_> {
+        Replication(self)
+    }
+}
+
+impl Replication<'_> {
+    /// Adds a site. Its address may be an alias. Missing credentials are read from the terminal or standard input.
+    pub(crate) async fn add_site(
+        &self,
+        name: String,
+        mut options: SiteOptions,
+        access_key: Option<String>,
+    ) -> Result<()> {
+        let mut keys = None;
+        if !options.url.contains("://") {
+            let usage = Error::Usage("a site address must be http(s)://HOST:PORT or an alias");
+            let (alias, _) = self.0.services.aliases()?.remove(&options.url).ok_or(usage)?;
+            (options.url, options.region) = (alias.url, alias.region.unwrap_or(options.region));
+            keys = alias.keys.filter(|keys| access_key.is_none() && keys.session_token.is_none());
+        }
+        let read =
+            |what| alias::ask(what).map_err(|_| Error::Usage("expected the credentials of the site on standard input"));
+        let (access_key, secret_key) = match keys {
+            Some(keys) => (keys.access_key, keys.secret_key),
+            None => (access_key.map_or_else(|| read("Access key of the site"), Ok)?, read("Secret key of the site")?),
+        };
+        let body = serde_json::to_vec(&NewSite { name, access_key, secret_key, options })
+            .expect("plain values always serialize");
+        self.tell_site(&self.ask_sites(Method::POST, "", body).await?)
+    }
+
+    /// Lists the sites with their current status.
+    pub(crate) async fn list_sites(&self) -> Result<()> {
+        self.ask_sites::<Vec<_>>(Method::GET, "", Vec::new()).await?.iter().try_for_each(|site| self.tell_site(site))
+    }
+
+    /// Removes a site.
+    pub(crate) async fn remove_site(&self, name: &str) -> Result<()> {
+        self.ask_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
+        self.0.output.tell(&json!({ "status": "success", "site": name }), || {
+            format!(
+                "removed the site {name}. The site keeps its buckets and any replicated identities, including their \
+                 access keys"
+            )
+        })
+    }
+
+    /// Starts replicating a bucket to a site.
+    pub(crate) async fn start(&self, bucket: &str, site: &str, options: ReplicateOptions) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        let (name, to) = (&bucket.bucket, options.to.unwrap_or_else(|| bucket.bucket.clone()));
+        let mut parameters = vec![("site", site.to_owned()), ("to", to.clone())];
+        let flags = [
+            ("keep-deleted", options.keeps_deleted),
+            ("two-way", options.is_two_way),
+            ("last-writer-wins", options.last_writer_wins),
+        ];
+        parameters.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| (flag, String::new())));
+        let mut kept = Vec::<String>::new();
+        if let Some(consent) = options.overwrite {
+            parameters.push(("overwrite", String::new()));
+            kept = ask(&bucket, Method::GET, "replication", &parameters).await.unwrap_or_else(|error| {
+                vec![format!("the settings of {site}/{to} could not be compared, and may remain unchanged: {error}")]
+            });
+            kept.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
+            consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
+        }
+        ask::<()>(&bucket, Method::POST, "replication", &parameters).await?;
+        let result = json!({ "status": "success", "bucket": name, "site": site, "to": to, "warnings": kept });
+        self.0.output.tell(&result, || {
+            let way = if options.is_two_way { "to and from" } else { "to" };
+            format!("{name} is being replicated {way} {site}/{to}: stonecrop replicate status {name}")
+        })
+    }
+
+    /// Stops replicating a bucket to a site.
+    pub(crate) async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        ask::<()>(&bucket, Method::POST, "replication", &[("site", site.to_owned()), ("stop", String::new())]).await?;
+        self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
+            format!("{} is no longer replicated to {site}, which keeps its data", bucket.bucket)
+        })
+    }
+
+    /// Makes a replica writable, applies the settings of its source, and lists those that differ.
+    pub(crate) async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        let peer = peer_of(&bucket);
+        let binding = peer.describe().await.map_err(refused(&bucket))?.binding;
+        let warnings = match binding {
+            Some(binding) => before_promotion(&bucket, &peer, binding).await,
+            None => Vec::new(),
+        };
+        warnings.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
+        let planned = peer.compare_settings().await.map_err(refused(&bucket))?;
+        let mut differences = Vec::new();
+        // An ordinary bucket still has pending settings if an earlier promotion or restore has not applied them.
+        if binding.is_some()
+            || planned.as_ref().is_some_and(|planned| planned.stamp.is_some() || !planned.differences.is_empty())
+        {
+            for difference in planned.iter().flat_map(|it| &it.differences).filter(|_| consent != Consent::Given) {
+                self.0.output.notice(&difference_line(difference, "will be applied"));
+            }
+            consent.confirm(&format!("Make {} writable and stop replication from its source?", bucket.shown()))?;
+            if planned.is_some() {
+                differences = peer.promote_with_settings().await.map_err(refused(&bucket))?.differences;
+            } else {
+                peer.order(&Receive::Promote).await.map_err(refused(&bucket))?;
+                let note =
+                    "the cluster runs an older release, which does not receive the settings of a source".to_owned();
+                differences.push(Difference { setting: "all settings".to_owned(), is_pending: false, note });
+            }
+        }
+        let entry = |it: &Difference| json!({ "setting": it.setting, "applied": it.is_pending, "note": it.note });
+        let settings: Vec<_> = differences.iter().map(entry).collect();
+        let result =
+            json!({ "status": "success", "bucket": bucket.bucket, "settings": settings, "warnings": warnings });
+        self.0.output.tell(&result, || {
+            let lines = differences.iter().map(|difference| format!("\n  {}", difference_line(difference, "applied")));
+            format!("{} is now an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
+        })
+    }
+
+    /// Waits until no target is behind or failing, or until the timeout `patience` expires, and prints the status.
+    /// Returns whether there are targets and all of them are up to date.
+    pub(crate) async fn status(&self, bucket: &str, patience: Duration) -> Result<bool> {
+        let (bucket, clock) = (self.0.past().bucket_named(bucket)?, &self.0.env.clock);
+        let deadline = clock.monotonic().saturating_add(patience);
+        loop {
+            let status: ReplicationStatus = ask(&bucket, Method::GET, "replication", &[]).await?;
+            let mut states = status.targets.iter().map(|target| target.state);
+            let is_busy = states.clone().any(|state| matches!(state, TargetState::Behind | TargetState::Failing));
+            if !is_busy || deadline <= clock.monotonic() {
+                self.0.output.tell(&status, || status_text(&bucket.bucket, &status))?;
+                let is_whole = states.all(|state| matches!(state, TargetState::Proven | TargetState::Compared));
+                return Ok(is_whole && !status.targets.is_empty());
+            }
+            clock.sleep(LOOK_PERIOD).await;
+        }
+    }
+
+    /// Lists the writes that lost a conflict in two-way replication.
+    pub(crate) async fn conflicts(&self, bucket: &str) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        let list: ConflictList = ask(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
+        self.0.output.tell(&list, || conflicts_text(&list))
+    }
+
+    /// Prints the digest of a bucket or a snapshot.
+    pub(crate) async fn digest(&self, bucket: &str) -> Result<()> {
+        let bucket = self.0.past().bucket_named(bucket)?;
+        let digest = self.digest_of(peer_of(&bucket)).await.map_err(refused(&bucket))?;
+        let text = || format!("{}  {}  {}", digest.digest, bucket.bucket, contents(&digest));
+        self.0.output.tell(&digest, text)
+    }
+
+    async fn digest_of(&self, peer: Peer) -> replication_client::Result<Digest> {
+        let all_of = |snapshot| Span { to: Some(snapshot), ..Span::default() };
+        if let Some((bucket, snapshot)) = peer.bucket.rsplit_once("--at-") {
+            return Ok(Peer { bucket: bucket.to_owned(), ..peer.clone() }
+                .sum(all_of(snapshot.to_owned()))
+                .await?
+                .digest());
+        }
+        // A digest takes several requests. A pinned snapshot gives all of them the same state.
+        let hold = Hold::new((self.0.env.random_u128() >> 64) as u64, 0);
+        peer.hold(hold, DIGEST_HOLD_TIME).await?;
+        let sum = peer.sum(all_of(hold.name())).await;
+        peer.release(hold.holder, None).await?;
+        Ok(sum?.digest())
+    }
+
+    async fn ask_sites<T: DeserializeOwned>(&self, method: Method, more: &str, body: Vec<u8>) -> Result<T> {
+        let service = Remote::parse(&self.0.services, "s3://")?;
+        let answer = service.service.administer(method, &format!("/?stonecrop-sites{more}"), body).await;
+        let answer = answer.map_err(service.error())?;
+        serde_json::from_slice(if answer.is_empty() { b"null" } else { &answer }).map_err(|_| Error::Refused {
+            place: service.service.endpoint().to_string(),
+            message: "this service does not support site replication".to_owned(),
+        })
+    }
+
+    fn tell_site(&self, site: &SiteEntry) -> Result<()> {
+        let SiteEntry { name, options, error, warning } = site;
+        warning.iter().for_each(|warning| self.0.output.notice(&format!("warning: {}", printable(warning))));
+        self.0.output.tell(site, || {
+            let kind = if options.plain { "plain S3: current objects only" } else { "Stonecrop" };
+            let mut text = format!("{name}  {}  {kind}, every {} s", options.url, options.every_seconds);
+            for limit in &options.limits {
+                let time = |minute: u16| format!("{:02}:{:02}", minute / 60, minute % 60);
+                let hours = limit.minutes.map(|(from, until)| format!(" {}-{} UTC", time(from), time(until)));
+                text.push_str(&format!(", {}/s{}", size(limit.rate), hours.unwrap_or_default()));
+            }
+            text.push_str(if options.identities && error.is_none() { ", has all identities" } else { "" });
+            printable(&text).into_owned()
+        })?;
+        error.iter().for_each(|error| self.0.fail(&Error::Refused { place: name.clone(), message: error.clone() }));
+        Ok(())
+    }
+}
+
+/// Warns if any of these snapshots of `bucket` is the base of a two-way replication.
+pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: &[&str]) {
+    if !snapshots.iter().any(|name| Hold::is_name(name)) {
+        return;
+    }
+    // If the pairing cannot be queried, every pinned snapshot causes a warning.
+    let pairing = peer_of(bucket).pairing().await.ok();
+    let is_base = |name: &str| match &pairing {
+        Some(Pairing { description, is_paired, .. }) => {
+            *is_paired && description.binding.is_some_and(|binding| Hold::tag_of(binding.holder(), name).is_some())
+        }
+        None => Hold::is_name(name),
+    };
+    let replication = if pairing.is_some() { "the two-way replication" } else { "any two-way replication" };
+    for name in snapshots.iter().filter(|name| is_base(name)) {
+        output.notice(&format!(
+            "warning: {replication} of {} uses the snapshot {name} to detect changes. Without it, objects that only \
+             one site has deleted so far will reappear. Stop writing and wait for `stonecrop replicate status` to \
+             succeed first",
+            bucket.shown()
+        ));
+    }
+}
+
+/// Formats the numbers of versions and bytes that a digest covers.
+pub(crate) fn contents(Digest { versions, bytes, skipped, .. }: &Digest) -> String {
+    let without = (0 < *skipped).then(|| format!(", excluding {} encrypted with SSE-C", count(*skipped, "version")));
+    format!("{}, {}{}", count(*versions, "version"), size(*bytes), without.unwrap_or_default())
+}
+
+fn peer_of(bucket: &Remote) -> Peer {
+    Peer { service: bucket.service.clone(), bucket: bucket.bucket.clone() }
+}
+
+fn refused(bucket: &Remote) -> impl FnOnce(replication_client::Error) -> Error {
+    move |error| Error::Refused { place: bucket.shown(), message: error.to_string() }
+}

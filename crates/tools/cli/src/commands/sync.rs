@@ -1,0 +1,238 @@
+//! The `sync` and `mirror` commands. They copy new and changed files, and can delete files that the source lacks.
+
+use std::time::Duration;
+
+use env::UserFiles;
+
+use crate::bulk::compare::{Comparison, Pair};
+use crate::bulk::content::compare_content;
+use crate::bulk::freshness::{self, Freshness, compare_and_unmark, is_current};
+use crate::bulk::overlap::{NESTED, have_nested_names, probe_same_bucket};
+use crate::bulk::pattern::Filter;
+use crate::bulk::run::{Job, Mode, Run, Twin};
+use crate::bulk::tree::{Leaf, Leaves, is_behind_link};
+use crate::commands::copy::{Targets, inside};
+use crate::services::place::{Place, Remote};
+use crate::transfer::needs_service;
+use crate::{Error, Result, Shell};
+
+/// In watch mode, the interval is at least this many times the duration of the last pass.
+const WATCH_SHARE: u32 = 10;
+
+/// How files that differ between the source and the target are handled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Existing {
+    /// Replace them.
+    Overwrite,
+    /// Keep them, and report each as a failure.
+    Keep,
+}
+
+/// Limits on the deletion of files that only the target has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DeletionLimits {
+    /// Whether a source without files may empty the target. A mistyped prefix and an unmounted disk look like that.
+    pub(crate) allows_empty_source: bool,
+    /// The maximum number of deletions. If there are more, nothing is deleted.
+    pub(crate) count_max: Option<u64>,
+}
+
+/// The options of `sync` and `mirror`.
+#[derive(Clone, Debug)]
+pub(crate) struct SyncOptions {
+    /// The limits on deletions. `None` keeps the files that only the target has.
+    pub(crate) deletes: Option<DeletionLimits>,
+    /// How files that differ are handled.
+    pub(crate) existing: Existing,
+    /// Whether files of equal size are compared by content instead of modification time.
+    pub(crate) by_content: bool,
+    /// Whether this is a dry run.
+    pub(crate) mode: Mode,
+    /// Selects the files. Other files are neither copied nor deleted.
+    pub(crate) filter: Filter,
+    /// The interval between passes. `None` runs one pass.
+    pub(crate) watch: Option<Duration>,
+}
+
+impl Shell {
+    /// Synchronizes the folder `target` with the folder `source`, or all buckets of two services. With `watch`, it runs
+    /// until it is stopped.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the arguments are invalid or a whole folder cannot be listed. Failures of single files are reported,
+    /// and the command continues.
+    pub(crate) async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
+        let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
+        needs_service(&source, &target)?;
+        refuse_nested(&source, &target, options).await?;
+        let Some(pause) = options.watch else { return self.sync_once(&source, &target, options).await };
+        loop {
+            let begun = self.env.clock.monotonic();
+            match self.sync_once(&source, &target, options).await {
+                // The outage may be temporary.
+                Err(error @ Error::Service { .. }) => self.output.fail(&error),
+                done => done?,
+            }
+            let taken = self.env.clock.monotonic() - begun;
+            self.env.clock.sleep(pause.max(taken * WATCH_SHARE)).await;
+        }
+    }
+
+    async fn sync_once(&self, source: &Place, target: &Place, options: &SyncOptions) -> Result<()> {
+        let run = Run::new(self, options.mode);
+        let run = if options.watch.is_some() { run.repeated() } else { run };
+        let synced = match (source, target) {
+            (Place::Remote(from), Place::Remote(to)) if from.bucket.is_empty() && to.bucket.is_empty() => {
+                self.sync_buckets(&run, from, to, options).await
+            }
+            _ => match (bucket_or_folder(source.clone()), bucket_or_folder(target.clone())) {
+                (Ok(source), Ok(target)) => {
+                    let is_missing =
+                        matches!(&target, Place::Local(path) if !self.env.files.exists(path).unwrap_or(true));
+                    let there = (!is_missing).then(|| Leaves::of(&self.env, &target));
+                    self.sync_folder(&run, &source, &target, there, options).await
+                }
+                (Err(error), _) | (_, Err(error)) => Err(error),
+            },
+        };
+        if let Some(limit) = options.deletes.and_then(|limits| limits.count_max).filter(|_| synced.is_ok()) {
+            run.limit_deletions(limit);
+        }
+        match synced {
+            Ok(()) => run.finish().await,
+            Err(error) => run.abandon(error).await,
+        }
+    }
+
+    /// Synchronizes all buckets of a service, and creates the missing ones.
+    async fn sync_buckets(&self, run: &Run, source: &Remote, target: &Remote, options: &SyncOptions) -> Result<()> {
+        for bucket in source.service.buckets().await.map_err(source.error())? {
+            let [source, target] = [source, target].map(|service| service.with_bucket(&bucket.name));
+            let is_there = target.service.has_bucket(&bucket.name).await.map_err(target.error())?;
+            if !is_there && options.mode == Mode::Act {
+                let made = target.service.create_bucket(&bucket.name, http::HeaderMap::new()).await;
+                made.map_err(target.error())?;
+            }
+            let target = Place::Remote(target);
+            let there = is_there.then(|| Leaves::of(&self.env, &target));
+            self.sync_folder(run, &Place::Remote(source), &target, there, options).await?;
+        }
+        Ok(())
+    }
+
+    /// Synchronizes one folder. `there` is the listing of `target`, or `None` if the target does not exist yet.
+    async fn sync_folder(
+        &self,
+        run: &Run,
+        source: &Place,
+        target: &Place,
+        there: Option<Leaves>,
+        options: &SyncOptions,
+    ) -> Result<()> {
+        check_readable(source)?;
+        let targets = Targets::new(self, target);
+        let mut comparison = Comparison::new(Some(Leaves::of(&self.env, source)), there);
+        let (mut unwanted, mut is_complete, mut is_source_empty) = (Vec::new(), true, true);
+        let mut linked = 0;
+        while let Some(pair) = comparison.next().await {
+            if let Ok(Pair::First(leaf) | Pair::Both(leaf, _)) = &pair {
+                is_source_empty &= !options.filter.has(&leaf.name) || leaf.name.ends_with('/');
+            }
+            match pair {
+                Err(error) if error.is_of_one_file() => {
+                    self.output.fail(&error);
+                    is_complete = false;
+                }
+                Err(error) => return Err(error),
+                Ok(pair) if !options.filter.has(&pair.leaf().name) => {}
+                Ok(Pair::Second(_)) if options.deletes.is_none() => {}
+                Ok(Pair::Second(leaf)) if is_behind_link(&self.env, target, &leaf.name) => linked += 1,
+                Ok(Pair::Second(leaf)) => unwanted.push(inside(target, &leaf.name)),
+                Ok(Pair::First(leaf)) if targets.has_no_use_for(&leaf) => {}
+                Ok(Pair::First(leaf)) => {
+                    let to = targets.at(&leaf.name);
+                    run.copy(Job::new(inside(source, &leaf.name), leaf, to)).await;
+                }
+                Ok(Pair::Both(leaf, there)) => {
+                    let to = targets.at(&leaf.name);
+                    let twin = inside(target, &leaf.name);
+                    let job = Job::new(inside(source, &leaf.name), leaf, to);
+                    self.replace(run, job, twin, &there, options).await;
+                }
+            }
+        }
+        let Some(limits) = options.deletes else { return Ok(()) };
+        if options.watch.is_none() {
+            self.tell_linked(linked);
+        }
+        if !is_complete {
+            // An unreadable source file would look like a deleted one.
+            self.output.notice("nothing is deleted, because part of the source could not be read");
+        } else if is_source_empty && !unwanted.is_empty() && !limits.allows_empty_source {
+            self.output.fail(&Error::EmptySource { name: source.shown(), files: unwanted.len() as u64 });
+        } else {
+            run.delete_later(unwanted);
+        }
+        Ok(())
+    }
+
+    /// Copies a file if it differs from the existing target `twin`. `there` is the listed metadata of that target.
+    async fn replace(&self, run: &Run, job: Job, twin: Place, there: &Leaf, options: &SyncOptions) {
+        let may_replace = options.existing == Existing::Overwrite;
+        let freshness = match job.leaf.size == there.size {
+            false => Freshness::Stale,
+            true if options.by_content => Freshness::Ambiguous,
+            true => freshness::by_dates(&job.leaf, there),
+        };
+        let is_same = match freshness {
+            Freshness::Current => true,
+            Freshness::Stale => false,
+            // The job compares the content, so that comparisons run concurrently.
+            Freshness::Ambiguous | Freshness::Presumed if may_replace && options.mode == Mode::Act => {
+                let twin = Twin { place: twin, is_presumed_same: freshness == Freshness::Presumed };
+                return run.copy(Job { twin: Some(twin), ..job }).await;
+            }
+            Freshness::Ambiguous | Freshness::Presumed => {
+                let compared = match options.mode {
+                    Mode::DryRun => compare_content(self, &job.source, &twin).await,
+                    Mode::Act => compare_and_unmark(self, &job.source, &twin).await,
+                };
+                // Without comparable digests, an ambiguous file is copied if that is allowed. Its timestamp alone does
+                // not prove a difference.
+                is_current(&compared)
+                    .unwrap_or(freshness == Freshness::Presumed || (!may_replace && !options.by_content))
+            }
+        };
+        match (is_same, may_replace) {
+            (true, _) => run.keep(),
+            (false, true) => run.copy(job).await,
+            (false, false) => self.output.fail(&Error::Exists { name: twin.shown() }),
+        }
+    }
+}
+
+async fn refuse_nested(source: &Place, target: &Place, options: &SyncOptions) -> Result<()> {
+    let (Place::Remote(source), Place::Remote(target)) = (source, target) else { return Ok(()) };
+    // A folder that is compared with itself has nothing to delete.
+    let could_delete_source =
+        options.deletes.is_some() && options.mode == Mode::Act && source.as_folder().key != target.as_folder().key;
+    let is_nested = have_nested_names(source, target)
+        && (source.service.is_same(&target.service)
+            || (could_delete_source && probe_same_bucket(source, target).await?));
+    if is_nested { Err(NESTED) } else { Ok(()) }
+}
+
+/// Fails if a local folder is unreadable, so that it is not mistaken for an empty one.
+pub(crate) fn check_readable(place: &Place) -> Result<()> {
+    let Place::Local(path) = place else { return Ok(()) };
+    UserFiles.entries(path).map(drop).map_err(Error::file("read", path))
+}
+
+/// Returns `place` if it is a local path or includes a bucket.
+pub(crate) fn bucket_or_folder(place: Place) -> Result<Place> {
+    match place {
+        Place::Remote(remote) => remote.in_bucket().map(Place::Remote),
+        local => Ok(local),
+    }
+}

@@ -1,0 +1,43 @@
+//! [`Consent`]: confirmation prompts.
+
+use std::io::{IsTerminal, Write, stderr, stdin};
+
+use s3_client::printable;
+
+use crate::{Error, Result};
+
+/// Whether a destructive command prompts for confirmation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Consent {
+    /// Always prompt.
+    Ask,
+    /// Prompt only on a terminal, because existing scripts run the command without `--yes`.
+    AskOnTerminal,
+    /// Proceed without a prompt.
+    Given,
+}
+
+impl Consent {
+    /// Prompts with `question` if confirmation is required, and succeeds only if the user agrees.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Declined`], or [`Error::Usage`] if the question needs a terminal and there is none.
+    pub(crate) fn confirm(self, question: &str) -> Result<()> {
+        if self == Self::Given || self == Self::AskOnTerminal && !stdin().is_terminal() {
+            return Ok(());
+        }
+        if !stdin().is_terminal() {
+            return Err(Error::Usage("cannot prompt for confirmation without a terminal: pass --yes"));
+        }
+        write!(stderr(), "{} [y/N] ", printable(question)).map_err(Error::Pipe)?;
+        let mut answer = String::new();
+        stdin().read_line(&mut answer).map_err(Error::Pipe)?;
+        if matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes") { Ok(()) } else { Err(Error::Declined) }
+    }
+}
+
+/// Prompts with `question` if standard input is a terminal. Returns `false` if the user does not agree.
+pub fn confirm(question: &str) -> bool {
+    Consent::AskOnTerminal.confirm(question).is_ok()
+}

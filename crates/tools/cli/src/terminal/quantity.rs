@@ -1,0 +1,68 @@
+//! Formats sizes, rates, dates and durations for display.
+
+use admin_wire::work::Tally;
+use time::OffsetDateTime;
+
+/// Formats a size with one decimal, such as `1.5 GiB`.
+pub(crate) fn bytes(count: u64) -> String {
+    const UNITS: [&str; 6] = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB"];
+    let mut unit = 0;
+    #[expect(clippy::cast_precision_loss, reason = "three digits are printed")]
+    let mut value = count as f64;
+    while 1000.0 <= value && unit + 1 < UNITS.len() {
+        value /= 1024.0;
+        unit += 1;
+    }
+    if unit == 0 { format!("{count} bytes") } else { format!("{value:.1} {}", UNITS[unit]) }
+}
+
+/// Formats a timestamp in milliseconds since 1970 as a UTC date, such as `2026-12-23`. Empty if it is out of range.
+pub(crate) fn day(millis: u64) -> String {
+    let seconds = i64::try_from(millis / 1000).unwrap_or(i64::MAX);
+    OffsetDateTime::from_unix_timestamp(seconds).map_or_else(|_| String::new(), |moment| moment.date().to_string())
+}
+
+/// Formats a duration in its two largest units, such as `3 h 20 min`.
+pub fn span(seconds: u64) -> String {
+    let (days, hours, minutes) = (seconds / 86400, seconds / 3600 % 24, seconds / 60 % 60);
+    match (days, hours, minutes) {
+        (0, 0, 0) => format!("{seconds} s"),
+        (0, 0, minutes) => format!("{minutes} min {} s", seconds % 60),
+        (0, hours, minutes) => format!("{hours} h {minutes} min"),
+        (days, hours, _) => format!("{days} d {hours} h"),
+    }
+}
+
+/// Formats a size and a shard count, such as `3.0 MiB (12 shards)`.
+pub(crate) fn tally(tally: Tally) -> String {
+    format!("{} ({})", bytes(tally.bytes), s3_client::count(tally.shards, "shard"))
+}
+
+/// Formats a rate, such as `at 9.0 MiB/s`.
+pub(crate) fn pace(rate: Option<u64>) -> String {
+    let idle = || "no progress in the last 30 s".to_owned();
+    rate.map_or_else(idle, |rate| format!("at {}/s", bytes(rate)))
+}
+
+/// Formats the estimated remaining time, such as `about 3 min 2 s`.
+pub(crate) fn time_left(seconds: Option<u64>) -> String {
+    seconds.map_or("unknown".to_owned(), |seconds| format!("about {}", span(seconds)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantities_are_short() {
+        let sizes = [(0, "0 bytes"), (999, "999 bytes"), (1000, "1.0 KiB"), (1536, "1.5 KiB"), (5 << 40, "5.0 TiB")];
+        for (count, expected) in sizes {
+            assert_eq!(bytes(count), expected);
+        }
+        let spans = [(0, "0 s"), (59, "59 s"), (61, "1 min 1 s"), (7260, "2 h 1 min"), (90_000, "1 d 1 h")];
+        for (seconds, expected) in spans {
+            assert_eq!(span(seconds), expected);
+        }
+        assert_eq!([day(1_798_000_000_000), day(u64::MAX)], ["2026-12-23", ""]);
+    }
+}
