@@ -56,7 +56,7 @@ def test_the_environment_file_of_minio_is_all_that_a_server_needs(make_server, t
     assert urllib.request.urlopen(by_host, timeout=30).read() == b"found"
     assert urllib.request.urlopen(f"http://127.0.0.1:{server.admin_port}/metrics", timeout=30).status == 200
     assert sorted(path.name for path in tmp_path.glob("drive*")) == ["drive1", "drive2", "drive3", "drive4"]
-    assert "for clients at https://s3.example.com\n" in server.output()
+    assert "public URL https://s3.example.com\n" in server.output()
     [read] = [line for line in server.log().splitlines() if "MINIO_VOLUMES" in line]
     assert all(name in read for name in counting)
     assert "MINIO_BROWSER" in server.log() and "minio-password" not in server.log()
@@ -80,7 +80,7 @@ def test_disks_of_minio_are_never_written_to(tmp_path):
     for disks in (["old"], ["fresh1", "old", "fresh2", "fresh3"]):
         said = subprocess.run([binary(), "server", *disks], capture_output=True, text=True, env=clean_environment(), cwd=tmp_path, timeout=30)
         assert said.returncode == WRONG_USE
-        assert '"old" is a disk of MinIO' in said.stderr and "rclone sync" in said.stderr and "mc mirror" in said.stderr
+        assert '"old" is a MinIO disk' in said.stderr and "rclone sync" in said.stderr and "mc mirror" in said.stderr
     assert sorted(tmp_path.rglob("*")) == before
 
 

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 import subprocess
 
 import pytest
@@ -57,7 +58,9 @@ def test_nobody_begins_alone_and_a_wiped_first_machine_joins(machines):
         server.wait_until_ready()
         # Directories of one file system count as one disk once their node has said so.
         said = server.output()
-        assert any(f"6 disks, 4+2. {state}" in said for state in ("HEALTHY: any disk", "AT RISK: no disk may fail")), said
+        note = r"(\d directories are on \d file systems? and count as \d disks?\. )?"
+        states = rf"HEALTHY: {note}Tolerates the loss of 1 disk\b|AT RISK: {note}Does not tolerate the loss of a disk\."
+        assert re.search(rf"6 disks, 4\+2\. ({states})", said), said
     s3_client(first.endpoint, ACCESS_KEY, SECRET_KEY).create_bucket(Bucket="shared")
     exchange(machines)
     before = nodes(second)
@@ -87,7 +90,7 @@ def test_a_machine_with_another_secret_is_no_company(machines):
     second.environment = second.environment | {"STONECROP_CLUSTER_SECRET": "the secret of other machines"}
     first.spawn()
     second.spawn()
-    wait_until(lambda: "another cluster secret" in first.log(), 30, "the warning")
+    wait_until(lambda: "a different cluster secret" in first.log(), 30, "the warning")
     assert first.health("ready") != 200 and second.health("ready") != 200
 
 

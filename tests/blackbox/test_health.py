@@ -72,7 +72,7 @@ def test_lost_objects_are_called_lost_until_they_are_restored(make_server):
     names = {f"photos/{key}" for key in keys}
     said = text(server, "info")
     assert said.startswith(f"LOST: {len(keys)} object") and "backup" in said and "replica" in said, said
-    assert "being rebuilt" not in said.splitlines()[0] and "wait for repair" not in said and f"lost: {min(names)}" in said, said
+    assert "being rebuilt" not in said.splitlines()[0] and "waiting for repair" not in said and f"lost: {min(names)}" in said, said
     assert set(text(server, "heal", "lost", code=1).splitlines()) == names
     assert ask(server, "GET", "/admin/v2/heal/lost?after=zz")[0] == 400
     wait_until(lambda: server.metrics()["stonecrop_verdict"] == 5)
@@ -152,10 +152,10 @@ def test_the_console_names_lost_objects_and_shows_no_progress(make_server, open_
     wait_until(lambda: (info(server)["heal"]["left"] or {}).get("shards") == 0)
     tab = open_tab(server).log_in()
     tab.sees("3 objects cannot be read or repaired")
-    assert "of all slots are in place" not in tab.main.inner_text()
-    tab.follow("See the lost objects")
+    assert "of the data is in place" not in tab.main.inner_text()
+    tab.follow("View lost objects")
     tab.sees("photos/2")
-    tab.sees("Restore from a backup or a replica")
+    tab.sees("Restore lost objects from a backup or a replica")
 
 
 def warnings(server):
@@ -227,7 +227,7 @@ def test_a_failing_notification_target_is_a_warning(make_server):
 def test_an_overdue_backup_is_a_warning(make_server, tmp_path):
     server = make_server(flags=["--backup-max-age", "1s"]).start()
     fill(server, count=1)
-    wait_for_warning(server, "no bucket has one")
+    wait_for_warning(server, "no bucket has a backup")
     wait_until(lambda: server.metrics()["stonecrop_warnings"] == 1)
     run = commands(tmp_path / "user", server.endpoint)
     run.environment["STONECROP_BACKUP_KEY_FILE"] = "vault.key"

@@ -168,12 +168,17 @@ def test_settings_come_from_an_export_and_what_is_passed_over_is_told(old, new, 
 
 def test_bad_input_changes_nothing_and_repeats_no_secret(old, new, old_bucket, tmp_path):
     wrong = archive(iam({}, {}, {}, {}) | {"iam-assets/users.json": {"ann": "secret-of-ann"}})
-    for content, said in [(b"", "no intact ZIP"), (wrong[:-30], "no intact ZIP"), (archive({}), "has no iam-assets"), (wrong, "line 1")]:
+    for content, said in [
+        (b"", "not a valid ZIP"),
+        (wrong[:-30], "not a valid ZIP"),
+        (archive({}), "does not contain iam-assets"),
+        (wrong, "line 1"),
+    ]:
         (tmp_path / "iam.zip").write_bytes(content)
         printed = run(new, "import", old.endpoint, "--iam", tmp_path / "iam.zip", code=1)
         assert said in printed and "secret-of" not in printed
     assert "secret-of" not in run(new, "import", f"http://ann:secret-of-ann@{old.host}", code=2)
-    assert "imported into" in run(new, "import", new.endpoint, code=2)
+    assert "are the same store" in run(new, "import", new.endpoint, code=2)
     assert "no such bucket" in run(new, "import", old.endpoint, "--bucket", "nothing", code=1)
     assert old_bucket not in str(new.client().list_buckets())
 

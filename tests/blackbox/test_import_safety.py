@@ -136,8 +136,8 @@ def test_a_bucket_that_was_removed_between_two_imports_is_named(make_server):
         old.client().create_bucket(Bucket=bucket)
     imported(new, old, "--exact")
     old.client().delete_bucket(Bucket="leaves")
-    assert "s3://leaves is not in the old store" in run(new, "import", old.endpoint)
-    assert imported(new, old, "--exact", code=1)[0] == {"s3://leaves": "extra: the bucket: it stays here"}
+    assert "s3://leaves does not exist in the migration source" in run(new, "import", old.endpoint)
+    assert imported(new, old, "--exact", code=1)[0] == {"s3://leaves": "extra: the bucket is kept in the target"}
     imported(new, old, "--exact", "--bucket", "stays")
 
 

@@ -138,7 +138,7 @@ def test_a_destination_takes_reports_only_from_whom_it_names(make_server):
     admit(theirs)
     configure(s3, "photos", "mistaken", {"AccountId": "123456789012"})
     configure(s3, "photos", "right", {"AccountId": described["account_id"]})
-    wait_until(lambda: "does not let s3.amazonaws.com write" in server.log())
+    wait_until(lambda: "does not allow s3.amazonaws.com to write" in server.log())
     assert keys(theirs, "reports") == []
     admit(theirs, ArnLike={"aws:SourceArn": "arn:aws:s3:::photos"})
     assert wait_until(lambda: newest(theirs, "photos/right/")) == [{"Bucket": "photos", "Key": "a"}]

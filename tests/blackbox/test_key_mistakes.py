@@ -42,7 +42,7 @@ def test_a_lost_root_secret_costs_only_the_access_keys(make_server):
     server.environment["STONECROP_SECRET_KEY"] = "a-new-secret"
     assert is_readable(server.restart().client())
     assert not accepts(server, ann.access_key, ann.secret_key) and ann.access_key in server.log()
-    lab = re.search(r"account lab, shown only now: (\S+) (\S+)", server.output()).groups()
+    lab = re.search(r"account lab, shown only once: (\S+) (\S+)", server.output()).groups()
     assert accepts(server, *lab) and lab[1] not in server.log()
     key = Identity(server, ACCESS_KEY, "a-new-secret").iam.create_access_key(UserName="ann")["AccessKey"]
     assert accepts(server, key["AccessKeyId"], key["SecretAccessKey"])
@@ -97,7 +97,7 @@ def test_minios_key_also_encrypts_without_a_key_id(make_server):
 @pytest.mark.parametrize(
     ("flags", "environment", "said"),
     [
-        (["--key-file", "keys", "data"], {"MINIO_KMS_SECRET_KEY": MINIO_KEY}, "beside a key file"),
+        (["--key-file", "keys", "data"], {"MINIO_KMS_SECRET_KEY": MINIO_KEY}, "combined with a key file"),
         (["--key-file", "keys", "data"], {"MINIO_KMS_SECRET_KEY_FILE": "key"}, "--sse-s3-key"),
         (["data"], {"MINIO_CONFIG_ENV_FILE": "minio.env"}, "EnvironmentFile"),
         (["data"], {"MINIO_AUDIT_KAFKA_ENABLE": "on"}, "--audit-webhook"),
@@ -149,7 +149,7 @@ def test_nodes_that_start_together_agree_on_named_keys_and_fsck_refuses_one_of_t
     # The first node keeps the majority, so that the winner can finish its start.
     for number, node in enumerate(nodes[1:]):
         node.stop()
-        assert "is one of several" in node.fsck().stderr
+        assert "is part of a multi-node cluster" in node.fsck().stderr
         node.start()
         key = base64.b64encode(bytes([number]) * 32).decode()
         (tmp_path / f"keys{number}").write_text("[keys]\n" + "".join(f'k{name} = "{key}"\n' for name in range(200)))

@@ -73,7 +73,7 @@ def test_backups_and_replicas_are_named_and_a_repository_is_searched(run, s3, bu
     for name in ("d/secret", "d/"):
         assert [line["point"] for line in run.json("backup", "locate", "vault", f"{bucket}/{name}")[:-1]] == [1, 2]
     assert "found in 0 restore points" in run("backup", "locate", "vault", f"{bucket}/d")
-    run("backup", "locate", "vault", "mistyped/key", code=1, said="no restore point has a bucket")
+    run("backup", "locate", "vault", "mistyped/key", code=1, said="no restore point contains a bucket")
 
     add_site(run, "other", old.endpoint)
     run("replicate", bucket, "other")
@@ -84,4 +84,5 @@ def test_a_search_that_is_not_permitted_everywhere_fails(run, new, s3, bucket):
     write(s3, bucket, {"key": b"data"})
     user = Identity(new, ACCESS_KEY, SECRET_KEY).user("auditor", allow(["s3:ListBucket*", "s3:Get*"]))
     keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
-    assert f"the bucket {bucket}: 1 version" in run("locate", f"{bucket}/key", code=1, said="its forks cannot be listed", **keys)
+    found = run("locate", f"{bucket}/key", code=1, said="the forks of the bucket cannot be listed", **keys)
+    assert f"the bucket {bucket}: 1 version" in found

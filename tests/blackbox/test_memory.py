@@ -57,7 +57,7 @@ def despite_503(request, *arguments, **parameters):
                 raise
         except SystemExit as error:
             # `load` reports a failed request this way.
-            if "was answered 503" not in str(error):
+            if "returned 503" not in str(error):
                 raise
         return None
 

@@ -96,7 +96,7 @@ def test_a_base_stays_while_a_fork_of_the_target_uses_it(server, run, s3, bucket
     run("merge", fork, copy)
     assert contents(s3, copy) == {}
     s3.delete_bucket(Bucket=f"{fork}--at-{snapshot_names(server, fork)[-1]}")
-    run("merge", fork, copy, said="a merge base is deleted")
+    run("merge", fork, copy, said="a merge base was deleted")
 
 
 def test_a_fork_is_merged_into_its_parent_after_a_shared_branch_is_deleted(run, s3, bucket):
@@ -107,7 +107,7 @@ def test_a_fork_is_merged_into_its_parent_after_a_shared_branch_is_deleted(run, 
     for target in second, bucket:
         run("merge", first, target)
     run("rb", f"s3://{first}", "--with-objects", "--yes")
-    run("merge", second, bucket, code=1, said="a merge base is deleted")
+    run("merge", second, bucket, code=1, said="a merge base was deleted")
     run("merge", second, bucket, "--conflicts", "source")
     assert contents(s3, bucket) == {first: b"1", second: b"1"}
 
@@ -128,7 +128,7 @@ def earlier_forks(tmp_path):
 
 def test_an_unknown_base_of_an_earlier_fork_revives_nothing(earlier_forks):
     run, s3 = earlier_forks
-    run("merge", "merged-fork", "merged", code=1, said="a merge base is deleted")
+    run("merge", "merged-fork", "merged", code=1, said="a merge base was deleted")
     assert contents(s3, "merged") == {"config": b"0"}
 
 

@@ -60,7 +60,7 @@ def test_a_disk_that_is_not_mounted_is_left_out(mounted):
     server.stop()
     server.unmount(1)
     assert is_whole(server.start())
-    assert "mount the disk that belongs there" in server.log()
+    assert "mount the disk or its replacement" in server.log()
     server.client().put_object(Bucket="things", Key="more", Body=b"more")
     server.stop()
     assert os.listdir(server.visible(1)) == []

@@ -215,7 +215,7 @@ def test_a_silent_target_holds_up_nobody_and_a_refused_event_can_be_discarded(ow
     wait_until(lambda: len(told(own.other, bucket)) == 3)
     awake.set()
     wait_until(lambda: status(own)["hook"].items() >= {"waiting": 2, "error": "400 Bad Request"}.items())
-    assert b"no target" in admin(own.admin_port, "notify", "discard", "hok", "--count", "1").stderr
+    assert b"unknown or ambiguous" in admin(own.admin_port, "notify", "discard", "hok", "--count", "1").stderr
     assert json.loads(admin(own.admin_port, "notify", "discard", "hook", "--count", "1", "--json").stdout) == {"count": 1}
     drain(own)
     assert told(own.hook, bucket) == ["ObjectCreated:Put a", "ObjectCreated:Put z"]
@@ -225,14 +225,14 @@ def test_changes_go_on_behind_a_cursor_and_across_a_restart(make_server, tmp_pat
     server = make_server().start()
     (s3, bucket), run = new_bucket(server), Commands(tmp_path, server.endpoint)
     write(s3, bucket, {"before": b""})
-    assert run("changes", bucket, said="recorded from now on") == ""
+    assert run("changes", bucket, said="started recording the changes") == ""
     write(s3, bucket, {"a/1": b"one", "b/\x1b": b"", "before": None})
     changes = run.json("changes", bucket)
     assert [(change["key"], change["size"]) for change in changes] == [("a/1", 3), ("b/\x1b", 0), ("before", None)]
     assert run.json("changes", f"{bucket}/a/") == changes[:1] and "\x1b" not in run("changes", bucket)
     page = json.loads(call(server, "GET", f"{bucket}?stonecrop-changes=&max-keys=1&after={changes[0]['cursor']}")[1])
     assert page == {"changes": changes[1:2], "cursor": changes[1]["cursor"], "truncated": True, "begun": False}
-    for cursor, said in [("ü" * 12, "Must be the cursor"), ("0" * 24, "Take a new cursor"), ("F" * 24, "Take a new cursor")]:
+    for cursor, said in [("ü" * 12, "must be a change feed cursor"), ("0" * 24, "Get a new cursor"), ("F" * 24, "Get a new cursor")]:
         run("changes", bucket, "--after", cursor, code=1, said=said)
     for name, action, expected in [("ann", "s3:*", 403), ("bob", "stonecrop:ReadChanges", 200)]:
         user = Identity(server, ACCESS_KEY, SECRET_KEY).user(name, allow(action))
@@ -241,7 +241,7 @@ def test_changes_go_on_behind_a_cursor_and_across_a_restart(make_server, tmp_pat
         stack.callback(follower.kill)
         assert json.loads(follower.stdout.readline()) == changes[2]
         server.kill()
-        assert b"asking again" in follower.stderr.readline()
+        assert b"retrying" in follower.stderr.readline()
         write(server.start().client(), bucket, {"after": b""})
         assert json.loads(follower.stdout.readline())["key"] == "after"
 

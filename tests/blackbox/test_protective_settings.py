@@ -52,6 +52,6 @@ def test_a_plan_that_is_changed_to_private_closes_the_bucket_or_warns(make_serve
         return HTTP.request("PUT", f"{server.restart().endpoint}/web/key").status == 200
 
     assert [is_open(access) for access in ("public", "private", "public", "private")] == [True, False, True, False]
-    assert "the bucket is public" not in server.log()
+    assert "private, but it is public" not in server.log()
     run(server, "public", "s3://web", "upload")
-    assert is_open("private") and "the bucket is public" in server.log()
+    assert is_open("private") and "private, but it is public" in server.log()

@@ -177,7 +177,7 @@ def test_what_people_have_decided_stays(make_server, tmp_path):
         assert refused(root.get_bucket_policy, Bucket="photos") == "NoSuchBucketPolicy"
         assert root.get_bucket_versioning(Bucket="photos")["Status"] == "Suspended"
     assert refused(s3_client(server.endpoint, "BOBSACCESSKEY000", "bobs-secret-key").list_buckets) == "AccessDenied"
-    assert "policy of the bucket photos was not set: somebody has changed it since" in server.log()
+    assert "policy of the bucket photos was not set: it was changed outside the plan" in server.log()
     server.stop()
 
 
@@ -203,7 +203,7 @@ def test_all_faults_are_named_with_their_lines_before_anything_is_done(tmp_path)
     said = subprocess.run([binary(), "server", "--provision", "plan.yaml", "data"], capture_output=True, text=True, cwd=tmp_path, timeout=60)
     assert said.returncode == WRONG_USE
     lines = [line.strip() for line in said.stderr.splitlines()]
-    assert lines[0] == 'stonecrop: the plan "plan.yaml" cannot be carried out, and nothing of it was done:'
+    assert lines[0] == 'stonecrop: the provisioning file "plan.yaml" is not valid, and no part of it was applied:'
     for line, text in [
         (3, "secret key must be"), (5, "no group `nobody`"), (6, "unknown key `nam`"), (6, "`name` is missing"), (8, "`Photos`"),
         (10, "unknown key `versionning`"), (11, "policy: "), (12, "quota: "), (13, "lifecycle: "), (14, "`publik`"),
@@ -236,7 +236,7 @@ def test_a_crash_in_the_middle_is_gone_on_with(make_server, tmp_path):
     for attempt in range(6):
         server = make_server(flags=write(tmp_path / f"{attempt}.yaml", YAML))
         server.spawn()
-        wait_until(lambda: "a node leads" in server.log(), what="the metadata")
+        wait_until(lambda: "leader elected" in server.log(), what="the metadata")
         time.sleep(0.05 * attempt)
         server.kill()
         check_everything(server.start())
@@ -261,7 +261,7 @@ def test_nodes_with_the_same_plan_start_together(make_server, tmp_path):
     first.client().delete_bucket(Bucket="archive")
     others[0].restart()
     assert names(others[0].client()) == ["photos"]
-    assert not any(re.search("was not (made|set)", node.log()) for node in nodes)
+    assert not any(re.search("was not (created|set)", node.log()) for node in nodes)
     for node in reversed(nodes):
         node.stop()
 

@@ -84,4 +84,4 @@ def test_a_plan_that_becomes_narrower_is_applied_or_logged(make_server, tmp_path
     start("s3:GetObject", "reverted:download", "dropped", "closed:private")
     wait_until(lambda: anonymous_put(server, "closed") == 403 and "the bucket dropped keeps the public access" in server.log())
     for entry in ("the policy own", "policy of the bucket reverted"):
-        assert f"{entry} was not set: it keeps the value of a later plan" in server.log()
+        assert f"{entry} was not set: it keeps the value from a later plan" in server.log()
