@@ -97,8 +97,8 @@ pub(super) fn confirm_more_disks(visit: &Visit, cluster: &Overview, question: &s
         return Ok(());
     }
     visit.confirm(format!(
-        "This store has no parity, and another disk does not add any. Objects are spread over all disks, so the loss \
-         of any one disk loses objects. {question}"
+        "This store has no parity, and adding a disk does not add parity. Objects are spread over all disks, so the \
+         loss of any one disk loses objects. {question}"
     ))
 }
 
