@@ -8,6 +8,7 @@ use axum::Router;
 use env::Env;
 use futures_util::FutureExt;
 use identity::Directory;
+use replication::Sites;
 use s3::Frontend;
 use shadow::OldStores;
 
@@ -21,6 +22,7 @@ use crate::warnings::Warnings;
 /// The services above the store that the admin API uses.
 pub(crate) struct Services<'a> {
     pub(crate) frontend: Arc<Frontend>,
+    pub(crate) sites: Arc<Sites>,
     pub(crate) directory: Arc<Directory>,
     pub(crate) old_stores: Arc<OldStores>,
     pub(crate) notifier: Arc<notify::Notifier>,
@@ -32,12 +34,12 @@ pub(crate) struct Services<'a> {
 
 /// Returns the state of the admin API of a node that serves S3 at `s3_address`.
 pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_address: SocketAddr) -> AdminState {
-    let Services { frontend, directory, old_stores, notifier, rotate_root, missing_keys, metrics, certificates } =
+    let Services { frontend, sites, directory, old_stores, notifier, rotate_root, missing_keys, metrics, certificates } =
         services;
     let (cluster, store, maintenance) = (stack.cluster.clone(), stack.store.clone(), stack.maintenance.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
     let warnings = Warnings {
-        frontend: frontend.clone(),
+        sites,
         notifier: notifier.clone(),
         maintenance: maintenance.clone(),
         missing_keys,

@@ -16,6 +16,7 @@ use env::{Clock, CountedFiles, Env};
 use http::Extensions;
 use identity::Directory;
 use provision::Plan;
+use replication::Sites;
 use s3::{Frontend, Limits, Peer};
 use shadow::OldStores;
 use store::{Maintenance, Store, StoreConfig};
@@ -140,10 +141,13 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let logins = browser::logins(&env, &config.login, &authorities)?;
     let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
     let (notifier, deliveries) = notifications::start(&env, &config, &stack.store, &authorities).await?;
+    let sites = Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, Frontend::check_record);
+    let sites = Arc::new(sites);
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
         directory.clone(),
+        sites.clone(),
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
     let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
@@ -152,6 +156,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     let services = Services {
         missing_keys: missing_keys.clone(),
         frontend: frontend.clone(),
+        sites: sites.clone(),
         directory: directory.clone(),
         old_stores,
         notifier,
@@ -191,7 +196,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
 
     let (shutdown, answered) = (CancellationToken::new(), CancellationToken::new());
     tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resource limits");
-    let replication = env.spawn.task("sites", frontend.sites.clone().run());
+    let replication = env.spawn.task("sites", sites.run());
     let uses = note_uses(&env, directory, &shutdown);
     let shadows = sweep_shadows(&env, stack.store.clone(), &shutdown);
     let key_search = may_lack_keys.then(|| watch_keys(&env, missing_keys, stack.store.clone(), &shutdown));

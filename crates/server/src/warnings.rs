@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use s3::Frontend;
+use replication::Sites;
 use store::Maintenance;
 
 /// The age at which a backup is overdue without `--backup-max-age`. Weekly backups stay below it.
@@ -19,7 +19,7 @@ const REASON_LENGTH_MAX: usize = 200;
 /// The sources of warnings.
 #[derive(Clone)]
 pub(crate) struct Warnings {
-    pub(crate) frontend: Arc<Frontend>,
+    pub(crate) sites: Arc<Sites>,
     pub(crate) notifier: Arc<notify::Notifier>,
     pub(crate) maintenance: Maintenance,
     pub(crate) missing_keys: crate::keyring::MissingKeys,
@@ -62,8 +62,8 @@ impl Warnings {
     }
 
     async fn replication(&self) -> anyhow::Result<Vec<String>> {
-        let identities = self.frontend.sites.failing_identities().await?;
-        let buckets = self.frontend.sites.failures().await?;
+        let identities = self.sites.failing_identities().await?;
+        let buckets = self.sites.failures().await?;
         let identities = identities.into_iter().map(|(site, reason)| {
             format!("replication of identities to site {site} is failing ({})", shortened(&reason))
         });
@@ -92,7 +92,7 @@ impl Warnings {
             for (holder, age) in holders {
                 // A site can be configured to keep its snapshots as long as a backup does. The common case skips this
                 // check.
-                let is_site = (has_several || limit < age) && self.frontend.sites.is_holder(&bucket, holder).await?;
+                let is_site = (has_several || limit < age) && self.sites.is_holder(&bucket, holder).await?;
                 if !is_site && newest.is_none_or(|newest| age < newest) {
                     newest = Some(age);
                 }

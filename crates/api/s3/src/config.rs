@@ -21,7 +21,7 @@ pub struct Config {
     pub version_2_signatures: Version2,
     /// Whether identity providers may use private addresses and plain HTTP.
     pub private_issuers: bool,
-    /// CA certificates (PEM) that are trusted for identity providers and sites, in addition to the system's.
+    /// CA certificates (PEM) that are trusted for identity providers, in addition to the system's.
     pub authorities: Vec<u8>,
     /// The length of a day for lifecycle rules. It is 24 hours except in tests.
     pub lifecycle_day: Duration,
@@ -29,9 +29,6 @@ pub struct Config {
     pub bucket_log_delivery: Duration,
     /// The targets that notification rules may refer to, each as `NAME:kind`.
     pub notification_targets: Vec<String>,
-    /// The maximum number of versions that may fail in a completed pass of a two-way replication. Only simulations
-    /// lower it.
-    pub pair_failures_max: usize,
     /// Timeouts and size limits.
     pub limits: Limits,
 }
@@ -50,7 +47,6 @@ impl Default for Config {
             lifecycle_day: Duration::from_secs(24 * 3600),
             bucket_log_delivery: Duration::from_secs(300),
             notification_targets: Vec::new(),
-            pair_failures_max: replication::Sites::PAIR_FAILURES_MAX,
             limits: Limits::default(),
         }
     }

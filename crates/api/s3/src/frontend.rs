@@ -15,6 +15,7 @@ use iam_api::IamApi;
 use identity::{Directory, Found, Known, LookUpError};
 use oidc::Issuers;
 use replication::Sites;
+use replication_wire::Record;
 use s3_wire::timestamp;
 use s3_wire::uri::Query;
 use store::Store;
@@ -56,8 +57,7 @@ pub struct Frontend {
     pub(crate) settings: SettingsCache,
     pub(crate) directory: Arc<Directory>,
     pub(crate) iam_api: IamApi,
-    /// The replication service. The code that serves requests must also run it.
-    pub sites: Arc<Sites>,
+    pub(crate) sites: Arc<Sites>,
     pub(crate) authenticator: Authenticator,
     /// The buffer of server access log lines.
     pub(crate) logs: Arc<BucketLogs>,
@@ -75,8 +75,9 @@ pub struct Frontend {
 }
 
 impl Frontend {
-    /// Creates a frontend that serves `store` and authenticates requests against `directory`.
-    pub fn new(env: Env, store: Store, directory: Arc<Directory>, config: Config) -> Self {
+    /// Creates a frontend that serves `store` and authenticates requests against `directory`. Replication requests go
+    /// to `sites`, which the caller runs. The frontend starts no background task.
+    pub fn new(env: Env, store: Store, directory: Arc<Directory>, sites: Arc<Sites>, config: Config) -> Self {
         let host_id = new_host_id(&env);
         let logs = Arc::new(BucketLogs::new(env.clock.clone(), &host_id, config.limits.bucket_log_bytes_max));
         let authenticator = Authenticator::new(&config, env.clock.clone());
@@ -85,9 +86,6 @@ impl Frontend {
         let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_patience, env.clock.clone());
         let queries = Queries::new(limits);
         let settings = SettingsCache::default();
-        let check = |record: &_| operation::check_record(record).map_err(|error| error.message().to_owned());
-        let sites = Sites::new(env.clone(), store.clone(), directory.clone(), &config.authorities, check);
-        let sites = Arc::new(sites.with_pair_failures_max(config.pair_failures_max));
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
         let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
         let tag_changes = tokio::sync::Mutex::default();
@@ -109,6 +107,15 @@ impl Frontend {
             inventory_changes: tokio::sync::Mutex::default(),
             host_id,
         }
+    }
+
+    /// Checks a version that replication is about to store. Pass this function to [`Sites::new`].
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason if no PutObject could have stored `record`.
+    pub fn check_record(record: &Record) -> std::result::Result<(), String> {
+        operation::check_record(record).map_err(|error| error.message().to_owned())
     }
 
     /// Sets the observers that are notified of every request.

@@ -15,6 +15,7 @@ use env::Env;
 use http::{HeaderMap, Request, StatusCode};
 use iam::{AccessKey, Account, Credential, SecretKey};
 use identity::Directory;
+use replication::Sites;
 use s3::{Config, Frontend};
 use store::{Store, StoreConfig};
 use tempfile::TempDir;
@@ -30,7 +31,9 @@ pub const DOMAIN: &str = "s3.example.com";
 /// An S3 frontend on new directories, with the bucket `bucket`.
 pub struct Door {
     pub env: Env,
-    frontend: Frontend,
+    pub frontend: Arc<Frontend>,
+    pub store: Store,
+    pub identities: Arc<Directory>,
     /// The account of the other keys.
     other: Account,
     _directory: TempDir,
@@ -105,8 +108,10 @@ impl Door {
         let keys = pair(OTHER_ACCESS_KEY, OTHER_SECRET_KEY);
         let other = directory.accounts().create("other".to_owned(), None, Some(keys)).await.unwrap().entry.account;
         let config = Config { domains: vec![DOMAIN.to_owned()], ..Config::default() };
-        let frontend = Frontend::new(env.clone(), store, Arc::new(directory), config);
-        let door = Self { env, frontend, other, _directory: folder };
+        let identities = Arc::new(directory);
+        let sites = Arc::new(Sites::new(env.clone(), store.clone(), identities.clone(), &[], Frontend::check_record));
+        let frontend = Arc::new(Frontend::new(env.clone(), store.clone(), identities.clone(), sites, config));
+        let door = Self { env, frontend, store, identities, other, _directory: folder };
         door.put("/bucket").send().await;
         door
     }

@@ -61,12 +61,14 @@ impl Front {
         let (access_key, secret_key) = (AccessKey::parse(ACCESS_KEY)?, SecretKey::parse(SECRET_KEY)?);
         let root = Credential { access_key, secret_key, account: Account::root() };
         let directory = Arc::new(Directory::open(env.clone(), node.cluster.consensus(), root, None).await?);
-        let config = s3::Config { pair_failures_max: self.pair_failures_max, ..s3::Config::default() };
-        let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, config));
-        *self.sites.lock() = Some(frontend.sites.clone());
+        let sites = Sites::new(env.clone(), node.store.clone(), directory.clone(), &[], Frontend::check_record);
+        let sites = Arc::new(sites.with_pair_failures_max(self.pair_failures_max));
+        let config = s3::Config::default();
+        let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, sites.clone(), config));
+        *self.sites.lock() = Some(sites.clone());
         let listener = env.net.listen(format!("0.0.0.0:{PORT}")).await?;
-        drop(env.spawn.task("sites", frontend.sites.clone().run()));
-        drop(env.spawn.task("rival", Box::pin(self.clone().compete(env.clone(), frontend.sites.clone()))));
+        drop(env.spawn.task("sites", sites.clone().run()));
+        drop(env.spawn.task("rival", Box::pin(self.clone().compete(env.clone(), sites))));
         drop(env.spawn.task("s3", Box::pin(self.accept(env.clone(), listener, frontend))));
         Ok(())
     }
