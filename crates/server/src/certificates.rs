@@ -1,7 +1,6 @@
 //! The server's TLS certificates. They are read from files and reloaded on change, or issued by an ACME server.
 
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +11,6 @@ use env::{Env, Files};
 use https::{Certificate, Certificates, Roots};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_rustls::TlsAcceptor;
-use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use crate::acme::AcmeCertificate;
@@ -84,17 +82,13 @@ impl KeptCertificates {
         Ok(TlsAcceptor::from(self.shown.clone().config(env.clock.clone(), self.client_authorities.as_ref())?))
     }
 
-    /// Reloads or renews the certificates until `shutdown`. The ACME account and certificate are stored in
+    /// Reloads or renews the certificates until the future is dropped. The ACME account and certificate are stored in
     /// `directories`.
-    pub(crate) async fn follow(self, env: Env, directories: Vec<PathBuf>, shutdown: CancellationToken) {
+    pub(crate) async fn follow(self, env: Env, directories: Vec<PathBuf>) {
         let Self { shown, source, hangup, .. } = self;
-        let following: Pin<Box<dyn Future<Output = ()> + Send>> = match source {
-            Source::Files(files) => Box::pin(files.follow(env, shown, hangup)),
-            Source::Acme(config) => Box::pin(AcmeCertificate { env, config, shown, directories }.follow()),
-        };
-        tokio::select! {
-            () = following => {}
-            () = shutdown.cancelled() => {}
+        match source {
+            Source::Files(files) => files.follow(env, shown, hangup).await,
+            Source::Acme(config) => AcmeCertificate { env, config, shown, directories }.follow().await,
         }
     }
 }

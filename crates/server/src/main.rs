@@ -1,9 +1,11 @@
 //! The `stonecrop` binary: the top-level command, configuration, wiring and shutdown.
 //!
 //! `stonecrop server` parses its arguments in [`arguments`] and validates its settings once in [`config`]. Flags and
-//! environment variables take precedence over the file. [`serve`] then opens the layers from the bottom up and closes
-//! them in reverse order. [`fsck`], [`recover`] and [`keys`] have the commands that access storage directories and key
-//! files. The client and admin commands are in the crate `cli`, which receives [`hooks`].
+//! environment variables take precedence over the file. [`serve`] then opens the layers from the bottom up and starts
+//! the background [`tasks`]. It stops both in reverse order.
+//!
+//! [`fsck`], [`recover`] and [`keys`] have the commands that access storage directories and key files. The client and
+//! admin commands are in the crate `cli`, which receives [`hooks`].
 //!
 //! Invariant: only this crate reads the server's flags, environment variables and configuration file. `cli` reads the
 //! flags and variables of its own commands. No other crate reads any.
@@ -35,6 +37,7 @@ mod startup;
 #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
 mod static_glibc;
 mod supervisor;
+mod tasks;
 mod trace;
 mod warnings;
 

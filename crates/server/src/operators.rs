@@ -16,6 +16,7 @@ use crate::certificates::{self, KeptCertificates};
 use crate::config::Config;
 use crate::keyring::MissingKeys;
 use crate::stack::Stack;
+use crate::tasks::Tasks;
 use crate::trace;
 use crate::warnings::Warnings;
 
@@ -68,9 +69,9 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
 }
 
 /// Starts the task that records the activity of the last hour.
-pub(crate) fn keep_history(env: &Env, state: &AdminState) -> env::Task {
+pub(crate) fn keep_history(env: &Env, tasks: &mut Tasks, state: &AdminState) {
     let (clock, AdminState { history, cluster, .. }) = (env.clock.clone(), state.clone());
-    env.spawn.task("history", Box::pin(async move { history.record(clock.as_ref(), &cluster).await }))
+    tasks.start("history", async move { history.record(clock.as_ref(), &cluster).await });
 }
 
 /// Returns the routes of the admin API, of its earlier version, and of IAM for commands such as `stonecrop admin user`.

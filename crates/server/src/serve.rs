@@ -1,4 +1,12 @@
 //! `stonecrop server`: wiring, signals and shutdown.
+//!
+//! Every background task of this crate is in one list ([`Tasks`]). The order of start determines the order of shutdown:
+//!
+//! 1. Work that resumes at the next start is dropped, such as replication and inventory reports.
+//! 2. The listeners drain their requests.
+//! 3. The records of those requests are flushed: access logs, audit events, traces and the last use of access keys.
+//! 4. The delivery of events stops.
+//! 5. The store closes.
 
 use std::mem::ManuallyDrop;
 use std::net::SocketAddr;
@@ -9,7 +17,6 @@ use std::time::Duration;
 
 use admin::{Local, Metrics};
 use anyhow::Context;
-use axum::Router;
 use cli::exit;
 use cluster::{Cluster, Entry, Grade, NO_PARITY_WARNING};
 use env::{Clock, CountedFiles, Env};
@@ -19,11 +26,9 @@ use provision::Plan;
 use replication::Sites;
 use s3::{Frontend, Limits, Peer};
 use shadow::OldStores;
-use store::{Maintenance, Store, StoreConfig};
+use store::{Maintenance, StoreConfig};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio_rustls::TlsAcceptor;
-use tokio_util::sync::CancellationToken;
 
 use crate::arguments::ServerArguments;
 use crate::banner::{Banner, redundancy};
@@ -32,11 +37,11 @@ use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
 use crate::descriptors::Descriptors;
 use crate::keyring::{self, Keyring, MissingKeys, Origin};
 use crate::memory::{Memory, System};
-use crate::observers::Observers;
 use crate::operators::{self, Services};
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
-use crate::{authorities, browser, credentials, keys, logging, notifications, supervisor};
+use crate::tasks::{Group, Tasks};
+use crate::{authorities, browser, credentials, keys, logging, notifications, observers, supervisor};
 
 /// Lifetime of the join token that the first start prints.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -74,11 +79,9 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     };
     // The runtime is never shut down. After a refused start, its tasks would panic over cancelled blocking work.
     ManuallyDrop::new(runtime).block_on(async {
-        let upkeep = keep_metrics(&env, metrics.clone());
         while serve(env.clone(), config.clone(), metrics.clone(), resources).await? == End::Again {
             tracing::warn!("the disks accept metadata writes again: restarting from the stored state");
         }
-        upkeep.abort();
         anyhow::Ok(())
     })?;
     Ok(ExitCode::SUCCESS)
@@ -101,13 +104,52 @@ impl Resources {
 /// The reason that a server shut down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// A signal or a fatal failure ended it.
+    /// A signal ended it.
     Asked,
+    /// A signal ended it before startup was complete.
+    Interrupted,
     /// The disks are writable again, and the server must restart to use them.
     Again,
 }
 
+/// The parts of a node that must be stopped, however far its start has come.
+struct Started {
+    tasks: Tasks,
+    stack: Option<Stack>,
+}
+
+/// Runs a node until it ends or fails, and then stops everything that has started.
 async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources) -> anyhow::Result<End> {
+    let mut started = Started { tasks: Tasks::new(&env), stack: None };
+    let end = run_node(env, &mut started, config, metrics, resources).await;
+    let stopped = started.tasks.stop().await;
+    let closed = match started.stack {
+        Some(stack) => stack.close().await,
+        None => Ok(()),
+    };
+    let end = end.and_then(|end| stopped.map(|()| end).map_err(Into::into));
+    match (&end, closed) {
+        (Ok(End::Asked), closed) => closed?,
+        // After a failure or an incomplete start, the disks may be unwritable or the cluster may lack a quorum.
+        (_, Err(error)) => tracing::debug!(%error, "ignored an error while closing the storage"),
+        (_, Ok(())) => {}
+    }
+    if matches!(end, Ok(End::Asked | End::Again)) {
+        tracing::info!("stopped");
+    }
+    end
+}
+
+/// Starts a node, and returns when it must stop. Records in `started` what the caller must stop, even on an error.
+async fn run_node(
+    env: Env,
+    started: &mut Started,
+    config: Config,
+    metrics: Metrics,
+    resources: Resources,
+) -> anyhow::Result<End> {
+    let Started { tasks, stack } = started;
+    tasks.start("metrics", keep_metrics(env.clock.clone(), metrics.clone()));
     let certificates = config.tls.as_ref().map(|tls| KeptCertificates::open(&env, tls)).transpose()?;
     let authorities = authorities::read(env.files.as_ref(), config.tls.as_ref().map(|tls| &tls.certificates))?;
     let acceptor = certificates.as_ref().map(|certificates| certificates.acceptor(&env)).transpose()?;
@@ -125,22 +167,24 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
     if let Some(path) = &config.url_file {
         supervisor::write_url(path, &url);
     }
-    let answer_early = |listener| Startup::begin(&env, listener, acceptor.clone(), limits.clone());
+    let mut answer_early = |listener| Startup::begin(&env, tasks, listener, acceptor.clone(), limits.clone());
     let (startup, admin_startup) = (answer_early(listener)?, admin_listener.map(answer_early).transpose()?);
     let mut signals = Signals::install()?;
     let opened = tokio::select! {
-        opened = open(&env, &config, &authorities, resources) => opened?,
+        opened = open(&env, stack, &config, &authorities, resources) => opened?,
         // A start may wait for other nodes. It is safe to interrupt, because the next start resumes it.
         () = signals.end() => {
             tracing::info!("stopped before startup was complete");
-            return Ok(End::Asked);
+            return Ok(End::Interrupted);
         }
     };
     let Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys } = opened;
-    let observers = Observers::start(&env, &config.observers, &stack.cluster, &directories, &authorities).await?;
+    let notifier = notifications::start(&env, tasks, &config, &stack.store, &authorities).await?;
+    let flushing = tasks.group();
+    let observers =
+        observers::start(&env, flushing, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
     let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
-    let (notifier, deliveries) = notifications::start(&env, &config, &stack.store, &authorities).await?;
     let sites = Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, Frontend::check_record);
     let sites = Arc::new(sites);
     let frontend = Frontend::new(
@@ -150,7 +194,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         sites.clone(),
         s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
     );
-    let frontend = Arc::new(frontend.observed_by(observers.all.clone()).with_logins(logins.clone()));
+    let frontend = Arc::new(frontend.observed_by(observers).with_logins(logins.clone()));
     warn_of_public_buckets(&config.plan, &frontend).await;
     let missing_keys = MissingKeys::default();
     let services = Services {
@@ -160,25 +204,24 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         directory: directory.clone(),
         old_stores,
         notifier,
-        rotate_root: keyring::rotator(keyring, directory.clone(), origin),
+        rotate_root: keyring::rotator(flushing, keyring, directory.clone(), origin),
         metrics: metrics.clone(),
         certificates: certificates.as_ref(),
     };
-    let state = operators::state(&stack, &config, services, address);
+    let state = operators::state(stack, &config, services, address);
     let commands = operators::routes(&frontend, state.clone());
     let console = console.filter(|_| !config.minio.disable_console);
     let commands = match console {
         Some(_) => browser::with_console(&env, &config, frontend.clone(), logins, commands, address),
         None => commands,
     };
-    let history = operators::keep_history(&env, &state);
     let credentials_file = credentials::file_of(&env, &directories, &pair);
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
         credentials: credentials_file.clone(),
     };
     let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local).merge(commands);
-    let pages = admin::health_routes(&stack.store).merge(admin::minio_routes(env.clone(), metrics, state));
+    let pages = admin::health_routes(&stack.store).merge(admin::minio_routes(env.clone(), metrics, state.clone()));
     let router = s3::router(frontend.clone()).merge(pages);
 
     announce(&Banner {
@@ -194,70 +237,50 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
         join: config.cluster.node.as_ref().zip(token.as_deref()).map(|(node, token)| (node.address.as_str(), token)),
     });
 
-    let (shutdown, answered) = (CancellationToken::new(), CancellationToken::new());
     tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resource limits");
-    let replication = env.spawn.task("sites", sites.run());
-    let uses = note_uses(&env, directory, &shutdown);
-    let shadows = sweep_shadows(&env, stack.store.clone(), &shutdown);
-    let key_search = may_lack_keys.then(|| watch_keys(&env, missing_keys, stack.store.clone(), &shutdown));
-    let logs = deliver_logs(&env, frontend, &shutdown, &answered);
-    if let Some(certificates) = certificates {
-        let following = certificates.follow(env.clone(), directories, shutdown.clone());
-        drop(env.spawn.task("certificates", Box::pin(following)));
+    note_uses(flushing, directory);
+    deliver_logs(flushing, frontend.clone());
+    let listeners = tasks.group();
+    startup.end(&env, listeners, router);
+    if let Some(startup) = admin_startup {
+        startup.end(&env, listeners, admin);
     }
-    let start = |listener, router| start(&env, listener, acceptor.clone(), router, limits.clone(), &shutdown);
-    let mut servers = Vec::new();
-    for (startup, router) in [(Some(startup), router), (admin_startup, admin)] {
-        let Some((listener, early)) = startup.map(|startup| startup.end(&router)) else { continue };
-        servers.extend([early, start(listener, router)]);
+    operators::keep_history(&env, tasks, &state);
+    tasks.start("sites", sites.run());
+    tasks.start("inventories", async move { frontend.deliver_inventories().await });
+    let store = stack.store.clone();
+    tasks.start("shadows", async move { store.shadows().sweep().await });
+    if may_lack_keys {
+        let (clock, store) = (env.clock.clone(), stack.store.clone());
+        tasks.start("missing keys", async move { missing_keys.watch(clock.as_ref(), &store).await });
+    }
+    if let Some(certificates) = certificates {
+        tasks.start("certificates", certificates.follow(env, directories));
     }
     supervisor::ready(&url);
-    let (failed, end) = tokio::select! {
-        () = signals.wait_for_end(&stack.maintenance) => (None, End::Asked),
-        failure = stack.cluster.failed() => (Some(failure), End::Asked),
-        () = stack.cluster.writable_again() => (None, End::Again),
+    wait_for_end(stack, &mut signals).await
+}
+
+/// Waits until the node must stop, and announces the shutdown unless the node restarts.
+async fn wait_for_end(stack: &Stack, signals: &mut Signals) -> anyhow::Result<End> {
+    let end = tokio::select! {
+        () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
+        failure = stack.cluster.failed() => Err(failure),
+        () = stack.cluster.writable_again() => Ok(End::Again),
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");
-    if end == End::Asked {
+    if !matches!(end, Ok(End::Again)) {
         supervisor::stopping();
         stack.cluster.announce_stop();
     }
-    shutdown.cancel();
-    replication.abort();
-    history.abort();
-    for server in servers {
-        server.join().await?;
-    }
-    answered.cancel();
-    observers.stop().await?;
-    logs.join().await?;
-    uses.join().await?;
-    shadows.join().await?;
-    if let Some(search) = key_search {
-        search.join().await?;
-    }
-    deliveries.abort();
-    drop(deliveries.join().await);
-    let closed = stack.close().await;
-    if let Some(failure) = failed {
-        return Err(failure).context("this node can no longer serve requests: restart it");
-    }
-    match end {
-        // Write errors are expected here, because the disks were not writable.
-        End::Again => drop(closed.inspect_err(
-            |error| tracing::debug!(%error, "ignored an error while closing the storage for the restart"),
-        )),
-        End::Asked => closed?,
-    }
-    tracing::info!("stopped");
-    Ok(end)
+    end.context("this node can no longer serve requests: restart it")
 }
 
 /// The components that serve requests, after startup has completed.
-struct Opened {
+struct Opened<'a> {
     /// Uses the cluster's clock, so that a wrong local clock does not lock clients out of one node.
     env: Env,
-    stack: Stack,
+    stack: &'a Stack,
     /// The node's storage directories that are in service.
     directories: Vec<PathBuf>,
     pair: KeyPair,
@@ -269,8 +292,15 @@ struct Opened {
     may_lack_keys: bool,
 }
 
-async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resources) -> anyhow::Result<Opened> {
-    let stack = Stack::open(env.clone(), stack_config(config, resources)).await?;
+/// Opens the store and the identities. The store is kept in `slot`, so that it is closed even if a later step fails.
+async fn open<'a>(
+    env: &Env,
+    slot: &'a mut Option<Stack>,
+    config: &Config,
+    authorities: &[u8],
+    resources: Resources,
+) -> anyhow::Result<Opened<'a>> {
+    let stack: &Stack = slot.insert(Stack::open(env.clone(), stack_config(config, resources)).await?);
     let _patience = stack.cluster.be_patient();
     let env = Env { clock: stack.cluster.clock(), ..env.clone() };
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
@@ -284,7 +314,7 @@ async fn open(env: &Env, config: &Config, authorities: &[u8], resources: Resourc
         Some(node) if node.entry == Entry::Init => Some(stack.cluster.create_join_token(TOKEN_VALIDITY).await?),
         _ => None,
     };
-    carry_out(&config.plan, &env, &stack, &directory).await;
+    carry_out(&config.plan, &env, stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
     Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory), keyring, may_lack_keys })
 }
@@ -334,15 +364,11 @@ async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
 const METRICS_PERIOD: Duration = Duration::from_secs(5);
 
 /// Aggregates the metrics periodically, which bounds their memory even if they are never scraped.
-fn keep_metrics(env: &Env, metrics: Metrics) -> env::Task {
-    let clock = env.clock.clone();
-    let upkeep = async move {
-        loop {
-            clock.sleep(METRICS_PERIOD).await;
-            metrics.sum_up();
-        }
-    };
-    env.spawn.task("metrics", Box::pin(upkeep))
+async fn keep_metrics(clock: Arc<dyn Clock>, metrics: Metrics) {
+    loop {
+        clock.sleep(METRICS_PERIOD).await;
+        metrics.sum_up();
+    }
 }
 
 async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
@@ -370,47 +396,19 @@ fn confirm_at_start() -> bool {
 }
 
 /// Persists the last use of access keys periodically and at shutdown.
-fn note_uses(env: &Env, directory: Arc<Directory>, shutdown: &CancellationToken) -> env::Task {
-    let shutdown = shutdown.clone();
-    let uses = async move {
-        tokio::select! {
-            () = directory.keep_uses() => {}
-            () = shutdown.cancelled() => directory.flush_uses().await,
-        }
-    };
-    env.spawn.task("uses of access keys", Box::pin(uses))
+fn note_uses(group: &mut Group, directory: Arc<Directory>) {
+    group.start("uses of access keys", |stop| async move {
+        stop.run_until_cancelled(directory.keep_uses()).await;
+        directory.flush_uses().await;
+    });
 }
 
-/// Runs the background copy from migration sources until the server shuts down.
-fn sweep_shadows(env: &Env, store: Store, shutdown: &CancellationToken) -> env::Task {
-    let shutdown = shutdown.clone();
-    let sweep = async move { shutdown.run_until_cancelled(store.shadows().sweep()).await.unwrap_or_default() };
-    env.spawn.task("shadows", Box::pin(sweep))
-}
-
-/// Searches for missing keys until there are none, or the server shuts down.
-fn watch_keys(env: &Env, missing: MissingKeys, store: Store, shutdown: &CancellationToken) -> env::Task {
-    let (clock, shutdown) = (env.clock.clone(), shutdown.clone());
-    let watch =
-        async move { shutdown.run_until_cancelled(missing.watch(clock.as_ref(), &store)).await.unwrap_or_default() };
-    env.spawn.task("missing keys", Box::pin(watch))
-}
-
-/// Delivers bucket access logs and inventories until shutdown. Flushes the remaining logs after the last request has
-/// completed.
-fn deliver_logs(
-    env: &Env,
-    frontend: Arc<Frontend>,
-    shutdown: &CancellationToken,
-    answered: &CancellationToken,
-) -> env::Task {
-    let (shutdown, answered) = (shutdown.clone(), answered.clone());
-    let logs = async move {
-        tokio::join!(frontend.deliver_logs(&shutdown), shutdown.run_until_cancelled(frontend.deliver_inventories()));
-        answered.cancelled().await;
+/// Delivers bucket access logs periodically and at shutdown.
+fn deliver_logs(group: &mut Group, frontend: Arc<Frontend>) {
+    group.start("logs of buckets", |stop| async move {
+        frontend.deliver_logs(&stop).await;
         frontend.flush_logs().await;
-    };
-    env.spawn.task("logs of buckets", Box::pin(logs))
+    });
 }
 
 /// Prints the banner to standard output, for the user or script that started the server, and logs readiness.
@@ -418,25 +416,6 @@ fn announce(banner: &Banner<'_>) {
     println!("{}", banner.text());
     let generated = banner.origin == Origin::Generated;
     tracing::info!(address = %banner.address, redundancy = banner.redundancy, generated_credentials = generated, "ready");
-}
-
-pub(crate) fn start(
-    env: &Env,
-    listener: TcpListener,
-    acceptor: Option<TlsAcceptor>,
-    router: Router,
-    limits: Limits,
-    shutdown: &CancellationToken,
-) -> env::Task {
-    let (own_env, shutdown) = (env.clone(), shutdown.clone());
-    env.spawn.task(
-        "serve",
-        Box::pin(async move {
-            if let Err(error) = s3::serve(&own_env, listener, acceptor, router, limits, shutdown).await {
-                tracing::error!(%error, "a listener failed");
-            }
-        }),
-    )
 }
 
 /// The signals that a server reacts to.

@@ -41,13 +41,20 @@ pub(crate) struct Stack {
 }
 
 impl Stack {
-    /// Opens the disks and the metadata, then the object store.
+    /// Opens the disks and the metadata, then the object store. Closes them again if the object store cannot be opened.
     pub(crate) async fn open(env: Env, config: StackConfig) -> anyhow::Result<Self> {
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
-        let _patience = cluster.be_patient();
-        let (store, maintenance, queues) =
-            Store::open(env, cluster.clone(), config.store).await.context("cannot read the metadata")?;
+        let opened = {
+            let _patience = cluster.be_patient();
+            Store::open(env, cluster.clone(), config.store).await
+        };
+        if opened.is_err()
+            && let Err(error) = cluster.close().await
+        {
+            tracing::debug!(%error, "ignored an error while closing the storage");
+        }
+        let (store, maintenance, queues) = opened.context("cannot read the metadata")?;
         let background = (config.work == Work::Background).then(|| Background::start(&maintenance, queues));
         Ok(Self { cluster, store, maintenance, background })
     }

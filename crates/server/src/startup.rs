@@ -9,20 +9,31 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use crate::serve::start;
+use crate::tasks::{Group, Tasks};
 
 /// A temporary server for one listener, which runs until the node is open.
 pub(crate) struct Startup {
-    listener: TcpListener,
+    /// The server that takes over the socket.
+    main: Server,
     router: watch::Sender<Option<Router>>,
+    /// Stops the temporary server from accepting connections.
     shutdown: CancellationToken,
-    task: env::Task,
+    /// Cancelled when the task of the temporary server has ended.
+    drained: CancellationToken,
+}
+
+/// A socket with the settings of its connections.
+struct Server {
+    listener: TcpListener,
+    acceptor: Option<TlsAcceptor>,
+    limits: Limits,
 }
 
 impl Startup {
-    /// Starts serving health checks on `listener`. All other requests wait.
+    /// Starts serving health checks on `listener`. All other requests wait. A failed start does not wait for them.
     pub(crate) fn begin(
         env: &Env,
+        tasks: &mut Tasks,
         listener: TcpListener,
         acceptor: Option<TlsAcceptor>,
         limits: Limits,
@@ -30,18 +41,39 @@ impl Startup {
         // Duplicate the socket, so that no connection is refused when the main server takes over.
         let first = listener.into_std().context("cannot share a listener")?;
         let second = first.try_clone().context("cannot share a listener")?;
-        let [first, second] = [first, second].map(TcpListener::from_std);
-        let (router, shutdown) = (watch::Sender::new(None), CancellationToken::new());
+        let server = |socket| {
+            let listener = TcpListener::from_std(socket).context("cannot share a listener")?;
+            anyhow::Ok(Server { listener, acceptor: acceptor.clone(), limits: limits.clone() })
+        };
+        let (temporary, main) = (server(first)?, server(second)?);
+        let (router, shutdown, drained) =
+            (watch::Sender::new(None), CancellationToken::new(), CancellationToken::new());
         let held = s3::hold(env, admin::starting_routes(), router.subscribe());
-        let task = start(env, first.context("cannot share a listener")?, acceptor, held, limits, &shutdown);
-        Ok(Self { listener: second.context("cannot share a listener")?, router, shutdown, task })
+        let (serving, guard) = (temporary.run(env.clone(), held, shutdown.clone()), drained.clone().drop_guard());
+        tasks.start("startup listener", async move {
+            serving.await;
+            drop(guard);
+        });
+        Ok(Self { main, router, shutdown, drained })
     }
 
-    /// Passes the waiting requests to `router`. Returns the listener for new requests, and a task that ends when the
-    /// waiting requests have completed.
-    pub(crate) fn end(self, router: &Router) -> (TcpListener, env::Task) {
-        self.router.send_replace(Some(router.clone()));
-        self.shutdown.cancel();
-        (self.listener, self.task)
+    /// Passes the waiting requests and all new ones to `router`. Stopping `group` drains both.
+    pub(crate) fn end(self, env: &Env, group: &mut Group, router: Router) {
+        let (Self { main, router: waiting, shutdown, drained }, env) = (self, env.clone());
+        waiting.send_replace(Some(router.clone()));
+        shutdown.cancel();
+        group.start("listener", |stop| async move {
+            main.run(env, router, stop).await;
+            drained.cancelled().await;
+        });
+    }
+}
+
+impl Server {
+    /// Serves `router` until `shutdown` is cancelled, and then waits for the requests in progress, with a timeout.
+    async fn run(self, env: Env, router: Router, shutdown: CancellationToken) {
+        if let Err(error) = s3::serve(&env, self.listener, self.acceptor, router, self.limits, shutdown).await {
+            tracing::error!(%error, "a listener failed");
+        }
     }
 }

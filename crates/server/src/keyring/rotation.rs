@@ -6,13 +6,15 @@ use admin::RootRotator;
 use admin_wire::root::{NodeRotation, Rotation};
 use anyhow::{Context, bail};
 use cluster::Topic;
-use futures_util::FutureExt;
+use futures_util::{FutureExt, StreamExt, stream};
 use iam::SecretKey;
 use identity::Directory;
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
 
 use super::{Keyring, Origin};
 use crate::config::KeyPair;
+use crate::tasks::Group;
 
 /// The part of one node in a rotation.
 struct Participant {
@@ -23,8 +25,18 @@ struct Participant {
     turn: Mutex<()>,
 }
 
-/// Lets this node take part in rotations, as long as the returned coordinator exists.
-pub(crate) fn rotator(keyring: Keyring, directory: Arc<Directory>, origin: Origin) -> RootRotator {
+/// An operator's request to replace the root secret `proven` with `secret`.
+struct Request {
+    proven: SecretKey,
+    secret: SecretKey,
+    outcome: oneshot::Sender<anyhow::Result<Rotation>>,
+}
+
+/// Lets this node take part in rotations until `group` is stopped, and returns the function that requests one.
+///
+/// Rotations run in a task of `group`, so that neither a disconnecting client nor a shutdown interrupts one after its
+/// commit.
+pub(crate) fn rotator(group: &mut Group, keyring: Keyring, directory: Arc<Directory>, origin: Origin) -> RootRotator {
     let participant = Arc::new(Participant { keyring, directory, origin, turn: Mutex::default() });
     let weak = Arc::downgrade(&participant);
     participant.keyring.cluster.queries(Topic::RootSecret).respond(Arc::new(move |step: Vec<u8>| {
@@ -35,12 +47,15 @@ pub(crate) fn rotator(keyring: Keyring, directory: Arc<Directory>, origin: Origi
         }
         .boxed()
     }));
+    let (requests, received) = mpsc::channel(1);
+    group.start("rotation", |stop| participant.coordinate(received, stop));
     Arc::new(move |proven, secret| {
-        let (coordinator, (sender, receiver)) = (participant.clone(), oneshot::channel());
-        // A client that disconnects must not stop the rotation after its commit.
-        let rotate = async move { drop(sender.send(coordinator.rotate(&proven, &secret).await)) };
-        drop(participant.keyring.env.spawn.task("rotation", Box::pin(rotate)));
-        async move { receiver.await.map_err(|error| error.to_string())?.map_err(|error| format!("{error:#}")) }.boxed()
+        let (requests, (outcome, receiver)) = (requests.clone(), oneshot::channel());
+        async move {
+            requests.send(Request { proven, secret, outcome }).await.map_err(|error| error.to_string())?;
+            receiver.await.map_err(|error| error.to_string())?.map_err(|error| format!("{error:#}"))
+        }
+        .boxed()
     })
 }
 
@@ -55,6 +70,17 @@ impl Keyring {
 }
 
 impl Participant {
+    /// Runs the requested rotations until `stop` is cancelled, and then finishes those in progress.
+    async fn coordinate(self: Arc<Self>, mut requests: mpsc::Receiver<Request>, stop: CancellationToken) {
+        let requests = stream::poll_fn(|context| requests.poll_recv(context)).take_until(stop.cancelled());
+        let run = |Request { proven, secret, outcome }| {
+            let coordinator = self.clone();
+            // The client may have disconnected.
+            async move { drop(outcome.send(coordinator.rotate(&proven, &secret).await)) }
+        };
+        requests.for_each_concurrent(None, run).await;
+    }
+
     async fn rotate(&self, proven: &SecretKey, secret: &SecretKey) -> anyhow::Result<Rotation> {
         for NodeRotation { node, error, .. } in self.take_step_everywhere(None).await {
             if let Some(error) = error {
