@@ -168,7 +168,7 @@ class Cluster:
         for node in among:
             for event in self.log(node):
                 fields = event.get("fields", event)
-                if fields.get("message") == "a node leads":
+                if fields.get("message") in ("leader elected", "a node leads"):  # Older releases log the second text.
                     terms.append((fields["term"], fields["leader"]))
         return max(terms)
 

@@ -124,7 +124,7 @@ def test_a_restore_finds_silent_damage_and_keeps_newer_objects(make_server):
 
     write(side.s3, bucket, {"unsaved": body(100_000, 1), "small": b"newer"})
     lose_disks(side.server)
-    side.run("backup", "restore", "vault", bucket, code=1, said="repaired 1 version, and 1 version cannot be read")
+    side.run("backup", "restore", "vault", bucket, code=1, said="repaired 1 version; 1 version cannot be read")
     assert len(versions(side.s3, bucket)) == 3
     write(side.s3, bucket, {"unsaved": None})
     assert contents(side.s3, bucket) == saved | {"small": b"newer"}
@@ -259,8 +259,8 @@ def test_a_pair_without_a_good_copy_is_not_proven(make_server):
     here.wait(bucket)
 
     base = here.snapshots(bucket)[0]
-    here.run("rb", f"s3://{base}", "--dry-run", said="come back")
-    here.run("snapshot", "delete", bucket, base.rpartition("--at-")[2], code=2, said="come back")
+    here.run("rb", f"s3://{base}", "--dry-run", said="will reappear")
+    here.run("snapshot", "delete", bucket, base.rpartition("--at-")[2], code=2, said="will reappear")
     there.server.stop()
     for side in here, there:
         lose_disks(side.server)
@@ -331,7 +331,7 @@ def test_a_target_that_serves_a_newer_kept_version_is_not_proven(make_server):
     here.wait(bucket)
     here.run("restore", bucket, "--to", "good", "--yes")
     assert here.wait(bucket, "incomplete")["diverged"] == ["a", "b"]
-    assert "serves other current versions" in here.run("replicate", "status", bucket, code=1)
+    assert "serves current versions that differ" in here.run("replicate", "status", bucket, code=1)
 
     here.server.restart()
     write(here.s3, bucket, {"a": b"good", "other": b"new"})

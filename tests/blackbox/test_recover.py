@@ -33,8 +33,8 @@ def recover(cluster, node, *flags):
 def newest(cluster, node):
     told = recover(cluster, node)
     assert told.returncode == 0, told.stderr
-    assert "use --take-over on the one with the highest term" in told.stdout
-    term, index = re.search(r"newest entry of its log: term (\d+), index (\d+)", told.stdout).groups()
+    assert "Use --take-over on the node with the highest term" in told.stdout
+    term, index = re.search(r"last Raft log entry: term (\d+), index (\d+)", told.stdout).groups()
     return int(term), int(index)
 
 
@@ -57,9 +57,9 @@ def test_two_of_three_voters_are_lost_for_good(cluster):
 
     chosen = max(left, key=lambda node: newest(cluster, node))
     taken = recover(cluster, chosen, "--take-over")
-    assert taken.returncode == 0 and f"Node {chosen} decides alone" in taken.stdout, taken
+    assert taken.returncode == 0 and f"Node {chosen} is the only voter" in taken.stdout, taken
     again = recover(cluster, chosen, "--take-over")
-    assert again.returncode == 1 and "decides alone already" in again.stderr, again
+    assert again.returncode == 1 and "is already the only voter" in again.stderr, again
 
     for node in sorted(left, key=lambda node: node != chosen):
         cluster.run("restart", node)
@@ -111,7 +111,7 @@ def test_a_node_whose_metadata_is_damaged_in_every_copy_takes_it_from_another(tm
             assert "every copy of pack" in str(ended)
             cluster.run("restart", victim)
         told = [event.get("message", "") for event in cluster.log(victim)]
-        assert any(message == "the metadata was damaged and is whole again" for message in told), told[-20:]
+        assert any(message == "corrupt metadata was restored from another node" for message in told), told[-20:]
         again = cluster.client(victim)
         listed = again.get_paginator("list_objects_v2").paginate(Bucket=BUCKET).search("Contents[].Key")
         assert sorted(listed) == sorted(f"key-{number}" for number in range(300))

@@ -66,13 +66,16 @@ def test_rb_force_refuses_locks_that_the_user_cannot_read(run, server, s3):
     s3.put_object(Bucket="unreadable", Key="free")
     s3.put_object(Bucket="unreadable", Key="held", ObjectLockLegalHoldStatus="ON")
     user = Identity(server, ACCESS_KEY, SECRET_KEY).user("remover", allow(["s3:List*", "s3:Delete*", "s3:GetBucket*", "s3:GetObjectVersion"]))
-    run("rb", "--force", "s3://unreadable", code=1, said="lock cannot be read", AWS_ACCESS_KEY_ID=user.access_key, AWS_SECRET_ACCESS_KEY=user.secret_key)
+    run(
+        "rb", "--force", "s3://unreadable", code=1, said="lock of the version cannot be read",
+        AWS_ACCESS_KEY_ID=user.access_key, AWS_SECRET_ACCESS_KEY=user.secret_key,
+    )
     assert len(versions(s3, "unreadable")) == 2
 
 
 def test_a_name_that_selects_nothing_is_reported(run, s3, bucket):
     s3.put_object(Bucket=bucket, Key="dir/a")
-    run("diff", f"s3://{bucket}/typo", f"s3://{bucket}/other/", code=1, said="nothing begins with")
+    run("diff", f"s3://{bucket}/typo", f"s3://{bucket}/other/", code=1, said="no objects found at")
     run("rm", "--versions", f"s3://{bucket}/dir", code=1, said="--recursive")
     run("locate", f"s3://{bucket}/dir", said=f"s3://{bucket}/dir/")
     run("mv", f"s3://{bucket}/dir/a", f"s3:/{bucket}/new/", code=2, said="two slashes")
@@ -92,7 +95,7 @@ def test_cat_and_diff_work_without_checksums(run, server, s3, bucket, tmp_path):
         assert run("diff", "--checksum", "folder", f"s3://{bucket}", **other) == ""
         proxy.corrupts = True
         assert run("diff", "--checksum", "folder", f"s3://{bucket}", code=1, **other) == "! key\n"
-        run("cat", f"s3://{bucket}/key", code=1, said="checksum differs", **other)
+        run("cat", f"s3://{bucket}/key", code=1, said="checksum mismatch", **other)
 
 
 def test_mc_trusts_what_mc_trusts(tmp_path):

@@ -72,7 +72,7 @@ def test_the_good_copy_of_a_lost_object_survives_any_renames_until_it_is_deleted
         write(damaged.s3, bucket, {min(set(lost) - set(names), default="other"): b"next", "small": None})
     sound.server.start()
     for bucket, (runner, *_) in kinds.items():
-        wait_until(lambda: "small" not in keys(sound, bucket) and "only good copy" in str(runner.status(bucket)["failures"]))
+        wait_until(lambda: "small" not in keys(sound, bucket) and "only intact copy" in str(runner.status(bucket)["failures"]))
         assert set(lost.values()) <= set(objects(sound, bucket).values()), bucket
         write(damaged.s3, bucket, dict.fromkeys(places[bucket]))
     for bucket, (runner, *_) in kinds.items():
@@ -134,7 +134,7 @@ def test_an_empty_source_does_not_overwrite_a_plain_target(here, there):
     here.wait(rebuilt, "compared")
     assert objects(there, bucket) == saved
     write(here.s3, rebuilt, {"a": b"1"})
-    here.run(*takeover, said=f"that {rebuilt} lacks: 2.")
+    here.run(*takeover, said=f"that are not in {rebuilt}: 2.")
     here.wait(rebuilt, "compared")
     assert objects(there, bucket) == {"a": b"1"}
 
@@ -159,7 +159,7 @@ def test_a_failback_counts_the_versions_that_it_removes_and_names_their_snapshot
     here.wait(bucket)
     assert there.run.json("replicate", "promote", bucket, "--yes")[0]["warnings"] == []
     add_site(there.run, "home", here.server.endpoint)
-    there.run("replicate", bucket, "home", "--overwrite", "--yes", said=f"versions of home/{bucket} that {bucket} lacks: 1.")
+    there.run("replicate", bucket, "home", "--overwrite", "--yes", said=f"versions in home/{bucket} that are not in {bucket}: 1.")
     there.wait(bucket)
     [snapshot] = [name for name in here.snapshots(bucket) if "before-replication" in name]
     here.run("replicate", "promote", bucket, "--yes", said=snapshot.partition("--at-")[2])
@@ -177,7 +177,7 @@ def test_a_promotion_warns_of_unreadable_versions_and_of_an_unfinished_first_rou
     lose_disks(replica.server)
     [warning] = replica.run.json("replicate", "promote", lost, "--yes")[0]["warnings"]
     assert "at least 1 version cannot be read" in warning
-    replica.run("replicate", "promote", partial, "--yes", said="no snapshot of a complete round")
+    replica.run("replicate", "promote", partial, "--yes", said="no snapshot of a complete replication round")
 
 
 @pytest.mark.nightly

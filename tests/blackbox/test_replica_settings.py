@@ -182,7 +182,7 @@ def test_a_takeover_replaces_the_settings_that_its_key_may_set_and_lists_the_oth
     for side, value in (here, "new"), (there, "old"):
         side.s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a", "Value": value}]})
     warnings = here.run.json("replicate", bucket, bucket, "--overwrite", "--yes", said="tags: differs")[0]["warnings"]
-    assert "lacks" in warnings.pop()
+    assert "that are not in" in warnings.pop()
     assert [line.partition(":")[0] for line in warnings] == ["tags"] + ["policy"] * (not may_set_policy)
     here.wait(bucket)
     assert visit(there, f"{bucket}/a") == (403 if may_set_policy else 200) and rule_status(there, bucket) == "Disabled"

@@ -61,7 +61,7 @@ def test_lost_shards_replace_no_readable_object(make_server, tmp_path):
     lose_disks(own)
     s3 = own.client()
     for words in [("merge", "staging", "docs"), *[("restore", place, "--to", "monday", "--yes") for place in ("docs", "docs/d/")]]:
-        run(*words, code=1, said="unreadable objects into the bucket, such as d/large")
+        run(*words, code=1, said="would add unreadable objects, such as d/large")
     run("restore", "docs/noted", "--to", "monday", "--yes", code=1, said="such as noted")
     assert call(own, "POST", "docs?stonecrop-restore=&to=monday&undo=unchecked")[0] == 409
     assert contents(s3, "docs") == before
@@ -205,7 +205,7 @@ def test_the_console_and_the_log_warn_of_deleting_a_pinned_snapshot(make_server,
         for address, action in [(page, "delete"), (page, "expiry"), (f"settings?bucket=docs--at-{name}", "delete")]:
             answer = visitor.ask("POST", address, do=action, period="9")
             assert answer.status == (303 if (name, action) == ("manual", "expiry") else 428)
-            assert (b"compares with this snapshot" in answer.data) == (name == pinned)
-        assert "has pinned was" not in own.log()
+            assert (b"This snapshot is pinned by a replication or backup" in answer.data) == (name == pinned)
+        assert "pinned by replication or backup was" not in own.log()
         assert visitor.ask("POST", page, do="delete", confirmed="yes").status == 303
-    assert snapshot_names(own, "docs") == [] and "has pinned was deleted" in own.log()
+    assert snapshot_names(own, "docs") == [] and "pinned by replication or backup was deleted" in own.log()

@@ -55,7 +55,7 @@ def test_merges_and_restores_obey_a_deny(server, run, s3, bucket, action, change
     for query in [f"merge=&from={fork}", "restore=&to=merged"]:
         assert call(server, "POST", f"{bucket}?stonecrop-{query}&undo=unchecked")[0] == 403
     if changed is None:
-        run("rb", f"s3://{bucket}", "--with-objects", "--yes", code=1, said="a policy may keep you from deleting")
+        run("rb", f"s3://{bucket}", "--with-objects", "--yes", code=1, said="a policy may deny you the deletion")
     assert contents(s3, bucket) == before
     run("restore", f"{bucket}/a/", "--to", "merged", "--yes")
     assert contents(s3, bucket) == before | {"a/free": b"new"}
@@ -100,7 +100,7 @@ def test_a_dry_run_needs_no_right_to_restore(server, run, s3, bucket):
     write(s3, bucket, {"key": b"1"})
     user = Identity(server, ACCESS_KEY, SECRET_KEY).user(f"{bucket}-user", allow("s3:ListBucketVersions"))
     keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
-    assert "1 deleted" in run("restore", bucket, "--to", "empty", "--dry-run", said="would be refused", **keys)
+    assert "1 deleted" in run("restore", bucket, "--to", "empty", "--dry-run", said="would be rejected", **keys)
 
 
 def test_a_deny_on_a_bucket_covers_its_feed_and_digest(server, run, s3, bucket):
@@ -258,7 +258,7 @@ def test_a_retired_key_is_reported_and_replaces_no_readable_object(make_server, 
     checked = own.fsck("--key-file", str(key_file), "--json")
     assert checked.returncode == 1 and told(json.loads(checked.stdout)["missing_keys"], "unreadable") == needing
     checked = own.fsck()
-    assert checked.returncode == 0 and "the key old is needed and was not checked" in checked.stdout
+    assert checked.returncode == 0 and "the key old is required but was not checked" in checked.stdout
     s3 = own.start().client()
     assert told(run.json("key", "usage", "old"), "unreadable") == needing
     for words in [("merge", "staging", "docs"), *[("restore", place, "--to", "monday", "--yes") for place in ("docs", "docs/d/")]]:

@@ -33,14 +33,14 @@ def start_nodes(make_server, count, environment=GENERATED):
 
 def test_a_configured_secret_is_replaced_and_never_stored(make_server, tmp_path):
     server, file = make_server().start(), tmp_path / "secret"
-    assert "change that before the node starts again" in rotate(server, (ACCESS_KEY, SECRET_KEY), file)
+    assert "update that setting before the node restarts" in rotate(server, (ACCESS_KEY, SECRET_KEY), file)
     new = file.read_text().strip()
     assert file.stat().st_mode & 0o077 == 0
     assert accepts(server, ACCESS_KEY, new) and not accepts(server, ACCESS_KEY, SECRET_KEY)
-    assert "had this secret already" in rotate(server, (ACCESS_KEY, new), file)
+    assert "already had this secret" in rotate(server, (ACCESS_KEY, new), file)
     server.stop()
     assert not (server.disks[0] / ROOT).exists() and new not in server.log()
-    assert "another root secret key" in refusal(server)
+    assert "a different root secret key" in refusal(server)
     server.environment["STONECROP_SECRET_KEY"] = new
     assert accepts(server.start(), ACCESS_KEY, new)
 

@@ -56,7 +56,7 @@ def test_everything_is_answered_at_once_and_kept(old, new):
     assert versions(ours, bucket, PaginationConfig={"PageSize": 3}) == versions(theirs, bucket)
     refused("InvalidBucketState", ours.create_bucket, Bucket=f"{bucket}--at-now")
     shadow(new, bucket, "resume", "--wait")
-    assert "nothing is missing" in run(new, "admin", "bucket", "shadow", bucket, "status")
+    assert "the migration source is no longer queried" in run(new, "admin", "bucket", "shadow", bucket, "status")
     assert set(imported(new, old, "--bucket", bucket, "--dry-run", "--verify", code=1)[0]) == {f"s3://{bucket}?object-lock"}
 
 
@@ -179,7 +179,7 @@ def test_loops_filled_buckets_and_other_keys_than_the_root_s_are_refused(new):
     assert "loop" in attempt("first", "first")
     attempt("second", "first", code=0)
     assert "loop" in attempt("first", "second")
-    assert "another one already" in attempt("second", "filled")
+    assert "already shadows a different source bucket" in attempt("second", "filled")
     assert "empty" in attempt("filled", "first")
     assert "NoSuchBucket" in attempt("third", "nothing")
     assert "SignatureDoesNotMatch" in attempt("third", "first", STONECROP_SOURCE_SECRET_KEY="another-secret")

@@ -88,9 +88,9 @@ def test_a_claim_names_the_policies(with_provider, open_tab):
     bob.sees("by-ann")
     assert [bob.go(page, bucket="by-ann").status for page in ["objects", "users"]] == [403, 403]
     eve = sign_on(open_tab(with_provider), "eve")
-    eve.sees("The claim policy of the token names no policy that exists.")
+    eve.sees("The token's policy claim does not name an existing policy.")
     eve.go("oidc/callback", state="another", code="any")
-    eve.sees("This login was not begun in this browser.")
+    eve.sees("This login was not started in this browser.")
     eve.go("")
     eve.audit("login-oidc")
 
@@ -127,7 +127,7 @@ def test_stonecrop_login(with_provider, open_tab, tmp_path):
                 tab.submit("Log in", {"Access key": "root", "Secret key": "rootsecret"})
             else:
                 sign_on(tab, "bob", address).audit("terminal")
-            assert "not the code" in tab.attempt("Allow", {"Code": "wrong"})
+            assert "does not match the code" in tab.attempt("Allow", {"Code": "wrong"})
             tab.submit("Allow", {"Code": said.split()[-1]})
             printed, _ = login.communicate()
         assert login.returncode == 0 and "rootsecret" not in printed

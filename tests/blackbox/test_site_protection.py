@@ -38,13 +38,13 @@ def revoke(side, name, user):
 def test_identities_travel_one_way(here, there):
     ann = here.root.user("ann")
     send_identities(here, there)
-    send_identities(there, here, "home", code=1, said="identities travel one way")
+    send_identities(there, here, "home", code=1, said="identities replicate in one direction only")
     revoke(here, "ann", ann)
-    there.run("site", "list", code=1, said="identities travel one way")
+    there.run("site", "list", code=1, said="identities replicate in one direction only")
     assert "has all identities" in here.run("site", "list")
     assert not works(here, ann) and not works(there, ann)
 
-    add_site(here.run, "tokyo", there.server.endpoint, said="keys that are deleted here stay valid there")
+    add_site(here.run, "tokyo", there.server.endpoint, said="keys that are deleted on this cluster stay valid at the site")
     bob = there.root.user("bob")
     assert "has all identities" in there.run("site", "list")
     assert works(here, bob)
@@ -53,7 +53,7 @@ def test_identities_travel_one_way(here, there):
 def test_a_site_that_is_added_again_loses_the_keys_revoked_meanwhile(here, there):
     ann = here.root.user("ann")
     send_identities(here, there)
-    assert "with their keys" in here.run("site", "remove", "tokyo")
+    assert "including their access keys" in here.run("site", "remove", "tokyo")
     revoke(here, "ann", ann)
     assert works(there, ann)
     assert "has all identities" in send_identities(here, there, "another-name")
@@ -89,10 +89,10 @@ def test_a_source_on_old_disks_is_refused_until_the_site_is_added_again(here, th
     revoke(here, "ann", ann)
     wait_until(lambda: not works(there, ann))
     copy_disk(here.server, "old", disk)
-    here.run("site", "list", code=1, said="would revive revoked keys")
+    here.run("site", "list", code=1, said="would restore revoked keys")
     for number in range(3):
         here.root.iam.create_group(GroupName=f"unrelated-{number}")
-    here.run("site", "list", code=1, said="would revive revoked keys")
+    here.run("site", "list", code=1, said="would restore revoked keys")
     assert not works(there, ann)
     here.run("site", "remove", "tokyo")
     assert "has all identities" in send_identities(here, there)

@@ -94,7 +94,7 @@ def test_all_that_a_version_has_arrives_and_is_proven(here, there, link):
     fill_with_everything(here.s3, "all")
     here.s3.put_object(Bucket="all", Key="whole", Body=body(3 * MIB), ServerSideEncryption="AES256", ACL="public-read")
     here.run("replicate", "all", "tokyo", "--to", "copy")
-    assert "all -> tokyo/copy: the same, proven" in here.run("replicate", "status", "all", "--wait", "3m")
+    assert "all -> tokyo/copy: identical, proven" in here.run("replicate", "status", "all", "--wait", "3m")
     assert here.status("all")["last"]["digest"] == digest(here.run, "all") == digest(there.run, "copy")
     assert there.s3.head_object(Bucket="copy", Key="large", PartNumber=2)["ContentLength"] == 6 * MIB
     assert len(there.s3.get_object_acl(Bucket="copy", Key="whole")["Grants"]) == 1
@@ -258,7 +258,7 @@ def test_rules_of_s3_select_keys_and_delete_nothing(here, there):
     write(here.s3, bucket, {"in/null": b"later", "in/marked": None})
     assert not here.wait(bucket)["exact"]
     assert contents(there.s3, bucket) == {"in/null": b"later", "in/marked": b"0"} and len(versions(there.s3, bucket)) == 3
-    here.run("replicate", bucket, "tokyo", code=1, said="may have kept what was deleted")
+    here.run("replicate", bucket, "tokyo", code=1, said="may have kept versions that were deleted")
     here.run("site", "remove", "tokyo", code=1, said=bucket)
     here.s3.delete_bucket_replication(Bucket=bucket)
     assert code(here.s3.get_bucket_replication, Bucket=bucket) == "ReplicationConfigurationNotFoundError"
@@ -272,7 +272,7 @@ def test_what_cannot_be_sent_is_told_and_holds_up_nothing(here, there):
     assert here.wait(bucket, "failing", saying="large")["failed"] == 1 and contents(there.s3, bucket) == {"small": b"fits"}
     admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "1GiB").check_returncode()
     assert here.wait(bucket, "incomplete")["last"]["skipped"] == 1
-    assert "without 1 version under customers' keys" in here.run("replicate", "status", bucket, code=1)
+    assert "excluding 1 version encrypted with SSE-C" in here.run("replicate", "status", bucket, code=1)
 
 
 def test_any_s3_service_gets_current_objects_and_keeps_those_of_others(here, old, old_bucket):
@@ -280,7 +280,7 @@ def test_any_s3_service_gets_current_objects_and_keeps_those_of_others(here, old
     write(other, old_bucket, {"theirs": b"precious", "both": b"theirs"})
     assert "plain S3" in add_site(here.run, "tokyo", old.endpoint, *["--plain"] * (type(old) is Server))
     here.run("replicate", bucket, "tokyo", "--to", old_bucket)
-    assert here.wait(bucket, "failing", saying="somebody else")["failed"] == 1
+    assert here.wait(bucket, "failing", saying="another client")["failed"] == 1
     write(here.s3, bucket, {"both": None, "gone": None})
     here.wait(bucket, "compared")
     here.s3.put_object(Bucket=bucket, Key="a +ü", Body=b"1", Tagging="a=b", Metadata={"who": "ann"}, ContentType="text/x")
@@ -305,7 +305,7 @@ def test_identities_follow_and_replace_none_of_the_site(here, there, link):
     ann, own = here.root.user("ann", allow("s3:ListAllMyBuckets")), there.root.user("own", allow("s3:ListAllMyBuckets"))
     travelled = Identity(there.server, ann.access_key, ann.secret_key).s3
     there.root.iam.create_user(UserName="ann")
-    add_site(here.run, "tokyo", link.endpoint, "--identities", code=1, said="ann is different at the target")
+    add_site(here.run, "tokyo", link.endpoint, "--identities", code=1, said="ann differs on the target")
     assert code(travelled.list_buckets) == "InvalidAccessKeyId"
     there.root.iam.delete_user(UserName="ann")
     assert "has all identities" in here.run("site", "list")
@@ -342,12 +342,12 @@ def test_bad_sites_are_refused(here, there, link):
     with http.server.HTTPServer(("127.0.0.1", 0), Redirect) as redirecting:
         threading.Thread(target=redirecting.handle_request, daemon=True).start()
         add_site(here.run, "bad", f"http://127.0.0.1:{redirecting.server_port}", code=1, said="307")
-    add_site(here.run, "Bad/name", link.endpoint, code=1, said="the name of a site")
-    add_site(here.run, "bad", f"http://user:hidden@{there.server.host}", code=1, said="is http(s)://HOST:PORT")
+    add_site(here.run, "Bad/name", link.endpoint, code=1, said="a site name must have")
+    add_site(here.run, "bad", f"http://user:hidden@{there.server.host}", code=1, said="must be http(s)://HOST:PORT")
     add_site(here.run, "bad", link.endpoint, keys=(ACCESS_KEY, "wrong"), code=1, said="SignatureDoesNotMatch")
     add_site(here.run, "bad", link.endpoint, "--limit", "1KB/s", code=1, said="at least 64KiB/s")
     add_site(here.run, "bad", link.endpoint, "--limit", "25:00-1=1GB/s", code=2, said="22:00-06:00")
-    here.run("replicate", here.bucket(), "bad", code=1, said="there is no site")
+    here.run("replicate", here.bucket(), "bad", code=1, said='site "bad" does not exist')
     add_site(here.run, "tokyo", here.server.endpoint)
     here.run("replicate", here.bucket(), "tokyo", code=1, said="to itself")
 

@@ -100,13 +100,13 @@ def test_the_key_is_found_on_the_servers_own_machine(own, make_server):
     configured = make_server().start()
     refused = run("admin", "info", STONECROP_ADMIN_URL=url(configured))
     assert refused.returncode == 2 and "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" in refused.stderr
-    assert "in its settings" in refused.stderr
+    assert "from the server's configuration" in refused.stderr
 
 
 def test_who_asks_the_address_of_s3_is_told_so(own):
     for keys in ({}, {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}):
         refused = run("admin", "info", STONECROP_ADMIN_URL=own.endpoint, **keys)
-        assert refused.returncode == 1 and refused.stderr.startswith("stonecrop: this is an address for S3"), refused.stderr
+        assert refused.returncode == 1 and refused.stderr.startswith(f"stonecrop: {own.endpoint} is an S3 address"), refused.stderr
     refused = run("admin", "info", STONECROP_ADMIN_URL=f"http://127.0.0.1:{free_port()}")
     assert refused.returncode == 1 and refused.stderr.startswith("stonecrop: cannot connect to "), refused.stderr
 
@@ -218,7 +218,7 @@ def test_a_second_interrupt_ends_the_server_at_once(make_server):
     download = client.get_object(Bucket="kept", Key="k")["Body"]
     download.read(1000)
     server.process.send_signal(signal.SIGINT)
-    wait_until(lambda: "Ctrl-C ends the process at once" in server.log(), 10, "the first signal")
+    wait_until(lambda: "Ctrl-C ends the process immediately" in server.log(), 10, "the first signal")
     with pytest.raises(subprocess.TimeoutExpired):
         server.process.wait(1)
     server.process.send_signal(signal.SIGINT)

@@ -85,7 +85,7 @@ def test_no_snapshot_is_ended_unasked_on_a_terminal_or_by_a_dry_run(run, s3, buc
     spoiled, snapshot = spoil(s3, bucket), f"s3://{bucket}--at-good"
     for words in [("rb", snapshot), ("snapshot", "expire", bucket, "good", "1s")]:
         done = typed(run, b"n\n", *words)
-        assert done.returncode == 1 and "for good" in done.stderr
+        assert done.returncode == 1 and "permanently delete" in done.stderr.lower()
     assert run("rb", snapshot, "--dry-run") == f"would remove {snapshot}\n"
     run("rb", f"s3://{bucket}", "--dry-run", code=1, said="not empty")
     for flag in "--force", "--with-objects":
@@ -105,7 +105,7 @@ def test_a_terminal_is_asked_first(run, s3, bucket):
 
 def test_folders_and_keys_are_restored_alone(run, s3, bucket):
     spoil(s3, bucket)
-    assert "end it with a slash" in run("restore", f"{bucket}/a", "--to", "good", "--yes")
+    assert "end the prefix with a slash" in run("restore", f"{bucket}/a", "--to", "good", "--yes")
     assert "1 added, 1 replaced, 1 deleted" in run("restore", f"{bucket}/a/", "--to", "good", "--yes")
     assert contents(s3, bucket) == FIRST | {"b/ü &+": b"even"}
     run("restore", f"{bucket}/b/ü &+", "--to", "good", "--yes")
@@ -173,7 +173,7 @@ def test_nobody_deletes_a_locked_snapshot(run, s3, bucket):
     run("snapshot", "create", bucket)
     assert code(s3.delete_bucket, Bucket=f"{bucket}--at-safe") == "AccessDenied"
     run("snapshot", "delete", bucket, "safe", "--yes", code=1, said="locked")
-    run("snapshot", "lock", bucket, "safe", "1h", "--yes", code=1, said="nobody can shorten")
+    run("snapshot", "lock", bucket, "safe", "1h", "--yes", code=1, said="lock cannot be shortened")
     assert "locked until" in run("snapshot", "lock", bucket, "safe", "2d", "--yes")
     assert run.json("snapshot", "delete", bucket, "--older-than", "1d", "--yes") == []
     assert len(run.json("snapshot", "delete", bucket, "--older-than", "0s", "--yes")) == 2
@@ -213,7 +213,7 @@ def test_a_thief_who_deletes_a_bucket_leaves_its_snapshots(server, run, s3, buck
     run("fork", bucket, f"{bucket}-last", "--deleted")
     run("fork", bucket, f"{bucket}-good", "--deleted", "--at", "good")
     run("fork", bucket, f"{bucket}-none", "--deleted", "--at", "bad", code=1, said="has no snapshot bad")
-    assert "will be free" in run("snapshot", "delete", deleted, "good", "brief", "--yes")
+    assert "will be freed" in run("snapshot", "delete", deleted, "good", "brief", "--yes")
     assert s3.list_buckets(Prefix=deleted)["Buckets"] == []
     assert (contents(s3, f"{bucket}-last"), contents(s3, f"{bucket}-good")) == (spoiled, FIRST)
 

@@ -95,7 +95,7 @@ def test_clients_policies_and_operators_speak_tls(server, certificates):
 
 def test_who_speaks_plain_http_is_told(server):
     plain = s3_client(f"http://{server.host}", "anybody", "anybody-secret")
-    with pytest.raises(ClientError, match="HTTPS only"):
+    with pytest.raises(ClientError, match="accepts only HTTPS"):
         plain.list_buckets()
 
 
@@ -130,7 +130,7 @@ def test_each_name_has_its_certificate_and_renewed_ones_count_without_a_lost_req
         server.process.send_signal(signal.SIGHUP)
     (certificates / "private.key").write_text("no key")
     server.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: "former certificates" in server.log(), 30, "a word in the log")
+    wait_until(lambda: "still serving the previous certificates" in server.log(), 30, "a word in the log")
     assert shown(server) == renewed
     stopping.set()
     for client in clients:

@@ -46,8 +46,8 @@ def test_all_that_a_version_has_travels_both_ways_and_no_body_comes_back(here, t
     here.s3.put_bucket_encryption(Bucket=ours, ServerSideEncryptionConfiguration={"Rules": [default]})
     here.run("replicate", ours, "tokyo", "--two-way", "--to", "theirs")
     # Each status request adds to the count of the link. The command polls less often than `Side.wait`.
-    assert f"{ours} <-> tokyo/theirs: the same, proven" in here.run("replicate", "status", ours, "--wait", "3m")
-    assert "by another site" in there.run("replicate", "status", "theirs", code=1)
+    assert f"{ours} <-> tokyo/theirs: identical, proven" in here.run("replicate", "status", ours, "--wait", "3m")
+    assert "that another site runs" in there.run("replicate", "status", "theirs", code=1)
     assert digest(here.run, ours) == digest(there.run, "theirs") == here.status(ours)["last"]["digest"]
     assert link.count < here.status(ours)["last"]["bytes"] + MIB
     arrived = here.s3.get_object(Bucket=ours, Key="whole")
@@ -154,7 +154,7 @@ def test_nothing_is_dropped_that_the_operator_has_not_given_up(here, there):
     here.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     here.run("replicate", bucket, "tokyo", "--two-way")
     wait_until(lambda: here.status(bucket)["failed"] == 3)
-    assert ANY_WINS in json.dumps(here.status(bucket)) and "customer's key" in json.dumps(here.status(bucket))
+    assert ANY_WINS in json.dumps(here.status(bucket)) and "SSE-C object" in json.dumps(here.status(bucket))
     assert contents(there.s3, bucket) == {"null": b"theirs", "sealed": b"plain"}
     for key in "null", "sealed":
         here.s3.delete_object(Bucket=bucket, Key=key, VersionId="null")
@@ -170,7 +170,7 @@ def test_too_many_failures_in_both_directions_end_when_their_objects_are_deleted
         side.run("bench", "put", "--endpoint", side.server.endpoint, "--bucket", bucket, "--prefix", prefix, "--count", "1010", "--size", "10")
         admin(side.server.admin_port, "bucket", "quota", bucket, "--bytes", "5").check_returncode()
     link.mend()
-    wait_until(lambda: "from the site, 1010 versions fail" in json.dumps(here.status(bucket)), 120)
+    wait_until(lambda: "from the site: 1010 versions have failed" in json.dumps(here.status(bucket)), 120)
     write(there.s3, bucket, {"first": None})
     here.run("rm", "--recursive", f"s3://{bucket}/ours/")
     there.run("rm", "--recursive", f"s3://{bucket}/theirs/")
@@ -210,13 +210,13 @@ def test_either_side_ends_a_pair_and_a_replica_becomes_a_partner(here, there):
     bucket = here.bucket({"key": b"1"}, is_versioned=True)
     here.run("replicate", bucket, "tokyo")
     here.wait(bucket)
-    here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="one way: stop that first")
+    here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="one-way replication to this target: stop that")
     here.run("replicate", "stop", bucket, "tokyo")
     here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="is a read-only replica")
     there.run("replicate", "promote", bucket, "--yes")
     pair(here, bucket)
-    here.run("replicate", bucket, "tokyo", code=1, said="both ways: stop that first")
-    here.run("replicate", bucket, "tokyo", "--two-way", "--to", "third", code=1, said="with one other")
+    here.run("replicate", bucket, "tokyo", code=1, said="two-way replication with this target: stop that")
+    here.run("replicate", bucket, "tokyo", "--two-way", "--to", "third", code=1, said="only one two-way replication")
     here.run("replicate", here.bucket(is_versioned=True), "tokyo", "--two-way", "--to", bucket, code=1, said="paired with another")
     here.run("site", "remove", "tokyo", code=1, said=bucket)
     there.run("replicate", "promote", bucket, "--yes")
@@ -236,7 +236,7 @@ def test_a_pair_needs_the_root_user_here_and_the_right_to_replace_all_there(here
     assert call(here.server, "POST", asked, (admin_user.access_key, admin_user.secret_key))[0] == 403
     assert call(here.server, "POST", f"{asked}&overwrite")[0] == 400
     here.run("replicate", bucket, "tokyo", ANY_WINS, code=2, said="--two-way")
-    here.run("replicate", there.bucket(name=here.bucket(), is_versioned=True), "tokyo", "--two-way", ANY_WINS, code=1, said="has versioning")
+    here.run("replicate", there.bucket(name=here.bucket(), is_versioned=True), "tokyo", "--two-way", ANY_WINS, code=1, said="is versioned")
     site = there.root.user("receiver", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))
     add_site(here.run, "tokyo", link.endpoint, keys=(site.access_key, site.secret_key))
     here.run("replicate", bucket, "tokyo", "--two-way")

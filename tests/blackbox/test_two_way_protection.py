@@ -192,7 +192,7 @@ def test_conflicts_are_counted_once_when_their_pass_does_not_end(here, there):
     fill(here, bucket, "new", 1010, 1)
     set_quota(there, bucket, "--objects", "120")
     here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
-    here.wait(bucket, "failing", saying="versions fail")
+    here.wait(bucket, "failing", saying="versions have failed")
     set_quota(there, bucket, "--none")
     assert here.wait(bucket)["twoWay"]["conflicts"] == 120
 
@@ -236,7 +236,7 @@ def test_other_changes_travel_both_ways_while_more_than_1000_versions_fail(here,
     link.cut()
     fill(sender, bucket, "large", 1010, 100)
     expected = change_in_bursts(here, there, link, bucket, expected, bursts, dice)
-    here.wait(bucket, "failing", saying="1010 versions fail")
+    here.wait(bucket, "failing", saying="1010 versions have failed")
     set_quota(full, bucket, "--none")
     here.run("replicate", "status", bucket, "--wait", "3m")
     assert small_objects(full, bucket) == expected and len(versions(full.s3, bucket)) == 1010 + len(expected)
@@ -256,7 +256,8 @@ def test_other_changes_travel_while_more_than_1000_versions_fail_in_each_directi
         fill(side, bucket, prefix, 1010, 100)
         set_quota(side, bucket, "--bytes", str(1010 * 100 + overwritten + 90))
     expected = change_in_bursts(here, there, link, bucket, expected, 3, dice)
-    assert "to the site, 1010 versions fail" in here.wait(bucket, "failing", saying="from the site, 1010 versions fail")["error"]
+    status = here.wait(bucket, "failing", saying="from the site: 1010 versions have failed")
+    assert "to the site: 1010 versions have failed" in status["error"]
     for side in here, there:
         set_quota(side, bucket, "--none")
     here.run("replicate", "status", bucket, "--wait", "3m")
@@ -346,7 +347,7 @@ def test_an_older_leader_does_not_trust_the_base_during_a_return_pass(make_serve
         fill(side, bucket, prefix, 1010, 10)
         set_quota(side, bucket, "--objects", "1012")
     here.run("replicate", bucket, "tokyo", "--two-way", ANY_WINS)
-    wait_until(lambda: "from the site, 1009 versions fail" in json.dumps(here.status(bucket)), 120)
+    wait_until(lambda: "from the site: 1009 versions have failed" in json.dumps(here.status(bucket)), 120)
     returning = set(here.snapshots(bucket))
     here.server.binary = older
     here.server.restart()

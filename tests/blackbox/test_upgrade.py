@@ -39,7 +39,9 @@ def test_a_new_store_has_the_highest_level_and_finishing_changes_nothing(server)
     before = status(server)
     highest = before["highest"]
     assert before == {"level": highest, "highest": highest, "nodes": [{"node": 1, "highest": highest}]}
-    expected = f"The cluster has level {highest}. This release reaches level {highest}.\nnode 1   reaches level {highest}\n"
+    expected = (
+        f"The cluster is at feature level {highest}. This release supports up to level {highest}.\nnode 1   supports level {highest}\n"
+    )
     for words in [["status"], ["finish"], ["finish"]]:
         answered = upgrade(server, *words)
         assert (answered.returncode, answered.stdout) == (0, expected), answered.stderr

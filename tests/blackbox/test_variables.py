@@ -39,4 +39,4 @@ def test_unknown_variables_cause_a_warning_and_stop_no_command(make_server, tmp_
 
 def test_a_start_that_fails_for_a_misspelt_variable_names_it(tmp_path):
     done = subprocess.run([binary(), "server"], env={"STONECROP_DISK": str(tmp_path)}, capture_output=True, text=True, timeout=240)
-    assert done.returncode == 2 and "STONECROP_DISK ignored: is STONECROP_DISKS meant?" in done.stderr
+    assert done.returncode == 2 and "STONECROP_DISK ignored: did you mean STONECROP_DISKS?" in done.stderr

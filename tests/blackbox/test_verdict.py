@@ -14,7 +14,7 @@ from botocore.exceptions import ClientError
 from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, free_port, wait_until
 
 LARGE = 100_000
-TOO_FEW = "objects over 16 KiB cannot be written: 2 disks take new data, and 3 must"
+TOO_FEW = "objects over 16 KiB cannot be written: 2 disks accept new data, but the write quorum is 3"
 HEALTH_PREFIXES = ["/-/health", "/minio/health"]
 REFUSED = 1
 # An overloaded cluster answers 503 when an election takes over 10 seconds, or when a busy node is reported as down.
@@ -57,7 +57,7 @@ def refusal(client, bucket):
 
 def test_a_store_without_its_parity_says_what_it_still_does(mounted):
     server = mounted("server", disks=4).start()
-    assert "4 disks, 2+2. HEALTHY: any 2 disks may fail; writes stop with the second disk" in server.output()
+    assert "4 disks, 2+2. HEALTHY: Tolerates the loss of 2 disks. Writes stop after the loss of 2 disks." in server.output()
     s3 = server.client()
     s3.create_bucket(Bucket="kept")
     s3.put_object(Bucket="kept", Key="large", Body=body(LARGE))
@@ -65,8 +65,8 @@ def test_a_store_without_its_parity_says_what_it_still_does(mounted):
 
     subprocess.run(server.inside("umount", "--lazy", *map(str, server.disks[:2])), check=True)
     verdict = wait_until(lambda: (found := info(admin_url(server))["verdict"])["state"] == "unwritable" and found, 20, "the loss to be seen")
-    assert verdict["sentence"].startswith(f"WRITES FAIL: disk {server.disks[0]} is absent since ")
-    assert verdict["sentence"].endswith(f"; {TOO_FEW}; no further disk may fail")
+    assert verdict["sentence"].startswith(f"WRITES FAIL: disk {server.disks[0]} has been absent for ")
+    assert verdict["sentence"].endswith(f"; {TOO_FEW}. Does not tolerate the loss of another disk.")
     assert verdict["reads"]["disks"] == 0 and verdict["writes"] is None
     assert admin(admin_url(server), "info").stdout.startswith("WRITES FAIL: ")
     for prefix in HEALTH_PREFIXES:
@@ -85,7 +85,7 @@ def test_a_store_with_fewer_disks_than_a_write_needs_says_so(make_server):
     flags = ["--node-address", f"127.0.0.1:{free_port()}", "--init", "--erasure", "2+2"]
     server = make_server(disks=2, flags=flags).spawn()
     wait_until(lambda: "serves S3" in server.output(), 30, "the start")
-    assert f"2 disks, 2+2. WRITES FAIL: 2 disks are there, and stripes want 4; {TOO_FEW}" in server.output()
+    assert f"2 disks, 2+2. WRITES FAIL: only 2 disks are configured, but the erasure profile needs 4; {TOO_FEW}" in server.output()
     for prefix in HEALTH_PREFIXES:
         assert wait_until(lambda: health(server.endpoint, "ready", prefix) == (503, TOO_FEW), 10, "the reason")
     s3 = server.client()
@@ -97,7 +97,7 @@ def test_a_store_with_fewer_disks_than_a_write_needs_says_so(make_server):
 
 def test_directories_on_one_file_system_are_one_disk(make_server):
     server = make_server(disks=6).start()
-    said = "AT RISK: no disk may fail; 6 directories are on 1 file system: they count as one disk"
+    said = "AT RISK: 6 directories are on 1 file system and count as 1 disk. Does not tolerate the loss of a disk."
     assert said in server.output()
     seen = info(admin_url(server))
     assert seen["verdict"]["sentence"] == said
@@ -124,9 +124,9 @@ def test_nodes_that_go_are_missed_at_once_and_by_name(cluster):
         unanswered = pool.submit(admin, f"http://127.0.0.1:{silent.getsockname()[1]}", "info")
         cluster.run("stop", first)
         needed = admin(url, "safe-to-stop", second)
-        assert needed.returncode == REFUSED and "nothing is served: of 3 voting nodes 1 can decide" in needed.stdout, needed
+        assert needed.returncode == REFUSED and "no requests can be served: no quorum (1 of 3 voters available" in needed.stdout, needed
         seen = info(url)
-        assert f"node {first} is down since " in seen["verdict"]["sentence"] and first in seen["silent_nodes"]
+        assert f"node {first} has been down for " in seen["verdict"]["sentence"] and first in seen["silent_nodes"]
         assert seen["verdict"]["reads"]["nodes"] == 0
         metrics = cluster.metrics(1)
         assert metrics["stonecrop_nodes_may_fail"] == 0 and metrics["stonecrop_verdict"] > 0
@@ -138,10 +138,10 @@ def test_nodes_that_go_are_missed_at_once_and_by_name(cluster):
 
         cluster.every("kill", nodes=others)
         seen = wait_until(lambda: (found := info(url))["silent_nodes"] == [2, 3, 4] and found, 30, "the others to be missed")
-        assert seen["verdict"]["state"] == "unavailable" and "nothing is served" in seen["verdict"]["sentence"]
+        assert seen["verdict"]["state"] == "unavailable" and "no requests can be served" in seen["verdict"]["sentence"]
         assert health(cluster.endpoints[1], "cluster/read")[0] == 503
         refused = admin(url, "heal", "stop")
-        assert refused.returncode == REFUSED and f"node {others[0]} is down since" in refused.stderr, refused
+        assert refused.returncode == REFUSED and f"node {others[0]} has been down for" in refused.stderr, refused
 
         restarted = pool.submit(cluster.run, "restart", 1)
         for prefix in HEALTH_PREFIXES:
@@ -153,4 +153,4 @@ def test_nodes_that_go_are_missed_at_once_and_by_name(cluster):
         assert client.get_object(Bucket="verdict", Key="k")["Body"].read() == body(LARGE)
 
         unanswered = unanswered.result()
-        assert unanswered.returncode == REFUSED and "has not answered within 30 seconds" in unanswered.stderr
+        assert unanswered.returncode == REFUSED and "timed out after 30 seconds" in unanswered.stderr

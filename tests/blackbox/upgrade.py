@@ -20,7 +20,13 @@ NODES, DISKS = 3, 3
 FROZEN_SECONDS, ELECTED_SECONDS = 3, 1
 # Between two attempts to have a release lead, so that clients get on.
 CALM_SECONDS = 4
-SAID_OF_A_DIFFERENCE = ("two nodes made different things", "metadata differs from the others")
+SAID_OF_A_DIFFERENCE = (
+    "two nodes applied the same log entries with different results",
+    "metadata has diverged from the other nodes",
+    # Older releases log these texts.
+    "two nodes made different things",
+    "metadata differs from the others",
+)
 
 
 class Upgrade(Chaos):

@@ -224,8 +224,8 @@ mod tests {
     fn nodes_that_hold_the_level_down_are_named() {
         let obstacles = upgrade(1, &[Some(3), Some(1), None, Some(2)]).obstacles();
         let expected = [
-            "node 2 reaches level 1: start it with the new release",
-            "node 3 does not answer: start it, or remove it with `stonecrop admin node remove 3`",
+            "node 2 supports only feature level 1: start it with the new release",
+            "node 3 is not responding: start it, or remove it with `stonecrop admin node remove 3`",
         ];
         assert_eq!(obstacles, expected);
         assert_eq!(upgrade(1, &[Some(3), Some(2)]).obstacles(), Vec::<String>::new());

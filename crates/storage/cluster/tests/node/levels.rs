@@ -22,8 +22,9 @@ fn reaching(highest: Level, disks: usize) -> ClusterConfig {
 
 fn assert_unreached(refused: cluster::Result<Cluster>, data: Level, program: Level) {
     let error = refused.err().expect("the program does not reach the level of the data");
-    let expected =
-        format!("this data has level {data}, and this release reaches level {program}: start a later release");
+    let expected = format!(
+        "the data has feature level {data}, but this release supports only up to level {program}: start a later release"
+    );
     assert_eq!(error.to_string(), expected);
 }
 
@@ -84,7 +85,7 @@ async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_
         assert!(has_bucket(&first, name).await && has_bucket(&third, name).await);
     }
     let refused = third.finish_upgrade().await.unwrap_err().to_string();
-    let lags = |node| format!("node {node} reaches level 1: start it with the new release");
+    let lags = |node| format!("node {node} supports only feature level 1: start it with the new release");
     assert!(refused.contains(&lags(1)) && refused.contains(&lags(2)) && !refused.contains(&lags(3)), "{refused}");
 
     let first = machines.restart(first, 0, HIGHEST).await;
@@ -114,7 +115,8 @@ async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_
     assert_eq!(term(&first), before, "a node of the older release had another leader elected");
 
     let refused = machines.join(&first, 3, FIRST).await.err().unwrap().to_string();
-    let unreached = format!("This cluster has level {HIGHEST}, which this release does not reach: install a later one");
+    let unreached =
+        format!("this release does not support the cluster's feature level {HIGHEST}: install a later release");
     assert!(refused.contains(&unreached), "{refused}");
     first.close().await.unwrap();
     third.close().await.unwrap();

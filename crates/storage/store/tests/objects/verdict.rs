@@ -101,10 +101,12 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
     }
     let none = Some(Losses { disks: 0, nodes: 0, racks: 0 });
     // Disks may be reported as missing shortly before their node is.
-    wait_until(&world, |verdict| verdict.tolerance.reads == none && verdict.sentence().contains("node 5 is down"))
-        .await;
+    wait_until(&world, |verdict| {
+        verdict.tolerance.reads == none && verdict.sentence().contains("node 5 has been down")
+    })
+    .await;
     let sentence = world.members[0].store.verdict().sentence();
-    assert!(sentence.contains("no further disk may fail"), "{sentence}");
+    assert!(sentence.contains("Does not tolerate the loss of another disk"), "{sentence}");
     assert!(all_readable(&world, 0).await);
     world.members[1].put("new", bytes(1, 20_000)).await.unwrap();
     let judged = world.members[0].maintenance.judge_stop(2).await.unwrap();
