@@ -15,6 +15,7 @@ import old_store
 from cluster import SDK_RETRIES, AllNodes, Cluster
 from mounts import CAN_MOUNT, MountedServer
 from stonecrop import Server
+from support.commands import Commands
 
 _names = itertools.count(1)
 
@@ -170,3 +171,9 @@ def old_bucket(old):
     name = f"old-{next(_names)}"
     old.client().create_bucket(Bucket=name)
     return name
+
+
+@pytest.fixture
+def run(server, tmp_path):
+    """Runs client commands against the shared server."""
+    return Commands(tmp_path, server.endpoint)

@@ -9,6 +9,7 @@ import urllib.request
 import pytest
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, free_port, wait_until
+from support.commands import Commands
 
 # A command asks one node only.
 pytestmark = pytest.mark.first_answer
@@ -27,42 +28,6 @@ FILES = {
 UNNAMEABLE = ["../outside", "a/../../outside", "/absolute", "two//slashes", "dot/./s", "notes.txt/below"]
 # What a terminal would not show as text.
 DECEPTIVE = ["red\u001b[31m", "\u202egpj.exe", "line\nbreak", "=1+1"]
-
-
-class Commands:
-    """Runs commands as a user whose environment names the server, and nothing else."""
-
-    def __init__(self, folder, endpoint):
-        self.folder = folder
-        home = folder / "home"
-        home.mkdir()
-        self.environment = {
-            "HOME": str(home), "PATH": os.environ["PATH"], "AWS_ENDPOINT_URL": endpoint,
-            "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY,
-        }
-
-    def start(self, *words, **variables):
-        environment = {name: value for name, value in (self.environment | variables).items() if value is not None}
-        return subprocess.Popen(
-            [str(binary()), *words], cwd=self.folder, env=environment,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-        )
-
-    def __call__(self, *words, code=0, said="", standard_input=b"", **variables):
-        """What a command writes. Its exit code is `code`, and what it says of failures has `said` in it."""
-        process = self.start(*words, **variables)
-        out, error = process.communicate(standard_input, timeout=240)
-        assert process.returncode == code, f"{words}: {process.returncode}, {error.decode()}"
-        assert said in error.decode(), words
-        return out.decode()
-
-    def json(self, *words, **options):
-        return [json.loads(line) for line in self(*words, "--json", **options).splitlines()]
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 @pytest.fixture

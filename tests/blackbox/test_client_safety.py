@@ -14,17 +14,13 @@ from boto3.s3.transfer import TransferConfig
 
 from migration import shadow
 from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, wait_until
+from support.commands import Commands
 from support.other_store import other_store
-from test_client import Commands, write
+from test_client import write
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 MIB = 1 << 20
 HTTP = urllib3.PoolManager(retries=False)
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 def keys(s3, bucket):

@@ -11,7 +11,7 @@ from urllib.parse import unquote_plus
 import pytest
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
-from test_client import Commands
+from support.commands import Commands
 from test_identities import Identity, account, allow, code, policy
 from test_snapshots import keys, read
 from test_time_travel import call, spoil

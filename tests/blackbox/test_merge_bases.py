@@ -7,17 +7,12 @@ import pytest
 
 from kept_store import RELEASES, KeptStore
 from stonecrop import wait_until
-from test_client import Commands
+from support.commands import Commands
 from test_replica_settings import sites  # noqa: F401
 from test_restore_safety import ask, snapshot_names
 from test_time_travel import call, contents, write
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 def delete_undo_snapshots(server, s3, *buckets):

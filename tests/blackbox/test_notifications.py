@@ -16,8 +16,8 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from cluster import Cluster
 from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
+from support.commands import Commands
 from test_admin_api import ask
-from test_client import Commands
 from test_identities import Identity, allow, code
 from test_telemetry import HTTP, Receiver
 from test_time_travel import call, write

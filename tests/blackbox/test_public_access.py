@@ -6,17 +6,11 @@ import pytest
 import urllib3
 
 from stonecrop import wait_until
-from test_client import Commands
 from test_identities import Identity, allow, policy
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 HTTP = urllib3.PoolManager(retries=False)
 FROM_LOOPBACK = {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 def for_everyone(bucket, **more):

@@ -8,16 +8,11 @@ import pytest
 from migration import versions
 from stonecrop import ACCESS_KEY, SECRET_KEY, binary
 from support.other_store import other_store
-from test_client import Commands, write
+from test_client import write
 from test_identities import Identity, allow
 from test_tls import SecureServer, issue
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 def mc(home, server, *words, **variables):

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import pytest
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, body
-from test_client import Commands
+from support.commands import Commands
 from test_console_guards import Visitor
 from test_encryption import FakeVault
 from test_identities import Identity, allow, code, deny

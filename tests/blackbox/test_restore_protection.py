@@ -4,7 +4,6 @@ import pytest
 
 from member_tour import CUSTOMER
 from stonecrop import ACCESS_KEY, SECRET_KEY
-from test_client import Commands
 from test_identities import Identity, allow, code, deny
 from test_restore_safety import forbid
 from test_time_travel import contents, write
@@ -12,11 +11,6 @@ from test_time_travel import contents, write
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 
 SECRET = {"TagSet": [{"Key": "class", "Value": "secret"}]}
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 @pytest.fixture

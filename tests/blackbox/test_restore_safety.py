@@ -7,16 +7,11 @@ from urllib.parse import urlencode
 import pytest
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, admin
-from test_client import Commands
+from support.commands import Commands
 from test_identities import Identity, allow, code, deny, policy
 from test_time_travel import call, contents, write
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 def ask(server, method, bucket, name, parameters=()):

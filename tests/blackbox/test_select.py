@@ -11,7 +11,7 @@ import pytest
 from botocore.exceptions import ClientError, EventStreamError
 
 from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY
-from test_client import Commands
+from support.commands import Commands
 from test_identities import Identity, allow, code
 
 pytestmark = pytest.mark.first_answer

@@ -3,7 +3,7 @@
 import pytest
 
 from stonecrop import ACCESS_KEY, SECRET_KEY
-from test_client import Commands
+from support.commands import Commands
 from test_identities import Identity, allow, code, deny
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]

@@ -13,8 +13,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, admin, body, wait_until
+from support.commands import Commands
 from support.terminal import typed
-from test_client import Commands
 from test_identities import Identity, allow, code, deny, policy
 from test_snapshots import keys, read
 
@@ -23,11 +23,6 @@ pytestmark = pytest.mark.first_answer
 
 LARGE = body(100_000)
 FIRST = {"a/large": LARGE, "a/small": b"small", "b/same": b"same", "b/ü &+": b"odd"}
-
-
-@pytest.fixture
-def run(server, tmp_path):
-    return Commands(tmp_path, server.endpoint)
 
 
 def write(s3, bucket, objects, **more):

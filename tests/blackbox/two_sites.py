@@ -12,7 +12,7 @@ import threading
 from botocore.exceptions import ClientError
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, body, wait_until
-from test_client import Commands
+from support.commands import Commands
 
 SHOWN = "ETag LastModified ContentType CacheControl Metadata StorageClass ChecksumCRC32 ChecksumSHA256 ChecksumCRC64NVME".split()
 SHOWN += "ServerSideEncryption ObjectLockMode ObjectLockRetainUntilDate ObjectLockLegalHoldStatus".split()
