@@ -1,14 +1,12 @@
 """The commands for buckets and files, as people type them: `stonecrop cp`, `sync`, `ls` and the others."""
 
-import json
 import os
-import subprocess
 import urllib.error
 import urllib.request
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, free_port, wait_until
+from stonecrop import ACCESS_KEY, SECRET_KEY, body, free_port, wait_until
 from support.commands import Commands
 
 # A command asks one node only.
