@@ -185,7 +185,8 @@ async fn run_node(
         observers::start(&env, flushing, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
     let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
-    let sites = Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, Frontend::check_record);
+    let sites =
+        Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, s3::check_replicated_record);
     let sites = Arc::new(sites);
     let frontend = Frontend::new(
         env.clone(),

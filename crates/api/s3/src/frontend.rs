@@ -109,15 +109,6 @@ impl Frontend {
         }
     }
 
-    /// Checks a version that replication is about to store. Pass this function to [`Sites::new`].
-    ///
-    /// # Errors
-    ///
-    /// Returns the reason if no PutObject could have stored `record`.
-    pub fn check_record(record: &Record) -> std::result::Result<(), String> {
-        operation::check_record(record).map_err(|error| error.message().to_owned())
-    }
-
     /// Sets the observers that are notified of every request.
     #[must_use]
     pub fn observed_by(self, observers: Vec<Arc<dyn Observer>>) -> Self {
@@ -400,6 +391,15 @@ impl Frontend {
             BodyFraming { payload, content_length, checksum_trailer, patience: self.config.limits.body_patience };
         Ok(RequestBody::new(body, framing, self.env.clock.clone(), received))
     }
+}
+
+/// Checks a version that replication is about to store. Pass this function to [`Sites::new`].
+///
+/// # Errors
+///
+/// Returns the reason if no PutObject could have stored `record`.
+pub fn check_replicated_record(record: &Record) -> std::result::Result<(), String> {
+    operation::check_record(record).map_err(|error| error.message().to_owned())
 }
 
 /// Generates a request ID of 16 hexadecimal digits, as on AWS.

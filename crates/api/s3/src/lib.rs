@@ -56,7 +56,7 @@ mod website;
 
 pub use config::{Config, Limits, Version2};
 pub use error::{Error, ErrorCode};
-pub use frontend::Frontend;
+pub use frontend::{Frontend, check_replicated_record};
 pub use hold::hold;
 pub use iam_api::Logins;
 pub use iam_call::iam_router;

@@ -109,7 +109,8 @@ impl Door {
         let other = directory.accounts().create("other".to_owned(), None, Some(keys)).await.unwrap().entry.account;
         let config = Config { domains: vec![DOMAIN.to_owned()], ..Config::default() };
         let identities = Arc::new(directory);
-        let sites = Arc::new(Sites::new(env.clone(), store.clone(), identities.clone(), &[], Frontend::check_record));
+        let sites =
+            Arc::new(Sites::new(env.clone(), store.clone(), identities.clone(), &[], s3::check_replicated_record));
         let frontend = Arc::new(Frontend::new(env.clone(), store.clone(), identities.clone(), sites, config));
         let door = Self { env, frontend, store, identities, other, _directory: folder };
         door.put("/bucket").send().await;

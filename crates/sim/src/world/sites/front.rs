@@ -61,7 +61,7 @@ impl Front {
         let (access_key, secret_key) = (AccessKey::parse(ACCESS_KEY)?, SecretKey::parse(SECRET_KEY)?);
         let root = Credential { access_key, secret_key, account: Account::root() };
         let directory = Arc::new(Directory::open(env.clone(), node.cluster.consensus(), root, None).await?);
-        let sites = Sites::new(env.clone(), node.store.clone(), directory.clone(), &[], Frontend::check_record);
+        let sites = Sites::new(env.clone(), node.store.clone(), directory.clone(), &[], s3::check_replicated_record);
         let sites = Arc::new(sites.with_pair_failures_max(self.pair_failures_max));
         let config = s3::Config::default();
         let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, sites.clone(), config));
