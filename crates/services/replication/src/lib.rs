@@ -35,6 +35,8 @@ mod losses;
 mod pair;
 mod plain;
 mod round;
+#[cfg(test)]
+mod samples;
 mod scheduler;
 mod site;
 mod source;
