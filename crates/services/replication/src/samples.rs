@@ -2,7 +2,7 @@
 
 use replication_client::Failures;
 use replication_wire::protocol::{Binding, Hold};
-use replication_wire::{Name, Sum};
+use replication_wire::{Local, Name, Object, Record, Retention, Sum};
 use store::bucket::BucketId;
 
 use crate::link::{Base, Existing, Link};
@@ -49,4 +49,15 @@ pub(crate) fn pair() -> Pair {
         conflicts: Conflicts { count: 11, listed: [conflict].into(), holders: [(Side::There, 2)].into() },
         error: Some("error".into()),
     }
+}
+
+/// Returns an object with a null version id. Records with different dates have different bodies.
+pub(crate) fn record(key: &str, modified: u64) -> Record {
+    let name = Name { key: key.to_owned(), id: None };
+    Record { name, place: None, modified, object: Some(Object::default()), local: Local::default() }
+}
+
+/// Returns `record` with this retention.
+pub(crate) fn retained(record: Record, retention: Option<Retention>) -> Record {
+    Record { object: Some(Object { retention, ..Object::default() }), ..record }
 }

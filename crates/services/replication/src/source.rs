@@ -118,3 +118,64 @@ pub(crate) fn read(store: &Store, snapshot: &Bucket, excerpt: Excerpt) -> Bytest
     let chunks = stream::once(async move { store.records().read(&snapshot, excerpt).await }).try_flatten();
     chunks.map_err(Error::of_source).boxed()
 }
+
+#[cfg(test)]
+mod tests {
+    use bucket_config::{Document, Replication};
+
+    use super::*;
+    use crate::samples::{link, record};
+
+    /// Returns a rule that replicates everything below `prefix`. A longer prefix takes precedence.
+    fn exact(prefix: &str) -> ReplicationRule {
+        let [id, prefix, site, bucket] = [&format!("rule-{prefix}"), prefix, "site", "target"].map(str::to_owned);
+        let priority = prefix.len().try_into().unwrap();
+        ReplicationRule { id, priority, is_enabled: true, prefix, site, bucket, sends_markers: true, removes: true }
+    }
+
+    fn keeping(prefix: &str) -> ReplicationRule {
+        ReplicationRule { removes: false, ..exact(prefix) }
+    }
+
+    fn document(rules: &[ReplicationRule]) -> String {
+        Replication { role: String::new(), rules: rules.to_vec() }.write()
+    }
+
+    fn rules(rules: &[ReplicationRule]) -> Rules {
+        Rules::of(&Link { configuration: Some(document(rules)), ..link() }).unwrap()
+    }
+
+    #[test]
+    fn the_enabled_rule_with_the_highest_priority_decides_about_a_key() {
+        let archive = ReplicationRule { sends_markers: false, ..keeping("data/archive/") };
+        let rules = rules(&[exact("data/"), archive, ReplicationRule { is_enabled: false, ..exact("logs/") }]);
+        for (key, expected) in [("data/a", [true; 3]), ("data/archive/a", [true, false, false]), ("logs/a", [false; 3])]
+        {
+            let (object, marker) = (record(key, 1), Record { object: None, ..record(key, 1) });
+            assert_eq!([rules.select(&object), rules.select(&marker), rules.remove(key)], expected, "{key}");
+        }
+    }
+
+    #[test]
+    fn a_copy_is_exact_only_with_all_keys_delete_markers_and_deletions() {
+        assert!(rules(&[exact(""), exact("a/")]).are_exact());
+        assert!(!rules(&[exact("a/")]).are_exact());
+        assert!(!rules(&[exact(""), keeping("a/")]).are_exact());
+        assert!(!rules(&[ReplicationRule { sends_markers: false, ..exact("") }]).are_exact());
+    }
+
+    #[test]
+    fn new_rules_that_would_remove_kept_versions_are_detected() {
+        for (before, now, expected) in [
+            (vec![keeping("")], vec![exact("")], true),
+            (vec![keeping("")], vec![keeping(""), exact("a/")], true),
+            (vec![exact(""), keeping("a/")], vec![exact("")], true),
+            (vec![exact("a/")], vec![exact("")], true),
+            (vec![exact("a/")], vec![exact("a/b/")], false),
+            (vec![exact("a/")], vec![keeping("")], false),
+        ] {
+            let link = Link { kept_under: Some(document(&before)), configuration: Some(document(&now)), ..link() };
+            assert_eq!(Rules::remove_kept(&link).unwrap(), expected, "{before:?} to {now:?}");
+        }
+    }
+}

@@ -132,3 +132,32 @@ pub(super) fn obstacle(
         (pair.overwrites == Overwrites::KeptAsVersions).then_some(reason)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use replication_wire::{Encryption, Retention};
+
+    use super::*;
+    use crate::samples::{pair, record, retained};
+
+    fn is_blocked(overwrites: Overwrites, source: &Record, target: &Record) -> bool {
+        obstacle(&Pair { overwrites, ..pair() }, (source, target), &[Loser::Target].into()).is_some()
+    }
+
+    #[test]
+    fn a_body_loses_a_conflict_only_under_last_writer_wins() {
+        let (newer, older) = (record("key", 2), record("key", 1));
+        assert!(is_blocked(Overwrites::KeptAsVersions, &newer, &older));
+        assert!(!is_blocked(Overwrites::LastWriterWins, &newer, &older));
+        assert!(!is_blocked(Overwrites::KeptAsVersions, &older, &older), "only attributes conflict");
+    }
+
+    #[test]
+    fn last_writer_wins_replaces_neither_of_two_locked_bodies_nor_an_sse_c_object() {
+        let locked = |modified| retained(record("key", modified), Some(Retention { is_compliance: false, until: 9 }));
+        assert!(is_blocked(Overwrites::LastWriterWins, &locked(2), &locked(1)));
+        let mut sse_c = record("key", 1);
+        sse_c.local.encryption = Encryption::Customer;
+        assert!(is_blocked(Overwrites::LastWriterWins, &record("key", 2), &sse_c));
+    }
+}

@@ -117,3 +117,33 @@ pub(super) fn lowered(null: &Record, arriving: &[&Record]) -> Option<Record> {
     let place = arriving.iter().find_map(|version| search.visit(version))?;
     Some(Record { place: Some(place), ..null.clone() })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::record;
+
+    /// Returns the new position of a null version with the date 50 and the position 100. Each arriving version is
+    /// given as the time of its id, its site number and its date.
+    fn position(arriving: &[(u64, u16, u64)]) -> Option<u64> {
+        let version = |&(time, site, modified): &(u64, u16, u64)| Record {
+            name: Name { key: "key".to_owned(), id: Some((time, site)) },
+            ..record("key", modified)
+        };
+        let versions = Vec::from_iter(arriving.iter().map(version));
+        lowered(&Record { place: Some(100), ..record("key", 50) }, &Vec::from_iter(&versions))?.place
+    }
+
+    #[test]
+    fn a_null_version_moves_below_the_first_later_version() {
+        assert_eq!(position(&[(40, 2, 40), (60, 2, 60), (70, 2, 70)]), Some(59));
+        assert_eq!(position(&[(58, 2, 50), (59, 2, 50), (60, 2, 60)]), Some(57), "58 and 59 are taken");
+    }
+
+    #[test]
+    fn a_null_version_stays_if_it_hides_no_later_write() {
+        assert_eq!(position(&[(40, 2, 40)]), None);
+        assert_eq!(position(&[(101, 2, 101)]), None);
+        assert_eq!(position(&[(60, EXPIRY_SITE, 60)]), None);
+    }
+}

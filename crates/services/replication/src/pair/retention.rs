@@ -76,3 +76,62 @@ fn retention(default: DefaultRetention, start: UnixMillis) -> Retention {
 fn covers(one: Retention, other: Retention) -> bool {
     (one.is_compliance || !other.is_compliance) && other.until <= one.until
 }
+
+#[cfg(test)]
+mod tests {
+    use store::bucket::RetentionPeriod;
+    use store::object::RetentionMode::{Compliance, Governance};
+
+    use super::*;
+    use crate::samples::{record, retained};
+
+    const DAY_MILLIS: u64 = 24 * 3_600_000;
+    const NOW: u64 = 1000 * DAY_MILLIS;
+
+    fn defaults(source: Option<(RetentionMode, u32)>, target: (RetentionMode, u32)) -> Defaults {
+        let default = |(mode, days)| DefaultRetention { mode, period: RetentionPeriod::Days(days) };
+        Defaults { source: source.map(default), target: default(target), now: UnixMillis(NOW), skew_millis: 0 }
+    }
+
+    /// Returns a retention that ends `days` from now.
+    fn lasting(mode: RetentionMode, days: u64) -> Retention {
+        Retention { is_compliance: mode == Compliance, until: NOW + days * DAY_MILLIS }
+    }
+
+    /// Returns the retention at the target of a version that arrives with `own`.
+    fn applied(defaults: &Defaults, own: Option<Retention>) -> std::result::Result<Retention, &'static str> {
+        let mut record = retained(record("key", NOW), own);
+        defaults.apply(&mut record).map(|()| record.object.unwrap().retention.unwrap())
+    }
+
+    #[test]
+    fn a_new_version_gets_the_stronger_of_both_defaults() {
+        let (weak, strong) = (lasting(Governance, 1), lasting(Compliance, 30));
+        assert_eq!(applied(&defaults(None, (Compliance, 30)), None), Ok(strong));
+        assert_eq!(applied(&defaults(Some((Governance, 1)), (Compliance, 30)), Some(weak)), Ok(strong));
+        assert_eq!(applied(&defaults(Some((Compliance, 30)), (Governance, 1)), Some(strong)), Ok(strong));
+    }
+
+    #[test]
+    fn an_explicit_retention_is_not_changed() {
+        let own = lasting(Governance, 5);
+        for source in [None, Some((Governance, 1))] {
+            assert_eq!(applied(&defaults(source, (Compliance, 30)), Some(own)), Ok(own), "{source:?}");
+        }
+    }
+
+    #[test]
+    fn an_ended_retention_is_renewed_only_by_a_stronger_default() {
+        let ended = lasting(Compliance, 0);
+        assert_eq!(applied(&defaults(Some((Compliance, 30)), (Compliance, 30)), Some(ended)), Ok(ended));
+        assert_eq!(applied(&defaults(None, (Compliance, 30)), Some(ended)), Ok(lasting(Compliance, 30)));
+    }
+
+    #[test]
+    fn contradictory_defaults_or_skewed_clocks_fail_the_version() {
+        let contradictory = defaults(Some((Compliance, 1)), (Governance, 30));
+        assert_eq!(applied(&contradictory, Some(lasting(Compliance, 1))), Err(CONTRADICTION));
+        let skewed = Defaults { skew_millis: SKEW_MILLIS_MAX + 1, ..defaults(None, (Governance, 1)) };
+        assert_eq!(applied(&skewed, None), Err(SKEWED));
+    }
+}
