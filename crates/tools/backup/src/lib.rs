@@ -27,6 +27,8 @@ mod run;
 mod salvage;
 mod search;
 mod storage;
+#[cfg(test)]
+mod tests;
 mod verify;
 
 pub use error::{Error, Result};
