@@ -1,13 +1,20 @@
 //! Tests the S3 frontend over the real storage stack in temporary directories, without sockets.
+//!
+//! Replication and backup are clients of the frontend, so `reconciler`, `rounds` and `backups` are here too.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 #![expect(unreachable_pub, reason = "one crate of several modules")]
 
 mod access;
+mod backups;
 mod configurations;
 mod details;
 mod door;
 mod listing;
 mod multipart;
+mod network;
 mod objects;
+mod reconciler;
 mod refusals;
+mod rounds;
+mod versions;

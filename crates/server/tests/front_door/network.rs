@@ -1,0 +1,93 @@
+//! [`Network`]: in-memory connections from an S3 client to one frontend, which a test can cut after any request.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+
+use axum::body::{Body, to_bytes};
+use env::{Env, Listener, Net, NetFuture, Stream};
+use http::{Request, Response, StatusCode};
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use replication_client::Peer;
+use s3::Frontend;
+use s3_client::{Endpoint, Service};
+
+use crate::door::{ACCESS_KEY, Door, HOST, SECRET_KEY};
+
+pub const REGION: &str = "us-east-1";
+const BUFFER_SIZE: usize = 64 << 10;
+
+/// A network in which every address leads to the same frontend. It opens no socket. Clones share the network.
+#[derive(Clone)]
+pub struct Network {
+    env: Env,
+    frontend: Arc<Frontend>,
+    /// The number of requests that still succeed. It is negative once the network is cut.
+    budget: Arc<AtomicI64>,
+}
+
+impl Network {
+    pub fn to(door: &Door) -> Self {
+        Self { env: door.env.clone(), frontend: door.frontend.clone(), budget: Arc::new(AtomicI64::new(i64::MAX)) }
+    }
+
+    /// Returns an environment that connects through this network.
+    pub fn env(&self) -> Env {
+        Env { net: Arc::new(self.clone()), ..self.env.clone() }
+    }
+
+    /// Returns a client with the root key.
+    pub fn service(&self) -> Service {
+        Service::new(&self.env(), Endpoint::new(&format!("http://{HOST}"), REGION, ACCESS_KEY, SECRET_KEY).unwrap())
+    }
+
+    pub fn peer(&self, bucket: &str) -> Peer {
+        Peer { service: self.service(), bucket: bucket.to_owned() }
+    }
+
+    /// Lets `count` requests succeed. The next one is executed but loses its response, and no later one is executed.
+    pub fn cut_after(&self, count: i64) {
+        self.budget.store(count, Ordering::Relaxed);
+    }
+
+    /// Restores the network. Returns whether a request has failed since [`Network::cut_after`].
+    pub fn reconnect(&self) -> bool {
+        self.budget.swap(i64::MAX, Ordering::Relaxed) < 0
+    }
+
+    async fn respond(self, request: Request<Incoming>) -> io::Result<Response<Body>> {
+        let (budget, request) = (self.budget.fetch_sub(1, Ordering::Relaxed), request.map(Body::new));
+        if budget < 0 {
+            drop(to_bytes(request.into_body(), usize::MAX).await);
+        } else {
+            let response = Box::pin(self.frontend.handle(None, request)).await;
+            if 0 < budget {
+                return Ok(response);
+            }
+        }
+        // The client does not retry this status. After a broken connection it would wait for several backoffs.
+        Ok(Response::builder().status(StatusCode::INSUFFICIENT_STORAGE).body(Body::empty()).unwrap())
+    }
+}
+
+impl Net for Network {
+    fn resolve(&self, _host: String, port: u16) -> NetFuture<'static, Vec<SocketAddr>> {
+        Box::pin(async move { Ok(vec![(Ipv4Addr::LOCALHOST, port).into()]) })
+    }
+
+    fn connect(&self, _address: String) -> NetFuture<'static, Box<dyn Stream>> {
+        let ((client, server), network) = (tokio::io::duplex(BUFFER_SIZE), self.clone());
+        let service = service_fn(move |request| network.clone().respond(request));
+        let connection = http1::Builder::new().serve_connection(TokioIo::new(server), service);
+        drop(self.env.spawn.task("connection", Box::pin(async move { drop(connection.await) })));
+        Box::pin(async move { Ok(Box::new(client) as Box<dyn Stream>) })
+    }
+
+    fn listen(&self, _address: String) -> NetFuture<'static, Box<dyn Listener>> {
+        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
+    }
+}

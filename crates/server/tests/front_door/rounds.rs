@@ -1,0 +1,296 @@
+//! Tests the rounds of links and pairs between two clusters, one round at a time.
+
+use std::future::{pending, ready};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bucket_config::ReplicationRule;
+use env::{Clock, Env, UnixMillis};
+use replication::{Error, Existing, Overwrites, Sites};
+use replication_client::Mirror;
+use replication_wire::protocol::{Binding, Receive};
+use s3_wire::sites::{NewSite, SiteOptions, TargetState};
+use store::bucket::Bucket;
+use tokio::sync::Notify;
+
+use crate::door::{ACCESS_KEY, Door, HOST, SECRET_KEY};
+use crate::network::{Network, REGION};
+use crate::reconciler::{MemorySource, start_round};
+use crate::versions::Version;
+
+const SITE: &str = "site";
+/// The interval between rounds. It is longer than every timeout, so that [`RoundClock`] recognizes it.
+const INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// A clock that lets the scheduler start at once, and reports when it waits for the next round.
+struct RoundClock {
+    real: Arc<dyn Clock>,
+    has_started: AtomicBool,
+    round_ended: Notify,
+}
+
+impl Clock for RoundClock {
+    fn now(&self) -> UnixMillis {
+        self.real.now()
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.real.monotonic()
+    }
+
+    fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        if !self.has_started.swap(true, Ordering::Relaxed) {
+            return Box::pin(ready(()));
+        }
+        if span < INTERVAL {
+            return self.real.sleep(span);
+        }
+        self.round_ended.notify_one();
+        Box::pin(pending())
+    }
+}
+
+/// Two clusters, each with the bucket `bucket`. `here` runs the replication, and knows `there` as a site.
+struct Clusters {
+    here: Door,
+    there: Door,
+    network: Network,
+}
+
+impl Clusters {
+    async fn open() -> Self {
+        let (here, there) = (Door::open().await, Door::open().await);
+        let clusters = Self { network: Network::to(&there), here, there };
+        let options = SiteOptions {
+            url: format!("http://{HOST}"),
+            region: REGION.to_owned(),
+            plain: false,
+            identities: false,
+            every_seconds: INTERVAL.as_secs(),
+            hold_seconds: 3600,
+            limits: Vec::new(),
+        };
+        let [name, access_key, secret_key] = [SITE, ACCESS_KEY, SECRET_KEY].map(str::to_owned);
+        Box::pin(clusters.sites().add(NewSite { name, access_key, secret_key, options })).await.unwrap();
+        clusters
+    }
+
+    /// Creates the service again, as a restart would. Only its stored state carries over.
+    fn sites_in(&self, env: Env) -> Sites {
+        Sites::new(env, self.here.store.clone(), self.here.identities.clone(), &[], |_| Ok(()))
+    }
+
+    fn sites(&self) -> Sites {
+        self.sites_in(self.network.env())
+    }
+
+    async fn bucket(&self) -> Bucket {
+        self.here.store.buckets().find("bucket").await.unwrap()
+    }
+
+    async fn link(&self, rule: ReplicationRule, existing: Existing) -> replication::Result<()> {
+        Box::pin(self.sites().start(&self.bucket().await, rule, existing)).await
+    }
+
+    async fn pair(&self, overwrites: Overwrites) -> replication::Result<()> {
+        Box::pin(self.sites().start_pair(&self.bucket().await, (SITE, "bucket"), overwrites)).await
+    }
+
+    /// Runs the scheduler until one round has ended. Returns the state afterwards.
+    async fn round(&self) -> TargetState {
+        self.run_round().await;
+        self.state().await
+    }
+
+    async fn run_round(&self) {
+        let (real, has_started) = (self.here.env.clock.clone(), AtomicBool::new(false));
+        let clock = Arc::new(RoundClock { real, has_started, round_ended: Notify::new() });
+        let sites = Arc::new(self.sites_in(Env { clock: clock.clone(), ..self.network.env() }));
+        tokio::select! {
+            () = sites.run() => unreachable!("the scheduler runs until it is dropped"),
+            () = clock.round_ended.notified() => {}
+        }
+    }
+
+    /// Runs rounds that are cut after 0, 1, 2 and more requests, until one is not cut.
+    async fn interrupted_rounds(&self) {
+        for count in 0.. {
+            self.network.cut_after(count);
+            self.run_round().await;
+            let was_cut = self.network.reconnect();
+            let is_verified = self.state().await == TargetState::Proven;
+            assert!(!is_verified || self.are_equal().await, "cut after {count} requests");
+            if !was_cut {
+                assert!(is_verified);
+                return;
+            }
+        }
+    }
+
+    async fn state(&self) -> TargetState {
+        Box::pin(self.sites().status(&self.bucket().await)).await.unwrap().targets[0].state
+    }
+
+    async fn are_equal(&self) -> bool {
+        self.here.versions("bucket").await == self.there.versions("bucket").await
+    }
+
+    async fn binding_there(&self) -> Binding {
+        self.network.peer("bucket").describe().await.unwrap().binding.unwrap()
+    }
+}
+
+/// Returns a rule that makes the target an exact copy.
+fn rule() -> ReplicationRule {
+    let [id, prefix, site, bucket] = ["rule", "", SITE, "bucket"].map(str::to_owned);
+    ReplicationRule { id, priority: 0, is_enabled: true, prefix, site, bucket, sends_markers: true, removes: true }
+}
+
+/// Returns clusters with a verified link, whose buckets have the object `a` with the body `1`.
+async fn linked(rule: ReplicationRule) -> Clusters {
+    let clusters = Clusters::open().await;
+    clusters.here.store("a", "1").await;
+    clusters.link(rule, Existing::Refuse).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    clusters
+}
+
+#[tokio::test]
+async fn a_link_replicates_versions_delete_markers_and_deletions() {
+    let clusters = linked(rule()).await;
+    clusters.here.enable_versioning().await;
+    for (key, body) in [("a", "2"), ("a", "3"), ("b", "4")] {
+        clusters.here.store(key, body).await;
+    }
+    clusters.here.remove("b").await;
+    assert_eq!(clusters.state().await, TargetState::Behind);
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    let mut versions = clusters.here.versions("bucket").await;
+    assert_eq!(versions.len(), 5);
+    assert_eq!(clusters.there.versions("bucket").await, versions);
+
+    let newest = versions.remove(0);
+    clusters.here.remove(&format!("a?versionId={}", newest.id)).await;
+    assert_eq!(clusters.state().await, TargetState::Behind);
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.there.versions("bucket").await, versions);
+}
+
+#[tokio::test]
+async fn an_interrupted_link_resumes_and_is_verified_only_when_equal() {
+    let clusters = linked(rule()).await;
+    clusters.here.remove("a").await;
+    clusters.here.store("b", "2").await;
+    clusters.interrupted_rounds().await;
+    assert_eq!(clusters.there.versions("bucket").await, [Version::null("b", "2")]);
+}
+
+#[tokio::test]
+async fn a_replica_that_has_changed_is_not_verified_until_a_round_corrects_it() {
+    let clusters = linked(rule()).await;
+    let (source, target) = (&MemorySource::of(&[("a", "2")]), &clusters.network.peer("bucket"));
+    let mirror =
+        Mirror { env: &clusters.there.env, source, target, binding: clusters.binding_there().await, base: None };
+    Box::pin(mirror.send()).await.unwrap();
+
+    assert_eq!(clusters.state().await, TargetState::Behind);
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.there.versions("bucket").await, [Version::null("a", "1")]);
+}
+
+#[tokio::test]
+async fn a_takeover_must_be_requested_and_applies_only_once() {
+    let clusters = Clusters::open().await;
+    clusters.here.store("a", "1").await;
+    clusters.there.store("own", "2").await;
+    assert!(matches!(clusters.link(rule(), Existing::Refuse).await, Err(Error::Occupied(_))));
+    clusters.link(rule(), Existing::Overwrite).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.there.keys().await, ["a"]);
+
+    clusters.network.peer("bucket").order(&Receive::Promote).await.unwrap();
+    clusters.there.store("a", "written after the promotion").await;
+    assert_eq!(clusters.round().await, TargetState::Failing);
+    assert_eq!(clusters.there.versions("bucket").await, [Version::null("a", "written after the promotion")]);
+}
+
+#[tokio::test]
+async fn a_source_that_is_older_than_its_replica_sends_nothing() {
+    let clusters = linked(rule()).await;
+    clusters.here.remove("a").await;
+    let own = clusters.binding_there().await;
+    start_round(&clusters.network.peer("bucket"), Binding { round: own.round + 1, ..own }).await;
+    assert_eq!(clusters.round().await, TargetState::Failing);
+    assert_eq!(clusters.there.keys().await, ["a"]);
+}
+
+#[tokio::test]
+async fn versions_that_a_replica_has_kept_survive_a_change_of_the_rule() {
+    let clusters = linked(ReplicationRule { removes: false, ..rule() }).await;
+    clusters.here.remove("a").await;
+    clusters.here.store("b", "2").await;
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.there.keys().await, ["a", "b"]);
+    assert!(matches!(clusters.link(rule(), Existing::Refuse).await, Err(Error::Occupied(_))));
+}
+
+#[tokio::test]
+async fn a_versioned_pair_keeps_the_writes_of_both_sides() {
+    let clusters = Clusters::open().await;
+    clusters.here.enable_versioning().await;
+    clusters.pair(Overwrites::KeptAsVersions).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    clusters.here.store("a", "1").await;
+    clusters.there.store("a", "2").await;
+    let written = [clusters.here.versions("bucket").await, clusters.there.versions("bucket").await].concat();
+
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    let merged = clusters.here.versions("bucket").await;
+    assert!(merged.len() == 2 && written.iter().all(|version| merged.contains(version)), "{merged:?}");
+    assert_eq!(clusters.there.versions("bucket").await, merged);
+
+    clusters.there.remove(&format!("a?versionId={}", written[0].id)).await;
+    assert_eq!(clusters.state().await, TargetState::Behind);
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.here.versions("bucket").await, written[1..]);
+}
+
+#[tokio::test]
+async fn last_writer_wins_must_be_requested_and_preserves_the_loser() {
+    let clusters = Clusters::open().await;
+    clusters.here.store("a", "1").await;
+    clusters.there.store("a", "2").await;
+    assert!(matches!(clusters.pair(Overwrites::KeptAsVersions).await, Err(Error::Invalid(_))));
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert!(clusters.are_equal().await);
+
+    // Both writes may have the same timestamp, so either one may win.
+    let conflicts = clusters.sites().conflicts(&clusters.bucket().await).await.unwrap();
+    let [conflict] = &conflicts.lost[..] else { panic!("{conflicts:?}") };
+    let side = if conflict.site.is_some() { &clusters.there } else { &clusters.here };
+    let loser = side.get(&format!("/{}/a", conflict.snapshot)).send().await;
+    let winner = side.get("/bucket/a").send().await;
+    assert!(matches!((loser.text(), winner.text()), ("1", "2") | ("2", "1")), "{loser:?} {winner:?}");
+}
+
+#[tokio::test]
+async fn an_interrupted_pair_loses_no_write_and_revives_no_deleted_object() {
+    let clusters = Clusters::open().await;
+    for key in ["a", "b", "c"] {
+        clusters.here.store(key, "old").await;
+    }
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    clusters.here.remove("a").await;
+    clusters.there.remove("b").await;
+    // A write takes precedence over a concurrent deletion.
+    clusters.here.remove("c").await;
+    clusters.there.store("c", "there").await;
+    clusters.here.store("d", "here").await;
+
+    clusters.interrupted_rounds().await;
+    assert_eq!(clusters.here.versions("bucket").await, [Version::null("c", "there"), Version::null("d", "here")]);
+}
