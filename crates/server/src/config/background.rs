@@ -46,8 +46,9 @@ pub(super) struct BackgroundSettings {
     #[arg(long, value_name = "SECONDS", env = "STONECROP_ACCESS_LOG_DELIVERY", value_parser = whole_number)]
     access_log_delivery: Option<u32>,
 
-    /// Accept replicated and restored version ids that are up to this many hours in the future, at least 1 [default:
-    /// 1].
+    /// Accept replicated and restored version ids that are up to this many hours in the future [default: 1].
+    ///
+    /// The minimum is 1.
     #[arg(long, value_name = "HOURS", env = "STONECROP_VERSION_ID_LEAD_HOURS", value_parser = whole_number)]
     version_id_lead_hours: Option<u32>,
 

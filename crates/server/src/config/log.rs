@@ -10,7 +10,7 @@ use serde::Deserialize;
 #[serde(default)]
 pub(crate) struct LogSettings {
     /// Set the format of the log on standard error [default: text on a terminal, otherwise json].
-    #[arg(long, value_name = "FORM", env = "STONECROP_LOG_FORMAT")]
+    #[arg(long, value_name = "FORMAT", env = "STONECROP_LOG_FORMAT")]
     pub(crate) log_format: Option<LogFormat>,
 
     /// Filter the log by level and crate, such as `warn,s3=debug` [default: info,openraft=off].

@@ -90,7 +90,7 @@ pub(crate) struct TraceArguments {
 /// Flags of `stonecrop admin speedtest`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct SpeedtestArguments {
-    /// Run only these comma-separated parts of the test [default: all].
+    /// Run only these comma-separated parts of the test [default: all parts].
     #[arg(long, value_name = "PART", value_delimiter = ',')]
     pub(crate) only: Vec<SpeedtestPart>,
 

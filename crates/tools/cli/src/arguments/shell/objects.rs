@@ -11,7 +11,7 @@ use super::span::read_span;
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
     /// Bucket or key prefix, as s3://BUCKET/PREFIX or ALIAS/BUCKET/PREFIX. Without a bucket, all buckets are listed.
-    #[arg(default_value = "s3://")]
+    #[arg(value_name = "PATH", default_value = "s3://")]
     pub(crate) place: String,
 
     /// List all objects below the prefix, not only the next level.
@@ -26,19 +26,21 @@ pub(crate) struct ListArguments {
 #[derive(Debug, Args)]
 pub(crate) struct VersionsArguments {
     /// Object or key prefix, as s3://BUCKET/PREFIX or ALIAS/BUCKET/PREFIX.
+    #[arg(value_name = "PATH")]
     pub(crate) place: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct LocateArguments {
     /// BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
+    #[arg(value_name = "PATH")]
     pub(crate) place: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArguments {
     /// Objects to delete, or folders with --recursive.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Delete all objects below each folder.
@@ -68,7 +70,7 @@ pub(crate) struct RemoveArguments {
 #[derive(Debug, Args)]
 pub(crate) struct CatArguments {
     /// Objects, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Read this version instead of the latest.
@@ -86,7 +88,7 @@ pub(crate) struct PutArguments {
 #[derive(Debug, Args)]
 pub(crate) struct HeadArguments {
     /// Objects, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Print this many lines.
@@ -101,7 +103,7 @@ pub(crate) struct HeadArguments {
 #[derive(Debug, Args)]
 pub(crate) struct StatArguments {
     /// Objects or buckets, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Read this version instead of the latest.
@@ -112,6 +114,7 @@ pub(crate) struct StatArguments {
 #[derive(Debug, Args)]
 pub(crate) struct FindArguments {
     /// Bucket or folder to search.
+    #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
     /// Match names against this pattern. Repeatable. `*` matches any text and `?` one character. A pattern without a
@@ -139,7 +142,7 @@ pub(crate) struct FindArguments {
 #[derive(Debug, Args)]
 pub(crate) struct UsageArguments {
     /// Buckets or folders.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Also show the usage of subfolders, down to this depth.
@@ -181,7 +184,7 @@ pub(crate) struct DiffArguments {
 #[derive(Debug, Args)]
 pub(crate) struct MakeBucketArguments {
     /// Buckets, as s3://BUCKET or ALIAS/BUCKET.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Enable versioning, which keeps overwritten and deleted objects.
@@ -200,7 +203,7 @@ pub(crate) struct MakeBucketArguments {
 #[derive(Debug, Args)]
 pub(crate) struct RemoveBucketArguments {
     /// Buckets, as s3://BUCKET or ALIAS/BUCKET.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Delete all objects and versions in the buckets first.
@@ -223,7 +226,7 @@ pub(crate) struct RemoveBucketArguments {
 #[derive(Debug, Args)]
 pub(crate) struct ShareArguments {
     /// Objects, as s3://BUCKET/KEY or ALIAS/BUCKET/KEY.
-    #[arg(required = true)]
+    #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
     /// Set how long the URL is valid, at most 7d. The units are d, h, m and s.
@@ -238,9 +241,11 @@ pub(crate) struct ShareArguments {
 #[derive(Debug, Args)]
 pub(crate) struct PublicArguments {
     /// Bucket or key prefix, as s3://BUCKET/PREFIX or ALIAS/BUCKET/PREFIX.
+    #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
     /// New access level for anonymous requests. If omitted, the current level is shown.
+    #[arg(value_name = "LEVEL")]
     pub(crate) openness: Option<Openness>,
 }
 
@@ -261,6 +266,7 @@ pub(crate) enum Openness {
 #[derive(Debug, Args)]
 pub(crate) struct UndoArguments {
     /// Object, or a folder with --recursive.
+    #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
     /// Revert this many changes of each object.

@@ -184,6 +184,7 @@ pub(crate) struct ScheduleArguments {
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArguments {
     /// BUCKET, BUCKET/FOLDER/ or BUCKET/KEY.
+    #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
     /// Restore from the snapshot with this name, or from the last snapshot up to this time in UTC, such as "2026-12-18
