@@ -15,6 +15,7 @@ import yaml
 from stonecrop import ACCESS_KEY, SECRET_KEY, admin
 
 MONITORING = pathlib.Path(__file__).parents[2] / "monitoring"
+MANUAL = MONITORING.parent / "docs/reference/metrics.md"
 # What is there only once it has happened, or with settings that this server does not have.
 LATER = {
     "stonecrop_certificate_expires_seconds", "stonecrop_scrub_completed_seconds", "stonecrop_shards_lost",
@@ -88,6 +89,20 @@ def test_every_metric_has_a_type_and_says_what_it_is(busy):
         page = scrape(busy.admin_port, path)
         names = {page.family(name) for name in page.labels}
         assert len(names) > 5 and names == set(page.types) == set(page.help), path
+
+
+@pytest.mark.parametrize("path", ["/metrics", "/metrics/buckets"])
+def test_the_manual_has_the_type_labels_unit_and_endpoint_of_each_exported_metric(busy, path):
+    rows = [[cell.strip(" `") for cell in line.split("|")[1:6]] for line in MANUAL.read_text().splitlines()]
+    documented = {row[0]: row[1:] for row in rows if row}
+    page = scrape(busy.admin_port, path)
+    assert len(page.types) > 5
+    for (name, *labels), value in page.values.items():
+        kind, expected, unit, endpoint = documented[page.family(name)]
+        found = set(dict(labels)) - {"le", "quantile"}
+        assert (page.types[page.family(name)], found, path) == (kind, set(re.findall(r"\w+", expected)), endpoint), name
+        if unit in ("Unix time", "seconds"):
+            assert (1e9 < value < 1e10) == (unit == "Unix time"), f"{name} is {value}"
 
 
 def test_capacity_usage_and_buckets_are_told(busy):

@@ -6,9 +6,12 @@
 //! `logs` contains command logs and their results. `published.txt` has the hash of each file of a released level.
 //!
 //! `scripts/golden` writes the files. `docs/formats/compatibility.md` explains what to do when a test fails.
+//!
+//! [`manual`] compares the generated pages of the manual in the same way.
 
 #![expect(clippy::disallowed_methods, reason = "reads and writes the repository itself, not anybody's data")]
 
+pub mod manual;
 mod published;
 mod samples;
 

@@ -301,25 +301,40 @@ fn what_the_documents_point_to_exists() {
     }
 }
 
-/// Names of metrics in `text`.
-fn metrics(text: &str) -> BTreeSet<String> {
-    let starts = text.match_indices("stonecrop_").map(|(at, _)| &text[at..]);
-    let is_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_';
-    starts.map(|rest| rest.chars().take_while(|letter| is_name(*letter)).collect()).collect()
+/// Returns the name and the labels of the metric that is recorded by the call whose first string starts at `start`.
+fn recorded_metric(text: &str, start: usize) -> (String, Vec<String>) {
+    let (name, rest) = text[start..].split_once('"').expect("the name ends");
+    let arguments = rest.split(')').next().expect("the call ends");
+    // Labels are either arguments of the call, or pairs in an array that was declared before it.
+    let labels = arguments.strip_prefix(", &").map_or(arguments, |array| {
+        let (_, declaration) = text[..start].rsplit_once(&format!("let {array} = ")).expect("the array is declared");
+        declaration.split(';').next().expect("the declaration ends")
+    });
+    let pieces: Vec<&str> = labels.split('"').skip(1).collect();
+    let keys = pieces.chunks_exact(2).filter(|pair| pair[1].starts_with(" =>") || pair[1].starts_with(','));
+    (name.to_owned(), keys.map(|pair| pair[0].to_owned()).collect())
 }
 
+/// A test in `admin` generates the page from the catalogue, so this compares the catalogue with the code.
 #[test]
-fn every_metric_is_documented_and_every_documented_one_exists() {
-    let documented = metrics(&fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap());
-    let calls = ["counter!(\"", "gauge!(\"", "histogram!(\"", "set(\""];
-    let made = sources().into_iter().filter(|(name, _)| name.contains("/src/")).flat_map(|(_, text)| {
-        let after = |call: &str| text.match_indices(call).map(|(at, _)| at + call.len()).collect::<Vec<_>>();
-        let starts: Vec<usize> = calls.iter().flat_map(|call| after(call)).collect();
-        starts.into_iter().filter_map(|at| metrics(text[at..].split('"').next()?).pop_first()).collect::<Vec<_>>()
-    });
-    assert_eq!(made.collect::<BTreeSet<_>>(), documented);
-    let described = fs::read_to_string(root().join("crates/api/admin/src/metrics/catalogue.rs")).unwrap();
-    let helps = described.split("const ALL").nth(1).unwrap().lines();
-    let names = helps.filter_map(|line| line.split('"').nth(1).filter(|name| name.starts_with("stonecrop_")));
-    assert_eq!(names.map(str::to_owned).collect::<BTreeSet<_>>(), documented, "each says what it means");
+fn recorded_metrics_and_their_labels_are_those_of_the_manual() {
+    let mut recorded = BTreeSet::new();
+    for (_, text) in sources().iter().filter(|(name, _)| is_product(name)) {
+        let text = text.split("\nmod tests {").next().unwrap();
+        for call in ["counter!(\"", "gauge!(\"", "histogram!(\"", " set(\""] {
+            recorded.extend(text.match_indices(call).map(|(at, _)| recorded_metric(text, at + call.len())));
+        }
+    }
+    let is_own = |name: &str| name.starts_with("stonecrop_") || name.starts_with("process_");
+    recorded.retain(|(name, _)| is_own(name));
+    let page = fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
+    let row = |line: &str| {
+        let cells: Vec<&str> = line.strip_prefix("| `")?.split('|').collect();
+        let name = cells[0].split('`').next().filter(|name| is_own(name))?;
+        Some((name.to_owned(), cells[2].split('`').skip(1).step_by(2).map(str::to_owned).collect::<Vec<_>>()))
+    };
+    let documented: BTreeSet<_> = page.lines().filter_map(row).collect();
+    assert!(50 < documented.len(), "the tables are found");
+    let different: Vec<_> = recorded.symmetric_difference(&documented).collect();
+    assert!(different.is_empty(), "correct the catalogue of metrics, then run `scripts/golden pages`: {different:?}");
 }

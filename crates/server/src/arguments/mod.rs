@@ -4,6 +4,8 @@
 mod container;
 mod examples;
 mod key;
+#[cfg(test)]
+mod reference_tests;
 mod server;
 
 use std::ffi::OsString;

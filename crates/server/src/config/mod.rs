@@ -1,9 +1,10 @@
 //! The settings of `stonecrop server`, validated once. Flags and environment variables take precedence over the
 //! configuration file, which takes precedence over the defaults.
 //!
-//! Each group of settings has a file here, a heading in `--help` and rows in `docs/reference/settings.md`. The group's
-//! struct declares the settings: a field is a flag, its comment is the help text, and its name is the key in the file.
-//! The group's `check` validates the values, applies defaults and builds the configuration of the component.
+//! Each group of settings has a file here, and a heading in `--help` and in the generated `docs/reference/settings.md`.
+//! The group's struct declares the settings: a field is a flag, its comment is the help text, and its name is the key
+//! in the file. The group's `check` validates the values, applies defaults and builds the configuration of the
+//! component.
 
 mod background;
 mod basic;

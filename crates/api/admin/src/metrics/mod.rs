@@ -13,6 +13,8 @@ mod minio;
 mod observation;
 mod reader;
 mod recorder;
+#[cfg(test)]
+mod reference_tests;
 mod routes;
 
 use std::sync::Arc;

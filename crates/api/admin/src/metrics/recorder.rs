@@ -9,7 +9,7 @@ use metrics_util::MetricKindMask;
 use super::catalogue;
 
 /// The label that contains a bucket name. Metrics with this label are served only to authorized clients.
-const NAME: &str = "bucket";
+pub(super) const NAME: &str = "bucket";
 
 /// The time for which the metrics of an idle bucket are kept. The number of bucket names over time is unbounded.
 const IDLE_MAX: Duration = Duration::from_secs(24 * 3600);

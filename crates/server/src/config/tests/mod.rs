@@ -1,6 +1,5 @@
 //! Tests the interpretation and validation of settings.
 
-mod manual;
 mod sources;
 
 use std::path::PathBuf;

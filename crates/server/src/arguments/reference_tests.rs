@@ -1,0 +1,175 @@
+//! Renders `docs/reference/commands.md` and `settings.md` from the definition of the command line, and compares them.
+//!
+//! The pages use the definitions and not the output of `--help`, which depends on the terminal and the environment.
+
+use clap::builder::{PossibleValue, StyledStr};
+use clap::{Arg, ArgAction, Args, Command};
+use golden::manual::{self, markdown, table};
+
+use super::Cli;
+use crate::config::Settings;
+
+/// The name and the description of an argument.
+type Row = [String; 2];
+
+/// Arguments that many commands accept. The page lists them once.
+struct Shared {
+    /// The sentence that replaces the arguments in the section of a command.
+    reference: &'static str,
+    rows: Vec<Row>,
+}
+
+#[test]
+fn page_of_commands_is_current() {
+    let mut program = Cli::described();
+    program.build();
+    let below = |name: &str| arguments(program.find_subcommand(name).unwrap());
+    let service = Shared {
+        reference: "The command accepts the [service flags](#service-flags).",
+        rows: below("ls").filter(|argument| argument.get_help_heading() == Some("Service")).map(row).collect(),
+    };
+    let admin = Shared {
+        reference: "The command accepts the [admin flags](#admin-flags).",
+        rows: below("admin").map(row).collect(),
+    };
+    let settings = Shared {
+        reference: "[Settings](settings.md) lists the storage directories and all other flags.",
+        rows: arguments(&settings()).map(row).collect(),
+    };
+    let flags = |shared: &Shared| table(["flag", "description"], shared.rows.clone());
+    let mut page = format!("## Service flags\n\n{}## Admin flags\n\n{}", flags(&service), flags(&admin));
+    add_sections(&mut page, &mut program, "stonecrop", &[service, admin, settings]);
+    manual::check("commands.md", &page);
+}
+
+#[test]
+fn page_of_settings_is_current() {
+    let settings = settings();
+    let settings: Vec<&Arg> = arguments(&settings).collect();
+    let mut page = "## All settings\n\n".to_owned();
+    for group in settings.chunk_by(|one, next| one.get_help_heading() == next.get_help_heading()) {
+        let rows = group.iter().map(|setting| {
+            let (description, default) = description_and_default(setting);
+            let list = if matches!(setting.get_action(), ArgAction::Append) { " (array)" } else { "" };
+            let key = format!("`{}`{list}", setting.get_id());
+            [name(setting), variable(setting).unwrap_or_default(), key, default.unwrap_or_default(), description]
+        });
+        page += &format!("### {}\n\n", group[0].get_help_heading().unwrap());
+        page += &table(["flag", "variable", "file key", "default", "description"], rows);
+    }
+    manual::check("settings.md", &page);
+}
+
+/// Returns a command whose arguments are the server's settings.
+fn settings() -> Command {
+    let mut command = Settings::augment_args(Command::new("server"));
+    command.build();
+    command
+}
+
+/// Appends the section of `command`, which is called as `path`, and the sections of its subcommands.
+fn add_sections(page: &mut String, command: &mut Command, path: &str, shared: &[Shared]) {
+    let level = if path.split(' ').count() <= 2 { "##" } else { "###" };
+    let about = markdown(&sentences(command.get_long_about().or(command.get_about()))).replace(". ", ".\n");
+    let usage = command.render_usage().to_string();
+    let usage: Vec<&str> = usage.trim_start_matches("Usage:").lines().map(str::trim).collect();
+    *page += &format!("{level} {path}\n\n{about}\n\n```text\n{}\n```\n\n", usage.join("\n"));
+    *page += &argument_table(command, shared);
+    *page += &subcommand_table(command, path);
+    *page += &examples(command);
+    for below in command.get_subcommands_mut().filter(|below| is_listed(below)) {
+        let path = format!("{path} {}", below.get_name());
+        add_sections(page, below, &path, shared);
+    }
+}
+
+/// Renders the positional arguments and the flags of `command`, with references in place of the shared ones.
+fn argument_table(command: &Command, shared: &[Shared]) -> String {
+    let mut own: Vec<&Arg> = arguments(command).collect();
+    own.sort_by_key(|argument| !argument.is_positional());
+    let mut rows: Vec<Row> = own.into_iter().map(row).collect();
+    let mut references = String::new();
+    for group in shared {
+        if group.rows.iter().all(|row| rows.contains(row)) {
+            rows.retain(|row| !group.rows.contains(row));
+            references += &format!("{}\n\n", group.reference);
+        }
+    }
+    if rows.is_empty() { references } else { table(["argument", "description"], rows) + &references }
+}
+
+fn subcommand_table(command: &Command, path: &str) -> String {
+    let row = |below: &Command| {
+        let name = below.get_name();
+        [format!("[`{name}`](#{}-{name})", path.replace(' ', "-")), markdown(&sentences(below.get_about()))]
+    };
+    let rows: Vec<Row> = command.get_subcommands().filter(|below| is_listed(below)).map(row).collect();
+    if rows.is_empty() { String::new() } else { table(["command", "description"], rows) }
+}
+
+/// Renders the examples of `command`. A command that only groups subcommands gets none, because theirs follow.
+fn examples(command: &Command) -> String {
+    if command.is_subcommand_required_set() {
+        return String::new();
+    }
+    let text = command.get_after_help().unwrap().to_string();
+    let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| line.starts_with("stonecrop ")).collect();
+    format!("Examples:\n\n```sh\n{}\n```\n\n", lines.join("\n"))
+}
+
+fn is_listed(command: &Command) -> bool {
+    !command.is_hide_set() && command.get_name() != "help"
+}
+
+/// Returns the arguments of `command`, without hidden ones, `--help` and `--version`.
+fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+    let is_built_in = |argument: &Arg| matches!(argument.get_action(), ArgAction::Help | ArgAction::Version);
+    command.get_arguments().filter(move |argument| !argument.is_hide_set() && !is_built_in(argument))
+}
+
+fn row(argument: &Arg) -> Row {
+    let (description, default) = description_and_default(argument);
+    let default = default.map(|default| format!("<br>Default: {default}.")).unwrap_or_default();
+    let variable = variable(argument).map(|variable| format!("<br>Variable: {variable}.")).unwrap_or_default();
+    [name(argument), format!("{description}{default}{variable}")]
+}
+
+fn name(argument: &Arg) -> String {
+    let short = argument.get_short().map(|short| format!("`-{short}`, ")).unwrap_or_default();
+    format!("{short}`{argument}`")
+}
+
+fn variable(argument: &Arg) -> Option<String> {
+    argument.get_env().map(|name| format!("`{}`", name.to_string_lossy()))
+}
+
+/// Returns the description and the default of `argument`. A default that clap does not apply is in the help text, as
+/// `[default: …]`.
+fn description_and_default(argument: &Arg) -> (String, Option<String>) {
+    let help = sentences(argument.get_long_help().or(argument.get_help()));
+    if let Some((before, rest)) = help.split_once(" [default: ") {
+        let (default, after) = rest.split_once(']').unwrap();
+        let default = if default.contains(' ') { markdown(default) } else { format!("`{default}`") };
+        return (markdown(&format!("{before}{after}")) + &values(argument), Some(default));
+    }
+    let default = argument.get_default_values().first().filter(|_| argument.get_action().takes_values());
+    (markdown(&help) + &values(argument), default.map(|value| format!("`{}`", value.to_string_lossy())))
+}
+
+/// Lists the values of an enumerated argument.
+fn values(argument: &Arg) -> String {
+    let mut values = argument.get_possible_values();
+    values.retain(|value| !value.is_hide_set());
+    if values.iter().all(|value| value.get_help().is_some()) {
+        let line =
+            |value: &PossibleValue| format!("<br>`{}`: {}", value.get_name(), markdown(&sentences(value.get_help())));
+        return values.iter().map(line).collect();
+    }
+    let names: Vec<String> = values.iter().map(|value| format!("`{}`", value.get_name())).collect();
+    format!("<br>Values: {}.", names.join(", "))
+}
+
+/// Returns a help text with its final period, which clap removes.
+fn sentences(help: Option<&StyledStr>) -> String {
+    format!("{}.", help.expect("every command and argument has a help text").to_string().trim_end_matches('.'))
+}
