@@ -102,34 +102,8 @@ fn has_extents(files: &dyn Files, path: &Path) -> Result<bool> {
         && !files.list(&extents).map_err(|error| Error::io("list", &extents, error))?.is_empty())
 }
 
-/// Creates a directory so that its name, and those of its missing parents, are durable.
 fn create_durably(files: &dyn Files, path: &Path) -> Result<()> {
-    let mut parents = vec![parent(path)];
-    for ancestor in path.ancestors().skip(1).filter(|ancestor| !ancestor.as_os_str().is_empty()) {
-        if files.exists(ancestor).map_err(|error| Error::io("stat", ancestor, error))? {
-            break;
-        }
-        parents.push(parent(ancestor));
-    }
-    files.create_directories(path).map_err(|error| Error::io("create", path, error))?;
-    for directory in parents.into_iter().rev() {
-        match files.sync_directory(directory) {
-            Ok(()) => {}
-            // A directory that this process cannot read existed before, and so did the entry in it.
-            Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {}
-            Err(error) => return Err(Error::io("sync", directory, error)),
-        }
-    }
-    Ok(())
-}
-
-/// Returns the directory that contains the entry for `path`.
-fn parent(path: &Path) -> &Path {
-    match path.parent() {
-        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
-        Some(parent) => parent,
-        None => path,
-    }
+    files.create_directories_durably(path).map_err(|error| Error::io("create", path, error))
 }
 
 fn write(files: &dyn Files, path: &Path, name: &str, superblock: &Superblock) -> Result<()> {
@@ -174,7 +148,7 @@ fn read_copy(files: &dyn Files, path: &Path) -> Result<Option<Vec<u8>>> {
         Ok(file) => file,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(error) if error.kind() == std::io::ErrorKind::NotADirectory => {
-            return Err(Error::NotADirectory { path: parent(path).to_path_buf() });
+            return Err(Error::NotADirectory { path: path.parent().unwrap_or(path).to_path_buf() });
         }
         Err(error) => return Err(Error::io("open", path, error)),
     };

@@ -76,6 +76,27 @@ pub trait Files: Send + Sync + 'static {
     /// As `mkdir(2)`.
     fn create_directories(&self, path: &Path) -> io::Result<()>;
 
+    /// Creates `path` and its missing parents. Their names are durable on return.
+    ///
+    /// # Errors
+    ///
+    /// As `mkdir(2)` and `fsync(2)`.
+    fn create_directories_durably(&self, path: &Path) -> io::Result<()> {
+        let mut parents = vec![parent(path)];
+        for ancestor in path.ancestors().skip(1).filter(|ancestor| !ancestor.as_os_str().is_empty()) {
+            if self.exists(ancestor)? {
+                break;
+            }
+            parents.push(parent(ancestor));
+        }
+        self.create_directories(path)?;
+        parents.into_iter().rev().try_for_each(|directory| match self.sync_directory(directory) {
+            // A directory that this process cannot read existed before, and so did the entry in it.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+            synced => synced,
+        })
+    }
+
     /// Makes the names in directory `path` durable: creations, renames and removals before the call.
     ///
     /// # Errors
@@ -231,4 +252,13 @@ fn assert_direct(offset: u64, size: usize) {
     let alignment = DIRECT_ALIGNMENT as u64;
     let aligned = offset.is_multiple_of(alignment) && (size as u64).is_multiple_of(alignment);
     assert!(aligned, "unaligned direct write of {size} bytes at offset {offset}");
+}
+
+/// Returns the directory that contains the entry for `path`.
+fn parent(path: &Path) -> &Path {
+    match path.parent() {
+        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
+        Some(parent) => parent,
+        None => path,
+    }
 }
