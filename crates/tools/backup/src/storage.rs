@@ -158,7 +158,10 @@ fn read(files: &dyn Files, path: &Path, range: Option<Range<u64>>) -> io::Result
 
 /// Writes a file atomically by renaming `partial`, unless it exists. Syncs its `depth` ancestor directories.
 fn write(files: &dyn Files, (path, depth): (&Path, usize), partial: &Path, content: &[u8]) -> io::Result<()> {
-    files.create_directories(path.parent().unwrap_or(path))?;
+    let directory = path.parent().unwrap_or(path);
+    if !files.exists(directory)? {
+        files.create_directories_durably(directory)?;
+    }
     let file = files.open(partial, OpenMode::CreateNew)?;
     let written = file.write_all_at(&[content], 0).and_then(|()| file.sync_data());
     if written.is_err() || files.exists(path)? {

@@ -66,9 +66,6 @@ async fn a_power_failure_leaves_a_file_complete_or_absent_and_keeps_an_acknowled
     for seed in 0..8 {
         for call in 0.. {
             let files = SimFiles::new(seed);
-            // The directory exists durably beforehand: `Repository::create` does not sync its parent.
-            files.create_directories(ROOT.as_ref()).unwrap();
-            files.sync_directory("/".as_ref()).unwrap();
             let env = env_on(&files);
             let key = create(&env).await;
             files.fail_call(files.calls() + call, Failure::Crash);
