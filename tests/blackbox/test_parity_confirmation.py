@@ -38,6 +38,11 @@ def test_a_service_is_warned_once_and_starts(grown):
     assert grown.log().count(WARNING) == 1
 
 
+def test_a_join_token_needs_a_node_address(make_server):
+    done = admin(make_server().start().admin_port, "token")
+    assert done.returncode == 1 and "restart it with --node-address" in done.stderr.decode()
+
+
 def test_a_join_token_comes_with_the_warning(make_server):
     server = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", "--init"]).start()
     done = admin(server.admin_port, "token")

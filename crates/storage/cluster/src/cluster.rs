@@ -94,7 +94,8 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// [`Error::Meta`](crate::Error::Meta); [`Error::Damaged`](crate::Error::Damaged) for a node without an address.
+    /// [`Error::Meta`](crate::Error::Meta); [`Error::NotJoinable`](crate::Error::NotJoinable) for a node without an
+    /// address.
     pub async fn create_join_token(&self, valid_for: Duration) -> Result<String> {
         let env = Env { clock: self.clock(), ..self.env.clone() };
         let token = create_token(&env, self.cluster_id, &self.consensus(), valid_for, self.proven_time()).await?;

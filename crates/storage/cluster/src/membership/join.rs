@@ -249,7 +249,7 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
 ///
 /// # Errors
 ///
-/// [`Error::Meta`]; `Error::Damaged` when the cluster has no certificate authority yet.
+/// [`Error::Meta`]; [`Error::NotJoinable`] when the cluster has no certificate authority yet.
 pub(crate) async fn create_token(
     env: &Env,
     cluster_id: u128,
@@ -259,6 +259,9 @@ pub(crate) async fn create_token(
 ) -> Result<JoinToken> {
     let reading = consensus.read().await?;
     let AuthorityDocument(authority) = documents::read(reading.view.as_ref(), AUTHORITY)?;
+    if authority.is_empty() {
+        return Err(Error::NotJoinable);
+    }
     let authority = Authority::decode(&authority)?;
     let token = JoinToken::generate(env, cluster_id, authority.certificate());
     let record = token.record(env, valid_for);
