@@ -1,7 +1,7 @@
 //! Request bodies for the load generator.
 //!
-//! Every PUT gets a distinct body, because the server stores equal small bodies once. Only the last bytes differ, so the
-//! generator hashes the rest once and leaves the processor to the server.
+//! Every PUT gets a distinct body, because the server stores equal small bodies once. Only the last bytes differ, so
+//! the generator hashes the rest once and leaves the processor to the server.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

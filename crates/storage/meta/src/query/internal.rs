@@ -132,7 +132,7 @@ pub fn intent_epochs(view: &dyn View) -> Result<(IntentEpoch, IntentEpoch)> {
 /// retired segment references it, and also while an unreferenced write waits for garbage collection.
 ///
 /// A shard with (write, epoch E) is an orphan exactly when, in one view, E is below the minimum of [`intent_epochs`],
-/// [`pinned_write`] is `None` and this is false (`docs/internals/design.md`, *What is deleted, and when*).
+/// [`pinned_write`] is `None` and this is false (`docs/internals/design.md`, *Garbage collection*).
 ///
 /// # Errors
 ///
