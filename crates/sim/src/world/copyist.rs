@@ -72,7 +72,7 @@ impl Copyist {
             let (step, dice) = (Step::draw(&self.dice), Dice::new(self.dice.below(u64::MAX)));
             let visit = self.any_machine().door.visit(move |node| async move {
                 let outcome = take(&node.store, step, &dice).await;
-                names::check(&node).map(|()| outcome)
+                references::check(&node).map(|()| outcome)
             });
             if let Ok(Ok(outcome)) = tokio::time::timeout(PATIENCE, visit).await {
                 let now = turmoil::sim_elapsed().unwrap_or_default();

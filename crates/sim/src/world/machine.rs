@@ -333,8 +333,8 @@ fn store_config() -> StoreConfig {
         // Space for a few shards, so that reads come from both the cache and the disks.
         cache_size_max: 512 << 10,
         // One hard disk seek per page, so that many operations overlap a garbage collection scan.
-        walk_step_size: 8,
-        walk_rest_min: Duration::from_millis(10),
+        scan_step_size: 8,
+        scan_rest_min: Duration::from_millis(10),
         ..StoreConfig::default()
     }
 }

@@ -264,8 +264,8 @@ impl Historian {
         let asked = machine.door.visit(|node| async move {
             node.maintenance.reclaimer().order().await;
             let reading = node.cluster.consensus().read().await;
-            names::check(&node)?;
-            Ok(matches!(reading.and_then(|reading| query::unnamed_since(reading.view.as_ref())), Ok(None)))
+            references::check(&node)?;
+            Ok(matches!(reading.and_then(|reading| query::unreferenced_since(reading.view.as_ref())), Ok(None)))
         });
         asked.await.unwrap_or(Ok(false))
     }

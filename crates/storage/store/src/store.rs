@@ -69,9 +69,9 @@ pub struct StoreConfig {
     /// The age at which a backup is overdue, if the operator has set one.
     pub backup_age_max: Option<Duration>,
     /// Records that the garbage collection scan reads in one step.
-    pub walk_step_size: usize,
+    pub scan_step_size: usize,
     /// Minimum sleep after each step of that scan.
-    pub walk_rest_min: Duration,
+    pub scan_rest_min: Duration,
 }
 
 impl Default for StoreConfig {
@@ -93,8 +93,8 @@ impl Default for StoreConfig {
             repair_rate: 200 << 20,
             snapshots: None,
             backup_age_max: None,
-            walk_step_size: 4096,
-            walk_rest_min: Duration::ZERO,
+            scan_step_size: 4096,
+            scan_rest_min: Duration::ZERO,
         }
     }
 }

@@ -85,7 +85,7 @@ pub(super) fn remove(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<
     if record.lock.is_some() {
         return Err(Refusal::Locked.into());
     }
-    draft.state.unnamed_since = Some(draft.now());
+    draft.state.unreferenced_since = Some(draft.now());
     leave(draft, command, &record)
 }
 

@@ -9,7 +9,7 @@
 //! **When shards are deleted.** Any number of records may reference a write, and there are no reference counts. (The
 //! identifiers call a reference a "name".) Dropping a reference ([`drop_name`]) retires the write if it is not marked
 //! as shared and was first referenced after the tree was last copied, because no other reference can exist then.
-//! Otherwise the write stays until the garbage collection scan finds it unreferenced (`unnamed`).
+//! Otherwise the write stays until the garbage collection scan finds it unreferenced (`unreferenced`).
 //!
 //! A write gets its first reference once. Every further reference comes from copying a tree or a record that already
 //! has one. An unreferenced write can therefore never be referenced again.
@@ -105,11 +105,11 @@ fn owns_manifests(draft: &Draft<'_>) -> bool {
 /// Registers the first reference to a new, validated and stamped segment, from the record under `key` of `tree`. Adds
 /// its incomplete stripes to the repair index and unpins the write.
 pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
-    let mut record = WriteRecord::named_by(tree, key.to_vec());
+    let mut record = WriteRecord::referenced_by(tree, key.to_vec());
     if owns_manifests(draft) {
-        (record.manifest, record.first_named) = (Some(segment.clone()), Some(draft.now()));
+        (record.manifest, record.first_referenced) = (Some(segment.clone()), Some(draft.now()));
         if Bug::ProposerClock.is_planted() {
-            record.first_named = Some(Hlc::from_millis(UnixMillis(draft.now().millis().0 + 1000)));
+            record.first_referenced = Some(Hlc::from_millis(UnixMillis(draft.now().millis().0 + 1000)));
         }
     }
     draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
@@ -125,7 +125,7 @@ pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
 
 /// Records that the reference to this segment has moved to the record under `key` of `tree`.
 pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
-    let mut record = WriteRecord::named_by(tree, key.to_vec());
+    let mut record = WriteRecord::referenced_by(tree, key.to_vec());
     if owns_manifests(draft) {
         let before = require_write(draft, segment.write_id)?;
         if before.is_shared || draft.shared.contains(&segment.write_id) {
@@ -134,7 +134,7 @@ pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, 
         }
         // For a write from before that feature level, only the moving record has the manifest.
         record.manifest = Some(before.manifest.unwrap_or_else(|| segment.clone()));
-        record.first_named = before.first_named;
+        record.first_referenced = before.first_referenced;
     }
     draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
     Ok(())
@@ -166,12 +166,13 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
         retire(draft, segment);
         return Ok(());
     }
-    let WriteRecord { manifest, first_named, is_shared, .. } = require_write(draft, segment.write_id)?;
-    let may_be_copied = copied.is_some_and(|copied| first_named.is_none_or(|first_named| first_named < copied));
+    let WriteRecord { manifest, first_referenced, is_shared, .. } = require_write(draft, segment.write_id)?;
+    let may_be_copied =
+        copied.is_some_and(|copied| first_referenced.is_none_or(|first_referenced| first_referenced < copied));
     let is_shared = is_shared && !Bug::MarksIgnored.is_planted();
     let becomes_shared = draft.shared.contains(&segment.write_id) && !Bug::DropDecidedAtOnce.is_planted();
     if may_be_copied || is_shared || becomes_shared {
-        draft.state.unnamed_since = Some(draft.now());
+        draft.state.unreferenced_since = Some(draft.now());
     } else {
         retire(draft, manifest.as_ref().unwrap_or(segment));
     }
@@ -184,7 +185,7 @@ pub(super) fn retire(draft: &mut Draft<'_>, segment: &Segment) {
         remove_repair(draft, segment, stripe, exception);
     }
     let key = keys::retired(RetiredId { index: draft.index(), write_id: segment.write_id });
-    let write = WriteRecord::named_by(TreeId::Internal, key.clone());
+    let write = WriteRecord::referenced_by(TreeId::Internal, key.clone());
     draft.put(TreeId::Internal, keys::write(segment.write_id), &write);
     let record = RetiredRecord { segment: segment.clone(), unknown: UnknownFields::default() };
     draft.put(TreeId::Internal, key, &record);

@@ -6,8 +6,8 @@
 //!   commands each.
 //! * `manifest` validates manifests and tracks references to segments. `version` orders the versions of a key.
 //! * `lock` enforces object lock, `lifecycle` expires versions, and `quota` enforces quotas.
-//! * `snapshot`, `restore` and `fork` copy trees, and `copy` copies single records. `unnamed` retires the writes that
-//!   are unreferenced once the copies are deleted.
+//! * `snapshot`, `restore` and `fork` copy trees, and `copy` copies single records. `unreferenced` retires the writes
+//!   that are unreferenced once the copies are deleted.
 //! * `replica` writes versions from another store. `shadow` tracks which keys are still only in a migration source.
 //! * `event` and `restore_events` add events to the queues that `queue` creates and trims.
 //! * `binding` binds a bucket to a site or a backup, or pairs it with a bucket of another site. `receive` writes the
@@ -41,7 +41,7 @@ mod shadow;
 mod snapshot;
 #[cfg(test)]
 mod tests;
-mod unnamed;
+mod unreferenced;
 mod upload;
 mod version;
 
@@ -121,9 +121,9 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::RaiseLevel(command) => internal::raise_level(&mut draft, command),
         Command::TakeSnapshot(command) => snapshot::take(&mut draft, command),
         Command::DropSnapshot(command) => snapshot::drop(&mut draft, command),
-        Command::GatherManifests(command) => unnamed::gather(&mut draft, command),
-        Command::RetireUnnamed(command) => unnamed::retire(&mut draft, command),
-        Command::EndWalk(command) => unnamed::end_walk(&mut draft, command),
+        Command::GatherManifests(command) => unreferenced::gather(&mut draft, command),
+        Command::RetireUnnamed(command) => unreferenced::retire(&mut draft, command),
+        Command::EndWalk(command) => unreferenced::end_scan(&mut draft, command),
         Command::SetSnapshot(command) => snapshot::set(&mut draft, command),
         Command::RestoreBucket(command) => restore::restore(&mut draft, command),
         Command::ForkBucket(command) => fork::create(&mut draft, command),

@@ -140,7 +140,7 @@ fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decis
     draft.drop_tree(TreeId::Objects(record.id));
     draft.state.snapshots =
         draft.state.snapshots.checked_sub(1).ok_or(Error::Inconsistent("the snapshot count is wrong"))?;
-    draft.state.unnamed_since = Some(draft.now());
+    draft.state.unreferenced_since = Some(draft.now());
     Ok(())
 }
 

@@ -108,14 +108,14 @@ pub fn are_manifests_gathered(view: &dyn View) -> Result<bool> {
 }
 
 /// Returns the time of the last command that may have left a write unreferenced without retiring it; `None` if a
-/// [`super::NameWalk`] would find no such write.
+/// [`super::ReferenceScan`] would find no such write.
 ///
 /// # Errors
 ///
 /// [`crate::Error`] when the state cannot be read.
-pub fn unnamed_since(view: &dyn View) -> Result<Option<Hlc>> {
+pub fn unreferenced_since(view: &dyn View) -> Result<Option<Hlc>> {
     let state: Option<StateRecord> = read(view, TreeId::Internal, &keys::state())?;
-    Ok(state.and_then(|state| state.unnamed_since))
+    Ok(state.and_then(|state| state.unreferenced_since))
 }
 
 /// Returns the intent epoch that new writes carry, and the oldest that may still commit (E_min).

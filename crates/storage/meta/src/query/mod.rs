@@ -10,9 +10,9 @@ mod list_objects;
 mod list_uploads;
 mod list_versions;
 mod manifests;
-mod name_walk;
 mod object;
 mod pair;
+mod reference_scan;
 mod shadow;
 mod snapshot;
 #[cfg(test)]
@@ -40,7 +40,7 @@ pub use events::{event_count, events, feeds, present, queue_head, target_queues,
 pub use internal::{
     RepairEntry, are_manifests_gathered, document, documents, group_fence, intent_epochs, is_blank, is_referenced,
     last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, retired_segments, segment_of,
-    segments, unnamed_since, write_record,
+    segments, unreferenced_since, write_record,
 };
 pub(crate) use lifecycle::lifecycle_rules;
 pub use lifecycle::{DueEntry, LifecycleState, due, lifecycles};
@@ -48,9 +48,9 @@ pub use list_objects::{ListObjects, ObjectEntry, ObjectPage, list_objects};
 pub use list_uploads::{ListUploads, UploadEntry, UploadPage, list_uploads};
 pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, list_versions};
 pub use manifests::Manifests;
-pub use name_walk::NameWalk;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};
 pub use pair::{has_receipt, receipt_count, version_fingerprint};
+pub use reference_scan::ReferenceScan;
 pub use shadow::{is_unmarked, shadow_mark, shadows};
 pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshot_count, snapshots_by_age};
 pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};

@@ -222,7 +222,7 @@ fn an_object_of_many_segments_is_read_once_for_all_of_them() {
         let writes: Vec<WriteId> = (0..PIECES).map(|piece| WriteId((2 * piece + first).into())).collect();
         let (tree, key) = (TreeId::Objects(BUCKET), Bytes::from(keys::object(name)));
         for write in &writes {
-            let owner = WriteRecord::named_by(tree, key.clone());
+            let owner = WriteRecord::referenced_by(tree, key.clone());
             view.edit(Edit::Put { tree: TreeId::Internal, key: keys::write(*write).into(), value: owner.encode() });
         }
         let body = Body::Striped(writes.into_iter().map(segment).collect());

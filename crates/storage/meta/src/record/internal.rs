@@ -35,7 +35,7 @@ pub struct StateRecord {
     pub level: Level,
     /// The time of the last command that may have left a write unreferenced without retiring it; `None` once a garbage
     /// collection scan has covered that command.
-    pub unnamed_since: Option<Hlc>,
+    pub unreferenced_since: Option<Hlc>,
     /// The first write whose manifest may still be only in the record that references it, as was the case before
     /// [`level::OWN_MANIFESTS`]; `None` once all manifests are in the write index.
     pub ungathered: Option<WriteId>,
@@ -56,7 +56,7 @@ impl Default for StateRecord {
             write_results: 0,
             upload_results: 0,
             level: level::FIRST,
-            unnamed_since: None,
+            unreferenced_since: None,
             ungathered: None,
             snapshots: 0,
             unknown: UnknownFields::default(),
@@ -112,7 +112,7 @@ pub struct WriteRecord {
     /// retired writes.
     pub manifest: Option<Segment>,
     /// When the write was first referenced, on the log clock; `None` for writes from before that feature level.
-    pub first_named: Option<Hlc>,
+    pub first_referenced: Option<Hlc>,
     /// Whether a record that references the write was ever copied individually. If so, any tree may reference the
     /// write, any number of times.
     pub is_shared: bool,
@@ -122,12 +122,12 @@ pub struct WriteRecord {
 
 impl WriteRecord {
     /// Creates an entry with only the referencing record, which is all that the first feature levels store.
-    pub(crate) fn named_by(tree: TreeId, key: impl Into<Bytes>) -> Self {
+    pub(crate) fn referenced_by(tree: TreeId, key: impl Into<Bytes>) -> Self {
         Self {
             tree,
             key: key.into(),
             manifest: None,
-            first_named: None,
+            first_referenced: None,
             is_shared: false,
             unknown: UnknownFields::default(),
         }
@@ -178,7 +178,7 @@ impl Record for StateRecord {
         fields.value(4, &self.write_results);
         fields.value(5, &self.upload_results);
         fields.option(6, Some(&u64::from(self.level)).filter(|_| self.level != level::FIRST));
-        fields.option(7, self.unnamed_since.as_ref());
+        fields.option(7, self.unreferenced_since.as_ref());
         fields.option(8, self.ungathered.as_ref());
         fields.option(9, Some(&self.snapshots).filter(|count| **count != 0));
         fields.finish(Self::KIND, &self.unknown)
@@ -197,7 +197,7 @@ impl Record for StateRecord {
             Some(0 | 1) => return Err(CodecError::NotCanonical("level")),
             Some(level) => Level::try_from(level).map_err(|_| CodecError::Invalid("level"))?,
         };
-        let unnamed_since = fields.option(7)?;
+        let unreferenced_since = fields.option(7)?;
         let ungathered = fields.option(8)?;
         let snapshots = match fields.option(9)? {
             Some(0) => return Err(CodecError::NotCanonical("snapshot count of 0")),
@@ -212,7 +212,7 @@ impl Record for StateRecord {
             write_results,
             upload_results,
             level,
-            unnamed_since,
+            unreferenced_since,
             ungathered,
             snapshots,
             unknown,
@@ -304,7 +304,7 @@ impl Record for WriteRecord {
         fields.bytes(0, &self.tree.encode());
         fields.bytes(1, &self.key);
         fields.option(2, self.manifest.as_ref());
-        fields.option(3, self.first_named.as_ref());
+        fields.option(3, self.first_referenced.as_ref());
         fields.flag(4, self.is_shared);
         fields.finish(Self::KIND, &self.unknown)
     }
@@ -315,10 +315,10 @@ impl Record for WriteRecord {
         let tree = tree.try_into().ok().and_then(TreeId::decode).ok_or(CodecError::Invalid("tree id"))?;
         let key = encoded.slice_ref(fields.bytes(1)?.ok_or(CodecError::Missing(1))?);
         let manifest = fields.option(2)?;
-        let first_named = fields.option(3)?;
+        let first_referenced = fields.option(3)?;
         let is_shared = fields.flag(4)?;
         let unknown = fields.finish(encoded)?;
-        Ok(Self { tree, key, manifest, first_named, is_shared, unknown })
+        Ok(Self { tree, key, manifest, first_referenced, is_shared, unknown })
     }
 }
 

@@ -131,9 +131,9 @@ proptest! {
         let pinned = PinnedWrite { intent_epoch: IntentEpoch(a), holder: c, pinned: modified, unknown: unknown() };
         check(&pinned, &added, damage);
         check(&FenceRecord { epoch: Epoch(b), accepted_from: Epoch(7), unknown: unknown() }, &added, damage);
-        let write = WriteRecord::named_by(TreeId::Objects(BucketId(a)), value.clone());
+        let write = WriteRecord::referenced_by(TreeId::Objects(BucketId(a)), value.clone());
         check(&write, &added, damage);
-        check(&WriteRecord { manifest: Some(segment), first_named: Some(modified), is_shared: true, ..write }, &added, damage);
+        check(&WriteRecord { manifest: Some(segment), first_referenced: Some(modified), is_shared: true, ..write }, &added, damage);
         let (kind, expires, locked_until) = (SnapshotKind::Undo, Some(env::UnixMillis(a)), Some(modified.millis()));
         check(&SnapshotRecord { id: BucketId(a), kind, expires, locked_until, unknown: unknown() }, &added, damage);
         check(&ForkRecord::default(), &added, damage);
@@ -434,9 +434,9 @@ fn golden_records() {
     check_golden_versions(time, etag);
     let key = Bytes::from_static(&[1, 2]);
     check_golden(&ResultSlotRecord { result_key: key.clone(), unknown: unknown() }, "4701 01 020102");
-    let write = WriteRecord::named_by(TreeId::Uploads(BucketId(3)), key);
+    let write = WriteRecord::referenced_by(TreeId::Uploads(BucketId(3)), key);
     check_golden(&write, "4801 03 09030000000000000003 020102");
-    let write = WriteRecord { manifest: Some(segment), first_named: Some(time), ..write };
+    let write = WriteRecord { manifest: Some(segment), first_referenced: Some(time), ..write };
     check_golden(&write, &format!("4801 0f 09030000000000000003 020102 {encoded_segment} 080123456789abcdef"));
     let document = DocumentRecord { version: 2, modified: time, value: Bytes::from_static(b"v"), unknown: unknown() };
     check_golden(&document, "4901 07 0102 080123456789abcdef 0176");
@@ -448,7 +448,7 @@ fn golden_records() {
         write_results: 200,
         upload_results: 0,
         level: 1,
-        unnamed_since: None,
+        unreferenced_since: None,
         ungathered: None,
         snapshots: 0,
         unknown: unknown(),
@@ -458,9 +458,9 @@ fn golden_records() {
     let raised = StateRecord { level: 300, ..state };
     let golden = golden.replacen("3f", "7f", 1) + " 02ac02";
     check_golden(&raised, &golden);
-    let unnamed = StateRecord { unnamed_since: Some(time), ungathered: Some(WriteId(9)), ..raised };
+    let unreferenced = StateRecord { unreferenced_since: Some(time), ungathered: Some(WriteId(9)), ..raised };
     let golden = golden.replacen("7f", "ff03", 1) + " 080123456789abcdef 10" + &format!("{:032x}", 9);
-    check_golden(&unnamed, &golden);
+    check_golden(&unreferenced, &golden);
 }
 
 /// Checks the records that versioning added.

@@ -33,13 +33,13 @@ const RECOUNT_PAUSE_MIN: Duration = Duration::from_secs(60);
 const RECOUNT_PAUSE_FACTOR: u32 = 10;
 
 /// A paginated scan of all manifests, in write id order.
-pub(crate) struct SegmentWalk<'a> {
+pub(crate) struct SegmentScan<'a> {
     store: &'a Store,
     after: Option<WriteId>,
     ended: bool,
 }
 
-impl<'a> SegmentWalk<'a> {
+impl<'a> SegmentScan<'a> {
     pub(crate) fn new(store: &'a Store) -> Self {
         Self { store, after: None, ended: false }
     }
@@ -126,9 +126,9 @@ impl CensusTaker {
         let throttle = Arc::new(Throttle::new(self.store.env().clock.clone(), self.store.config().repair_rate));
         let mut census = Census::default();
         let (basis, begun) = (self.basis(), self.store.env().clock.monotonic());
-        let mut walk = SegmentWalk::new(&self.store);
+        let mut scan = SegmentScan::new(&self.store);
         loop {
-            let page = walk.next_page().await?;
+            let page = scan.next_page().await?;
             if page.is_empty() {
                 let ended = self.store.env().clock.monotonic();
                 let took = ended.saturating_sub(begun);

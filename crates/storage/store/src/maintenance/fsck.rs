@@ -9,15 +9,15 @@ use std::sync::Arc;
 use disk::Disk;
 use erasure::ShardIdentity;
 use futures_util::{FutureExt, StreamExt, stream};
-use meta::query::{self, Annotations, ListVersions, ListedVersion, Manifests, NameWalk, VersionEntry};
+use meta::query::{self, Annotations, ListVersions, ListedVersion, Manifests, ReferenceScan, VersionEntry};
 use meta::record::{ObjectRecord, Segment, VersionName, VersionRecord, WriteId};
 use meta::{BucketId, View};
 use serde::Serialize;
 
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::census::SegmentWalk;
-use crate::maintenance::lost_versions::{VersionCursor, describe_write, walk_page};
+use crate::maintenance::census::SegmentScan;
+use crate::maintenance::lost_versions::{VersionCursor, describe_write, scan_page};
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 
@@ -28,7 +28,7 @@ const PROBLEMS_MAX: usize = 10_000;
 const PAGE_SIZE: usize = 1000;
 
 /// Writes whose references one scan searches for.
-const NAMES_AT_ONCE: usize = 4 << 20;
+const WRITES_PER_SCAN: usize = 4 << 20;
 
 /// Stripes read at once.
 const STRIPES_AT_ONCE: usize = 4;
@@ -236,14 +236,14 @@ impl Fsck {
         let (view, mut after) = (self.store.metadata().read().await?.view, None);
         loop {
             let view = view.clone();
-            let walk = move || {
-                let mut walk = NameWalk::begin(view.as_ref(), after, NAMES_AT_ONCE)?;
-                while walk.step(view.as_ref(), PAGE_SIZE)? {}
-                Ok::<_, meta::Error>(walk)
+            let scan = move || {
+                let mut scan = ReferenceScan::begin(view.as_ref(), after, WRITES_PER_SCAN)?;
+                while scan.step(view.as_ref(), PAGE_SIZE)? {}
+                Ok::<_, meta::Error>(scan)
             };
-            let walk = self.store.env().blocking(walk).await?;
-            self.report.unnamed_writes += walk.unnamed().count() as u64;
-            after = walk.last();
+            let scan = self.store.env().blocking(scan).await?;
+            self.report.unnamed_writes += scan.unreferenced().count() as u64;
+            after = scan.last();
             if after.is_none() {
                 return Ok(());
             }
@@ -253,9 +253,9 @@ impl Fsck {
     /// Reads every shard of every manifest.
     async fn check_shards(&mut self) -> Result<()> {
         let store = self.store.clone();
-        let mut walk = SegmentWalk::new(&store);
+        let mut scan = SegmentScan::new(&store);
         loop {
-            let page = walk.next_page().await?;
+            let page = scan.next_page().await?;
             if page.is_empty() {
                 return Ok(());
             }
@@ -361,7 +361,7 @@ impl Fsck {
 fn lost_objects(view: &dyn View, writes: &BTreeSet<WriteId>) -> meta::Result<Vec<String>> {
     let (mut names, mut cursor) = (BTreeSet::new(), (!writes.is_empty()).then(VersionCursor::default));
     while let Some(after) = cursor.take().filter(|_| names.len() < PROBLEMS_MAX) {
-        let (found, next) = walk_page(view, after, &mut |write_id| Ok(writes.contains(&write_id)))?;
+        let (found, next) = scan_page(view, after, &mut |write_id| Ok(writes.contains(&write_id)))?;
         names.extend(found.iter().map(ToString::to_string));
         cursor = next;
     }

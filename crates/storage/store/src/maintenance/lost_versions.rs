@@ -76,7 +76,7 @@ impl Maintenance {
                 return Ok((Vec::new(), None));
             }
             let mut manifests = Manifests::of(view);
-            walk_page(view, after, &mut |write_id| Ok(manifests.find(write_id)?.is_some_and(is_unreadable)))
+            scan_page(view, after, &mut |write_id| Ok(manifests.find(write_id)?.is_some_and(is_unreadable)))
         };
         self.shared.store.metadata().query(read).await
     }
@@ -90,7 +90,7 @@ fn is_unreadable(manifest: &Segment) -> bool {
 type IsWanted<'a> = &'a mut dyn FnMut(WriteId) -> meta::Result<bool>;
 
 /// Reads one page of versions after `cursor`, and returns those that reference a wanted write.
-pub(super) fn walk_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
+pub(super) fn scan_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
     let (mut found, mut left) = (Vec::new(), PAGE_SIZE);
     while 0 < left {
         let unfinished = if cursor.marker.is_some() { query::bucket(view, &cursor.bucket)? } else { None };

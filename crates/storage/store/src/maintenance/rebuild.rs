@@ -15,7 +15,7 @@ use placement::{GroupId, Slot};
 
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::census::SegmentWalk;
+use crate::maintenance::census::SegmentScan;
 use crate::maintenance::garbage::StrayDeletion;
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer, repair_size};
 use crate::maintenance::shard_work::{Reason, Tally};
@@ -106,9 +106,9 @@ impl Rebuilder {
     ) -> Result<bool> {
         let mut left: BTreeMap<Reason, Tally> = BTreeMap::new();
         let throttle = Arc::new(Throttle::new(self.store.env().clock.clone(), self.store.config().repair_rate));
-        let mut walk = SegmentWalk::new(&self.store);
+        let mut scan = SegmentScan::new(&self.store);
         loop {
-            let page = walk.next_page().await?;
+            let page = scan.next_page().await?;
             if page.is_empty() {
                 if pass == Pass::Urgent {
                     self.progress.set_left(RemainingWork { slots: names(open), shards: left });
@@ -205,9 +205,9 @@ impl Rebuilder {
 
     /// Returns those of the `open` slots that have the shards of every manifest.
     async fn complete_slots(&self, mut open: OpenSlots) -> Result<OpenSlots> {
-        let mut walk = SegmentWalk::new(&self.store);
+        let mut scan = SegmentScan::new(&self.store);
         loop {
-            let page = walk.next_page().await?;
+            let page = scan.next_page().await?;
             if page.is_empty() {
                 return Ok(open);
             }

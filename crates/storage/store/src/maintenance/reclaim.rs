@@ -2,8 +2,8 @@
 //! The scan runs on the leader, or on any node at an operator's request. Its result is valid for the whole cluster.
 //!
 //! Usually the command that removes the last reference to a write knows that it is the last, and retires the write. If
-//! the bucket has been copied since the write, only a scan of all references can tell. [`NameWalk`] performs that scan
-//! on a single view of the metadata. A mistake here would delete live data. The scan therefore aborts at the first
+//! the bucket has been copied since the write, only a scan of all references can tell. [`ReferenceScan`] performs that
+//! scan on a single view of the metadata. A mistake here would delete live data. The scan therefore aborts at the first
 //! unreadable record. If the metadata finds a reference to a write that the scan reported as unreferenced, this process
 //! never scans again.
 
@@ -14,7 +14,7 @@ use std::time::Duration;
 use cluster::Capacity;
 use env::Bug;
 use meta::command::{EndWalk, GatherManifests, RetireUnnamed};
-use meta::query::{self, NameWalk};
+use meta::query::{self, ReferenceScan};
 use meta::record::{Hlc, WriteId};
 use meta::{Command, Refusal, Reply};
 use parking_lot::Mutex;
@@ -117,7 +117,7 @@ impl Reclaimer {
     }
 
     async fn may_find(&self) -> Result<bool> {
-        Ok(!self.is_faulty() && self.store.metadata().query(|view| query::unnamed_since(view)).await?.is_some())
+        Ok(!self.is_faulty() && self.store.metadata().query(|view| query::unreferenced_since(view)).await?.is_some())
     }
 
     async fn is_short_of_space(&self) -> bool {
@@ -138,13 +138,13 @@ impl Reclaimer {
         let begun = self.store.env().clock.monotonic();
         let (mut after, mut seen, mut retired) = (None, None, 0);
         loop {
-            let walk = self.walk(after).await?;
-            seen.get_or_insert(walk.seen());
-            after = walk.last();
-            let unnamed: Vec<WriteId> = walk.unnamed().filter(|_| !Bug::NeverWalked.is_planted()).collect();
-            retired += unnamed.len() as u64;
-            for writes in unnamed.chunks(RETIRED_MAX) {
-                self.retire(walk.seen(), writes).await?;
+            let scan = self.scan_references(after).await?;
+            seen.get_or_insert(scan.seen());
+            after = scan.last();
+            let unreferenced: Vec<WriteId> = scan.unreferenced().filter(|_| !Bug::NeverWalked.is_planted()).collect();
+            retired += unreferenced.len() as u64;
+            for writes in unreferenced.chunks(RETIRED_MAX) {
+                self.retire(scan.seen(), writes).await?;
             }
             if after.is_none() {
                 break;
@@ -175,23 +175,23 @@ impl Reclaimer {
     }
 
     /// Scans all references for the writes above `after`, for as many writes as fit into memory.
-    async fn walk(&self, after: Option<WriteId>) -> Result<NameWalk> {
-        let step_size = self.store.config().walk_step_size;
+    async fn scan_references(&self, after: Option<WriteId>) -> Result<ReferenceScan> {
+        let step_size = self.store.config().scan_step_size;
         let limit = (self.store.config().memory_size_max / MEMORY_SHARE / WRITE_SIZE).max(step_size);
         let view = self.store.metadata().read().await?.view;
         let rest_factor = if self.is_short_of_space().await { 0 } else { REST_FACTOR };
         let of_begin =
             if Bug::WalkOfTwoMoments.is_planted() { self.store.metadata().read().await?.view } else { view.clone() };
-        let begin = move || NameWalk::begin(of_begin.as_ref(), after, limit);
-        let mut walk = self.store.env().blocking(begin).await?;
+        let begin = move || ReferenceScan::begin(of_begin.as_ref(), after, limit);
+        let mut scan = self.store.env().blocking(begin).await?;
         loop {
             let begun = self.store.env().clock.monotonic();
             let view = view.clone();
-            let step = move || walk.step(view.as_ref(), step_size).map(|goes_on| (walk, goes_on));
+            let step = move || scan.step(view.as_ref(), step_size).map(|goes_on| (scan, goes_on));
             let goes_on;
-            (walk, goes_on) = self.store.env().blocking(step).await?;
+            (scan, goes_on) = self.store.env().blocking(step).await?;
             if !goes_on {
-                return Ok(walk);
+                return Ok(scan);
             }
             self.rest_after(begun, rest_factor).await;
         }
@@ -212,7 +212,7 @@ impl Reclaimer {
     /// Sleeps in proportion to the time worked, to leave the metadata to client requests.
     async fn rest_after(&self, begun: Duration, factor: u32) {
         let worked = self.store.env().clock.monotonic().saturating_sub(begun);
-        self.store.env().clock.sleep((worked * factor).max(self.store.config().walk_rest_min)).await;
+        self.store.env().clock.sleep((worked * factor).max(self.store.config().scan_rest_min)).await;
     }
 }
 

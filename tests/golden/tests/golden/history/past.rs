@@ -1,7 +1,7 @@
 //! Generates commands for snapshots and for the garbage collection that follows their deletion.
 
 use meta::command::*;
-use meta::query::{self, Bucket, ChangedKey, KeySelection, NameWalk};
+use meta::query::{self, Bucket, ChangedKey, KeySelection, ReferenceScan};
 use meta::{Command, View};
 
 use super::writer::Writer;
@@ -93,21 +93,21 @@ impl Writer {
         Some(Command::CopyKey(Box::new(CopyKey { from: from.id, bucket: bucket.id, key, source, target, write_id })))
     }
 
-    fn walk(view: &dyn View) -> NameWalk {
-        let mut walk = NameWalk::begin(view, None, usize::MAX).unwrap();
-        while walk.step(view, 1000).unwrap() {}
-        walk
+    fn scan_references(view: &dyn View) -> ReferenceScan {
+        let mut scan = ReferenceScan::begin(view, None, usize::MAX).unwrap();
+        while scan.step(view, 1000).unwrap() {}
+        scan
     }
 
-    pub(super) fn retire_unnamed(&mut self, view: &dyn View) -> Option<Command> {
-        let walk = Self::walk(view);
-        let writes: Vec<_> = walk.unnamed().take(5).collect();
-        (!writes.is_empty()).then(|| Command::RetireUnnamed(RetireUnnamed { seen: walk.seen(), writes }))
+    pub(super) fn retire_unreferenced(&mut self, view: &dyn View) -> Option<Command> {
+        let scan = Self::scan_references(view);
+        let writes: Vec<_> = scan.unreferenced().take(5).collect();
+        (!writes.is_empty()).then(|| Command::RetireUnnamed(RetireUnnamed { seen: scan.seen(), writes }))
     }
 
-    pub(super) fn end_walk(&mut self, view: &dyn View) -> Option<Command> {
-        let walk = Self::walk(view);
-        walk.unnamed().next().is_none().then(|| Command::EndWalk(EndWalk { seen: walk.seen() }))
+    pub(super) fn end_scan(&mut self, view: &dyn View) -> Option<Command> {
+        let scan = Self::scan_references(view);
+        scan.unreferenced().next().is_none().then(|| Command::EndWalk(EndWalk { seen: scan.seen() }))
     }
 
     pub(super) fn gather_manifests(&mut self, _: &dyn View) -> Option<Command> {

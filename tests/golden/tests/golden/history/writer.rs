@@ -68,8 +68,8 @@ const MAKERS_OF_LEVEL_3: [(u64, Maker); 11] = [
     (4, Writer::copy_key),
     (4, Writer::take_snapshot),
     (3, Writer::drop_snapshot),
-    (2, Writer::retire_unnamed),
-    (1, Writer::end_walk),
+    (2, Writer::retire_unreferenced),
+    (1, Writer::end_scan),
     (1, Writer::gather_manifests),
 ];
 

@@ -293,18 +293,18 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
     }
     for (key, value) in view.records(TreeId::Internal).filter(|(key, _)| keys::parse_retired(key).is_some()) {
         let write_id = RetiredRecord::decode(value).unwrap().segment.write_id;
-        assert_eq!(index.remove(&write_id), Some(WriteRecord::named_by(TreeId::Internal, key.clone())));
+        assert_eq!(index.remove(&write_id), Some(WriteRecord::referenced_by(TreeId::Internal, key.clone())));
     }
 
-    let (mut named, mut repairs) = (BTreeSet::new(), BTreeSet::new());
+    let (mut referenced, mut repairs) = (BTreeSet::new(), BTreeSet::new());
     let names = names(view);
     let mut counts: BTreeMap<WriteId, usize> = BTreeMap::new();
     names.iter().for_each(|name| *counts.entry(name.segment.write_id).or_default() += 1);
     for Name { tree, key, segment, is_past, copied } in names {
         let write_id = segment.write_id;
         let record = index.get(&write_id).unwrap_or_else(|| panic!("{write_id:?} is lost, which {tree:?} names"));
-        named.insert(write_id);
-        if !is_past && !record.is_shared && (copied.is_none() || copied < record.first_named) {
+        referenced.insert(write_id);
+        if !is_past && !record.is_shared && (copied.is_none() || copied < record.first_referenced) {
             assert_eq!(counts[&write_id], 1, "{write_id:?} would be retired with one of its names");
         }
         if !is_past && !record.is_shared && *knows_places {
@@ -317,10 +317,13 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
         });
         repairs.extend(missing_of(manifest));
     }
-    let is_unnamed = |write_id: &&WriteId| !named.contains(write_id);
-    let unnamed: Vec<&WriteId> = index.keys().filter(is_unnamed).collect();
-    assert!(unnamed.is_empty() || query::unnamed_since(view).unwrap().is_some(), "{unnamed:?} stay for ever");
-    for write_id in unnamed {
+    let is_unreferenced = |write_id: &&WriteId| !referenced.contains(write_id);
+    let unreferenced: Vec<&WriteId> = index.keys().filter(is_unreferenced).collect();
+    assert!(
+        unreferenced.is_empty() || query::unreferenced_since(view).unwrap().is_some(),
+        "{unreferenced:?} stay for ever"
+    );
+    for write_id in unreferenced {
         repairs.extend(missing_of(index[write_id].manifest.as_ref().unwrap()));
     }
     let queued = query::repair_queue(view, None, usize::MAX).unwrap().into_iter();

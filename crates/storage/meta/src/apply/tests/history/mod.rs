@@ -282,7 +282,7 @@ impl History {
             Step::CopyKey { from, bucket, key, stale } => self.copy_key(from, (bucket, KEYS[key]), stale),
             Step::CopyPart { from, key, bucket, number } => self.copy_part(from, KEYS[key], bucket, number),
             Step::Compare(first, second) => self.compare(first, second),
-            Step::Walk { is_now, is_late } => self.walk(is_now, is_late),
+            Step::Walk { is_now, is_late } => self.scan_references(is_now, is_late),
             Step::ProposeLate(index) => self.propose_late(index),
             Step::Wait(millis) => self.fixture.time = self.fixture.time.saturating_sub(1000) + millis,
         }
@@ -654,6 +654,6 @@ proptest! {
             history.step(step);
             history.check();
         }
-        history.walk(true, false);
+        history.scan_references(true, false);
     }
 }

@@ -13,14 +13,14 @@ use crate::command::{
 use crate::level;
 use crate::lifecycle::DAY_MILLIS;
 use crate::outcome::{Outcome, Refusal, Reply};
-use crate::query::{self, NameWalk};
+use crate::query::{self, ReferenceScan};
 use crate::record::WriteId;
 use crate::view::{BucketId, View};
 
 use super::super::model::ModelBucket;
 
 /// The batch size of a scan. It is small, so that most histories need several scans.
-const WALK_SIZE: usize = 7;
+const SCAN_SIZE: usize = 7;
 
 /// Generates steps that copy trees and records or delete the copies, and ordinary steps spread evenly over the buckets.
 pub(super) fn past_step() -> impl Strategy<Value = Step> {
@@ -162,18 +162,18 @@ impl History {
     }
 
     /// Runs a garbage collection scan. Its results are proposed now, later, or both.
-    pub(super) fn walk(&mut self, is_now: bool, is_late: bool) {
+    pub(super) fn scan_references(&mut self, is_now: bool, is_late: bool) {
         if !self.is_upgraded() || !query::are_manifests_gathered(&self.fixture.view).unwrap() {
             return;
         }
         let view = self.fixture.view.clone();
         let (mut after, mut seen, mut found) = (None, None, Vec::new());
         loop {
-            let mut walk = NameWalk::begin(&view, after, WALK_SIZE).unwrap();
-            while walk.step(&view, 3).unwrap() {}
-            seen.get_or_insert(walk.seen());
-            found.extend(walk.unnamed());
-            after = walk.last();
+            let mut scan = ReferenceScan::begin(&view, after, SCAN_SIZE).unwrap();
+            while scan.step(&view, 3).unwrap() {}
+            seen.get_or_insert(scan.seen());
+            found.extend(scan.unreferenced());
+            after = scan.last();
             if after.is_none() {
                 break;
             }
@@ -183,7 +183,7 @@ impl History {
             [Command::RetireUnnamed(RetireUnnamed { seen, writes: found.clone() }), Command::EndWalk(EndWalk { seen })];
         if is_now {
             commands.iter().for_each(|command| assert_eq!(self.fixture.apply(command.clone()), Ok(Reply::Done)));
-            assert_eq!(query::unnamed_since(&self.fixture.view).unwrap(), None);
+            assert_eq!(query::unreferenced_since(&self.fixture.view).unwrap(), None);
             self.check_freed(&found);
         }
         if is_late {

@@ -17,7 +17,7 @@ impl History {
         let mut models = self.buckets.iter().flatten().map(|(_, model)| model).chain(past);
         let is_live = models.any(|model| model.has_write(write_id));
         // An unreferenced write stays in the index until a garbage collection scan finds it.
-        let may_be = is_live || query::unnamed_since(&self.fixture.view).unwrap().is_some();
+        let may_be = is_live || query::unreferenced_since(&self.fixture.view).unwrap().is_some();
         let expected = match outcome {
             Ok(Reply::Done) | Err(Refusal::NoSuchShard { stripe: 0 }) => may_be,
             Err(Refusal::NoSuchWrite) => !is_live,

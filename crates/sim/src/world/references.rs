@@ -27,20 +27,21 @@ pub(super) fn check(node: &Node) -> Result<(), Violation> {
 }
 
 fn find_fault(view: &dyn View) -> meta::Result<Option<String>> {
-    let mut named = BTreeMap::new();
+    let mut referenced = BTreeMap::new();
     for bucket in query::list_buckets_and_deleted(view, "", ALL)?.buckets {
         for state in query::snapshots(view, bucket.id, "")?.into_iter().chain([bucket]) {
             let writes = [of_objects(view, state.id)?, of_parts(view, state.id)?].concat();
-            named.extend(writes.into_iter().map(|write| (write, state.record.name.clone())));
+            referenced.extend(writes.into_iter().map(|write| (write, state.record.name.clone())));
         }
     }
-    let may_be_unnamed = query::unnamed_since(view)?.is_some() || !query::draining_buckets(view, 1)?.is_empty();
+    let may_be_unreferenced =
+        query::unreferenced_since(view)?.is_some() || !query::draining_buckets(view, 1)?.is_empty();
     for Segment { write_id, .. } in query::segments(view, None, ALL)? {
-        if named.remove(&write_id).is_none() && !may_be_unnamed {
+        if referenced.remove(&write_id).is_none() && !may_be_unreferenced {
             return Ok(Some("an unreferenced write is never retired".to_owned()));
         }
     }
-    Ok(named.pop_first().map(|(_, bucket)| format!("a retired write is still referenced by {bucket}")))
+    Ok(referenced.pop_first().map(|(_, bucket)| format!("a retired write is still referenced by {bucket}")))
 }
 
 fn of_objects(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<WriteId>> {

@@ -20,12 +20,12 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// end of the index, the caller starts another scan after its last write.
 ///
 /// For a snapshot or fork, the scan reads only the records that differ from a relative that it has already scanned.
-pub struct NameWalk {
+pub struct ReferenceScan {
     seen: Hlc,
     /// The candidate writes, in ascending order.
     writes: Vec<WriteId>,
     /// For each write, whether a reference was found.
-    is_named: Vec<bool>,
+    is_referenced: Vec<bool>,
     is_last: bool,
     /// The ranges that remain to be read.
     stretches: VecDeque<Stretch>,
@@ -58,7 +58,7 @@ impl Stretch {
     }
 }
 
-impl NameWalk {
+impl ReferenceScan {
     /// Starts a scan for up to `limit` writes after `after`. All steps must be given the same state.
     ///
     /// # Errors
@@ -82,8 +82,8 @@ impl NameWalk {
                 writes.push(write_id);
             }
         }
-        let is_named = vec![false; writes.len()];
-        Ok(Self { seen: state.clock, writes, is_named, is_last, stretches: stretches_with_names(view)? })
+        let is_referenced = vec![false; writes.len()];
+        Ok(Self { seen: state.clock, writes, is_referenced, is_last, stretches: stretches_with_references(view)? })
     }
 
     /// Reads up to `limit` more records, and returns whether any are left. An unreadable record aborts the scan.
@@ -131,7 +131,7 @@ impl NameWalk {
 
     fn strike_out(&mut self, write_id: WriteId) {
         if let Ok(position) = self.writes.binary_search(&write_id) {
-            self.is_named[position] = true;
+            self.is_referenced[position] = true;
         }
     }
 
@@ -150,14 +150,18 @@ impl NameWalk {
     /// # Panics
     ///
     /// Panics if the scan is not finished.
-    pub fn unnamed(&self) -> impl Iterator<Item = WriteId> {
+    pub fn unreferenced(&self) -> impl Iterator<Item = WriteId> {
         assert!(self.stretches.is_empty(), "only a complete scan proves that a write is unreferenced");
-        self.writes.iter().zip(&self.is_named).filter(|(_, is_named)| !**is_named).map(|(write_id, _)| *write_id)
+        self.writes
+            .iter()
+            .zip(&self.is_referenced)
+            .filter(|(_, is_referenced)| !**is_referenced)
+            .map(|(write_id, _)| *write_id)
     }
 }
 
 /// Returns all ranges of all trees whose records may reference writes.
-fn stretches_with_names(view: &dyn View) -> Result<VecDeque<Stretch>> {
+fn stretches_with_references(view: &dyn View) -> Result<VecDeque<Stretch>> {
     let uploads = |bucket| Stretch { tree: TreeId::Uploads(bucket), keys: Vec::new()..vec![u8::MAX], relative: None };
     let relatives = nearest_relatives(view)?;
     let (mut stretches, mut earlier) = (VecDeque::new(), BTreeSet::new());

@@ -1,8 +1,8 @@
 //! Garbage collection: retires writes that lost their last reference while a copy of the tree might have held another.
 //!
-//! A mark-and-sweep scan over all references in one state ([`query::NameWalk`](crate::query::NameWalk)) finds these
-//! writes. References are only created from existing references, so the result stays valid however late or often it is
-//! proposed. The checks here are only sanity checks against a faulty scan.
+//! A mark-and-sweep scan over all references in one state ([`query::ReferenceScan`](crate::query::ReferenceScan)) finds
+//! these writes. References are only created from existing references, so the result stays valid however late or often
+//! it is proposed. The checks here are only sanity checks against a faulty scan.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(super) fn retire(draft: &mut Draft<'_>, command: &RetireUnnamed) -> Decision
     for write_id in writes {
         let record: Option<WriteRecord> = draft.read(TreeId::Internal, &keys::write(write_id))?;
         let Some(record) = record.filter(|record| !record.is_retired()) else { continue };
-        let was_seen = record.first_named.is_none_or(|first_named| first_named <= command.seen);
+        let was_seen = record.first_referenced.is_none_or(|first_referenced| first_referenced <= command.seen);
         match &record.manifest {
             Some(manifest) if was_seen && !names(draft, &record, write_id)? => manifest::retire(draft, manifest),
             _ => return Err(Refusal::StillNamed(write_id).into()),
@@ -47,9 +47,9 @@ fn names(draft: &Draft<'_>, write: &WriteRecord, write_id: WriteId) -> Result<bo
     Ok(names)
 }
 
-pub(super) fn end_walk(draft: &mut Draft<'_>, command: &EndWalk) -> Decision<Reply> {
-    if draft.state.unnamed_since.is_some_and(|since| since <= command.seen) {
-        draft.state.unnamed_since = None;
+pub(super) fn end_scan(draft: &mut Draft<'_>, command: &EndWalk) -> Decision<Reply> {
+    if draft.state.unreferenced_since.is_some_and(|since| since <= command.seen) {
+        draft.state.unreferenced_since = None;
     }
     Ok(Reply::Done)
 }
