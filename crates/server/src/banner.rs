@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use cluster::{Health, Verdict};
+use cluster::{Health, HealthStatus};
 
 use crate::config::KeyPair;
 use crate::keyring::Origin;
@@ -71,11 +71,11 @@ Paste these lines into a shell to use the aws CLI or any SDK:
 }
 
 /// Formats the disk count, the erasure coding profile and the health status.
-pub(crate) fn redundancy(health: &Health, verdict: &Verdict) -> String {
+pub(crate) fn redundancy(health: &Health, health_status: &HealthStatus) -> String {
     let (data, parity) = (health.profile.data(), health.profile.parity());
     let count = health.disks.len();
     let disks = if count == 1 { "1 disk".to_owned() } else { format!("{count} disks") };
-    format!("{disks}, {data}+{parity}. {}", verdict.sentence())
+    format!("{disks}, {data}+{parity}. {}", health_status.sentence())
 }
 
 fn host_of(address: SocketAddr) -> String {

@@ -133,12 +133,12 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     for object in &report.lost_objects {
         writeln!(text, "lost: {}", plain(object))?;
     }
-    writeln!(text, "{}", verdict(checked))?;
+    writeln!(text, "{}", conclusion(checked))?;
     Ok(text)
 }
 
 /// Formats the final status line. It promises a repair only if the server can perform one.
-fn verdict(Checked { report, missing_disks, keys, .. }: &Checked) -> String {
+fn conclusion(Checked { report, missing_disks, keys, .. }: &Checked) -> String {
     let has_damage = 0 < report.missing_shards + report.corrupt_shards;
     let (tone, title, advice) = if report.is_clean() && keys.is_clean() {
         return Tone::Good.paint("clean");

@@ -18,7 +18,7 @@ use std::time::Duration;
 use admin::{Local, Metrics};
 use anyhow::Context;
 use cli::exit;
-use cluster::{Cluster, Entry, Grade, NO_PARITY_WARNING};
+use cluster::{Cluster, Entry, HealthState, NO_PARITY_WARNING};
 use env::{Clock, CountedFiles, Env};
 use http::Extensions;
 use identity::Directory;
@@ -231,7 +231,7 @@ async fn run_node(
         console,
         has_tls: acceptor.is_some(),
         region: &config.s3.region,
-        redundancy: redundancy(&stack.cluster.health(), &stack.cluster.verdict()),
+        redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status()),
         credentials: &pair,
         origin,
         kept_in: credentials_file.map_or_else(|| "the other nodes".to_owned(), |file| file.display().to_string()),
@@ -330,9 +330,9 @@ async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
     let Some(node) = config.cluster.node.as_ref().filter(|_| cluster.has_new_disks()) else { return };
     let begun = clock.monotonic();
     loop {
-        let verdict = cluster.verdict();
-        let is_wanting = Grade::AtRisk <= verdict.grade && !verdict.missing.is_empty();
-        let is_forming = is_wanting && (node.gathering.is_some() || !verdict.is_incomplete);
+        let health_status = cluster.health_status();
+        let is_wanting = HealthState::AtRisk <= health_status.state && !health_status.missing.is_empty();
+        let is_forming = is_wanting && (node.gathering.is_some() || !health_status.is_incomplete);
         if !is_forming || begun + FORMING_MAX <= clock.monotonic() {
             return;
         }

@@ -4,7 +4,7 @@ use axum::Router;
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
-use cluster::Verdict;
+use cluster::HealthStatus;
 use http::StatusCode;
 use store::Store;
 
@@ -25,8 +25,8 @@ const PREFIXES: [&str; 2] = ["/-/health", "/minio/health"];
 pub fn health_routes(store: &Store) -> Router {
     let mut routes = Router::new();
     for prefix in PREFIXES {
-        let ready = answer(store, |verdict| verdict.is_ready());
-        let read = answer(store, |verdict| verdict.tolerance.reads.is_some());
+        let ready = answer(store, |health_status| health_status.is_ready());
+        let read = answer(store, |health_status| health_status.tolerance.reads.is_some());
         let store = store.clone();
         let write = async move |RawQuery(query): RawQuery| cluster(&store, query.as_deref().unwrap_or_default());
         routes = routes
@@ -48,29 +48,30 @@ pub fn starting_routes() -> Router {
     })
 }
 
-fn answer(store: &Store, is_served: fn(&Verdict) -> bool) -> MethodRouter {
+fn answer(store: &Store, is_served: fn(&HealthStatus) -> bool) -> MethodRouter {
     let store = store.clone();
     get(async move || {
-        let verdict = store.verdict();
-        said(if is_served(&verdict) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, verdict)
+        let health_status = store.health_status();
+        said(if is_served(&health_status) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, health_status)
     })
 }
 
 /// Reports whether all objects can be read and written. With `maintenance=true`, this must also hold without this node.
 fn cluster(store: &Store, query: &str) -> Response {
-    let is_served = |verdict: &Verdict| verdict.tolerance.reads.and(verdict.tolerance.writes).is_some();
-    let now = store.verdict();
+    let is_served =
+        |health_status: &HealthStatus| health_status.tolerance.reads.and(health_status.tolerance.writes).is_some();
+    let now = store.health_status();
     if !is_served(&now) {
         return said(StatusCode::SERVICE_UNAVAILABLE, now);
     }
     if !query.split('&').any(|parameter| parameter == "maintenance=true") {
         return said(StatusCode::OK, now);
     }
-    let without = store.verdict_without_this_node();
+    let without = store.health_status_without_this_node();
     said(if is_served(&without) { StatusCode::OK } else { StatusCode::PRECONDITION_FAILED }, without)
 }
 
 /// Builds a response whose body describes the requests that cannot be served, if any.
-fn said(status: StatusCode, verdict: Verdict) -> Response {
-    (status, verdict.shortfall.map_or(String::new(), |shortfall| shortfall + "\n")).into_response()
+fn said(status: StatusCode, health_status: HealthStatus) -> Response {
+    (status, health_status.shortfall.map_or(String::new(), |shortfall| shortfall + "\n")).into_response()
 }

@@ -97,7 +97,7 @@ pub(crate) async fn name_missing(State(maintenance): State<Maintenance>, respons
     let Some(Refusal { code: Code::Unavailable, message }) = response.extensions().get::<Refusal>() else {
         return response;
     };
-    let missing = maintenance.verdict().missing;
+    let missing = maintenance.health_status().missing;
     if missing.is_empty() {
         return response;
     }

@@ -5,7 +5,7 @@ use admin_wire::work::{
     Census, DiskScrub, HealStatus, NodeWork, Progress, RebalanceStatus, Scrub, ScrubProgress, ScrubStatus, ShardWork,
     SilentNode, Tally, Unreadable, WaitingStripes, WorkReport,
 };
-use cluster::{DiskOverview, Grade, GroupOverview, NodeOverview, TableOverview, UnreadableObjects};
+use cluster::{DiskOverview, GroupOverview, HealthState, NodeOverview, TableOverview, UnreadableObjects};
 use store::{HealReport, RebalanceReport, ScrubReport};
 
 /// Builds the cluster overview, including the progress of background work. The repair status is unknown without a
@@ -17,7 +17,7 @@ pub(crate) fn overview(seen: cluster::Overview, heal: Option<&HealReport>, rebal
     let waiting = repairable.map(|waiting| waiting.stripes).sum();
     let unknown = Progress { paused: false, left: None, rate: None, seconds_left: None };
     Overview {
-        verdict: Some(verdict(seen.verdict.with_waiting_stripes(waiting).with_unreadable(&objects))),
+        verdict: Some(verdict(seen.health_status.with_waiting_stripes(waiting).with_unreadable(&objects))),
         unreadable: unreadable(objects),
         capacity: Some(Capacity { used: seen.capacity.used, available: seen.capacity.available }),
         cluster: seen.cluster,
@@ -38,19 +38,19 @@ pub(crate) fn overview(seen: cluster::Overview, heal: Option<&HealReport>, rebal
     }
 }
 
-fn verdict(verdict: cluster::Verdict) -> Verdict {
+fn verdict(health_status: cluster::HealthStatus) -> Verdict {
     let losses = |losses: cluster::Losses| Losses {
         disks: losses.disks as u64,
         nodes: losses.nodes as u64,
         racks: losses.racks as u64,
     };
     Verdict {
-        state: verdict.grade.word().to_owned().into(),
-        sentence: verdict.sentence(),
-        reads: verdict.tolerance.reads.filter(|_| verdict.grade < Grade::Unavailable).map(losses),
-        writes: verdict.tolerance.writes.map(losses),
-        missing: verdict.missing,
-        warnings: verdict.warnings,
+        state: health_status.state.word().to_owned().into(),
+        sentence: health_status.sentence(),
+        reads: health_status.tolerance.reads.filter(|_| health_status.state < HealthState::Unavailable).map(losses),
+        writes: health_status.tolerance.writes.map(losses),
+        missing: health_status.missing,
+        warnings: health_status.warnings,
     }
 }
 

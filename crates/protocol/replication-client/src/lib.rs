@@ -18,5 +18,5 @@ mod send;
 pub use error::{Error, Failures, REASON_LENGTH_MAX, Result};
 pub use mirror::{Bytestream, Mirror, Source, Tally};
 pub use peer::{Peer, ask_cluster, is_stonecrop};
-pub use repair::{Remedy, Repair, Repaired, Verdict, repair};
+pub use repair::{ReadabilityStatus, Remedy, Repair, Repaired, repair};
 pub use send::{Failed, Sender, write_batches};

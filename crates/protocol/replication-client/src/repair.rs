@@ -17,9 +17,9 @@ const REQUESTS_PER_ROUND_MAX: usize = 16;
 const NO_GOOD_COPY: &str = "no intact copy of this version exists";
 const COMPLIANCE: &str = "a retention in compliance mode prevents replacing the version";
 
-/// Whether the versions of a bucket are readable. Only [`Verdict::Readable`] allows the state `proven`.
+/// Whether the versions of a bucket are readable. Only [`ReadabilityStatus::Readable`] allows the state `proven`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ReadabilityStatus {
     /// All versions are readable.
     Readable,
     /// The inspection has not reached the end of the bucket.
@@ -41,7 +41,7 @@ pub struct Repaired {
     /// The number of repaired versions.
     pub count: u64,
     /// The readability of the bucket after the repair.
-    pub verdict: Verdict,
+    pub readability: ReadabilityStatus,
     /// Whether versions with a missing encryption key were skipped, because replacing them requires a binding.
     pub needs_binding: bool,
 }
@@ -80,7 +80,7 @@ pub enum Remedy {
 /// The versions whose repair was attempted, each with the reason if it failed.
 type Attempts = BTreeMap<Name, Option<String>>;
 
-impl Verdict {
+impl ReadabilityStatus {
     /// Converts a readability response. `None` stands for an older release.
     pub fn of(answer: Option<Readability>) -> Self {
         match answer {
@@ -108,7 +108,7 @@ impl Verdict {
         for _ in 0..REQUESTS_PER_ROUND_MAX {
             match Self::of(ask().await?) {
                 Self::Inspecting => {}
-                verdict => return Ok(verdict),
+                readability => return Ok(readability),
             }
         }
         Ok(Self::Inspecting)
@@ -131,8 +131,8 @@ impl Peer {
     /// # Errors
     ///
     /// Fails if the peer rejects a request, or the connection fails.
-    pub async fn verdict(&self) -> Result<Verdict> {
-        Verdict::settled(|| self.readability()).await
+    pub async fn readability_status(&self) -> Result<ReadabilityStatus> {
+        ReadabilityStatus::settled(|| self.readability()).await
     }
 }
 
@@ -184,7 +184,7 @@ pub async fn repair<R: Repair>(
     depth: Depth,
     remedy: Remedy,
 ) -> std::result::Result<Repaired, R::Error> {
-    let mut repaired = Repaired { count: 0, verdict: Verdict::Unknown, needs_binding: false };
+    let mut repaired = Repaired { count: 0, readability: ReadabilityStatus::Unknown, needs_binding: false };
     let (mut position, mut attempts, mut failures) = (Position::default(), Attempts::new(), Failures::default());
     while let Some(Inspection { unreadable, next }) = bucket.inspect(&position, depth).await? {
         let is_new = |(name, cause): &&(Name, Cause)| *cause != Cause::Unavailable && !attempts.contains_key(name);
@@ -206,14 +206,14 @@ pub async fn repair<R: Repair>(
             failures.add(&name.key, &reason(*cause, attempts.get(name).and_then(Option::as_deref)));
         }
         let Some(next) = next else {
-            repaired.verdict = Verdict::Readable;
+            repaired.readability = ReadabilityStatus::Readable;
             break;
         };
         attempts.retain(|name, _| next.after.as_ref() < Some(name));
         position = next;
     }
     if 0 < failures.count {
-        repaired.verdict = Verdict::Unreadable { failures, is_repairable: false };
+        repaired.readability = ReadabilityStatus::Unreadable { failures, is_repairable: false };
     }
     Ok(repaired)
 }

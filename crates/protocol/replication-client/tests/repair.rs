@@ -11,7 +11,7 @@ use std::sync::Arc;
 use env::{Env, ManualClock, UnixMillis};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use replication_client::{Failed, Remedy, Repair, Repaired, Verdict, repair};
+use replication_client::{Failed, ReadabilityStatus, Remedy, Repair, Repaired, repair};
 use replication_wire::protocol::Write;
 use replication_wire::readability::{Cause, Depth, Inspection, Position, Readability};
 use replication_wire::{Encryption, Local, Name, Object, Record, Retention};
@@ -72,8 +72,8 @@ fn retained(key: &str, retention: Retention) -> Record {
     Record { object: Some(Object { retention: Some(retention), ..Object::default() }), ..record(key) }
 }
 
-fn unreadable_keys(verdict: Verdict) -> Vec<String> {
-    verdict.into_failures().named.into_iter().map(|(key, _)| key).collect()
+fn unreadable_keys(readability: ReadabilityStatus) -> Vec<String> {
+    readability.into_failures().named.into_iter().map(|(key, _)| key).collect()
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_repair_takes_only_the_bytes_of_the_good_copy() {
     let bucket = Bucket::default().with(Cause::ShardsLost, lost.clone(), Some(record("a")));
     let bucket = bucket.with(Cause::KeyMissing, keyless.clone(), Some(record("b")));
     let repaired = bucket.repair(Remedy::ShardsAndReplacements);
-    assert_eq!((repaired.count, repaired.verdict), (2, Verdict::Readable));
+    assert_eq!((repaired.count, repaired.readability), (2, ReadabilityStatus::Readable));
     let writes = bucket.writes.into_inner();
     let [Write::Repair(first, _), Write::Put(second, _)] = &writes[..] else { panic!("{writes:?}") };
     assert_eq!((&**first, &**second), (&lost, &keyless));
@@ -94,7 +94,7 @@ fn a_version_without_an_intact_copy_of_the_same_body_is_reported_and_not_written
     for cause in [Cause::ShardsLost, Cause::KeyMissing] {
         for good in [None, Some(Record { modified: 2, ..record("a") }), Some(sse_c.clone())] {
             let bucket = Bucket::default().with(cause, record("a"), good.clone()).with(cause, record("b"), None);
-            assert_eq!(unreadable_keys(bucket.repair(Remedy::ShardsAndReplacements).verdict), ["a", "b"]);
+            assert_eq!(unreadable_keys(bucket.repair(Remedy::ShardsAndReplacements).readability), ["a", "b"]);
             assert!(bucket.writes.lock().is_empty(), "{cause:?} {good:?}");
         }
     }
@@ -104,14 +104,14 @@ fn a_version_without_an_intact_copy_of_the_same_body_is_reported_and_not_written
 fn a_version_is_readable_only_if_a_second_inspection_confirms_it() {
     let bucket = Bucket { loses_writes: true, ..Bucket::default() };
     let bucket = bucket.with(Cause::ShardsLost, record("a"), Some(record("a")));
-    assert_eq!(unreadable_keys(bucket.repair(Remedy::Shards).verdict), ["a"]);
+    assert_eq!(unreadable_keys(bucket.repair(Remedy::Shards).readability), ["a"]);
     assert_eq!(bucket.writes.lock().len(), 1);
 }
 
 #[test]
 fn a_version_on_unavailable_disks_is_reported_and_not_written() {
     let bucket = Bucket::default().with(Cause::Unavailable, record("a"), Some(record("a")));
-    assert_eq!(unreadable_keys(bucket.repair(Remedy::ShardsAndReplacements).verdict), ["a"]);
+    assert_eq!(unreadable_keys(bucket.repair(Remedy::ShardsAndReplacements).readability), ["a"]);
     assert!(bucket.writes.lock().is_empty());
 }
 
@@ -120,7 +120,7 @@ fn a_replacement_requires_a_binding() {
     let bucket = Bucket::default().with(Cause::KeyMissing, record("a"), Some(record("a")));
     let repaired = bucket.repair(Remedy::Shards);
     assert!(repaired.needs_binding && bucket.writes.lock().is_empty());
-    assert_eq!(unreadable_keys(repaired.verdict), ["a"]);
+    assert_eq!(unreadable_keys(repaired.readability), ["a"]);
 }
 
 #[test]
@@ -130,14 +130,18 @@ fn a_compliance_retention_prevents_a_replacement_until_it_ends() {
     {
         let had = retained("a", Retention { is_compliance: true, until });
         let repaired = Bucket::default().with(cause, had, Some(record("a"))).repair(Remedy::ShardsAndReplacements);
-        assert_eq!((repaired.count, repaired.verdict == Verdict::Readable), (count, count == 1), "{cause:?} {until}");
+        assert_eq!(
+            (repaired.count, repaired.readability == ReadabilityStatus::Readable),
+            (count, count == 1),
+            "{cause:?} {until}"
+        );
     }
 }
 
 #[test]
 fn an_older_release_or_an_unfinished_inspection_is_not_called_readable() {
     let older = Bucket { is_older_release: true, ..Bucket::default() };
-    assert_eq!(older.repair(Remedy::Shards).verdict, Verdict::Unknown);
-    let endless = Verdict::settled(|| async { Ok::<_, Infallible>(Some(Readability::Inspecting)) });
-    assert_eq!(endless.now_or_never(), Some(Ok(Verdict::Inspecting)));
+    assert_eq!(older.repair(Remedy::Shards).readability, ReadabilityStatus::Unknown);
+    let endless = ReadabilityStatus::settled(|| async { Ok::<_, Infallible>(Some(Readability::Inspecting)) });
+    assert_eq!(endless.now_or_never(), Some(Ok(ReadabilityStatus::Inspecting)));
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use http::HeaderMap;
-use replication_client::{Failures, Mirror, Peer, Verdict};
+use replication_client::{Failures, Mirror, Peer, ReadabilityStatus};
 use replication_wire::Span;
 use replication_wire::protocol::{Binding, Claim, Hold, Receive};
 use replication_wire::readability::Depth;
@@ -137,7 +137,7 @@ impl Sites {
         }
         if !Rules::of(&before)?.is_empty() {
             // The status needs a complete inspection of the source, and one request advances it only a little.
-            source::verdict(&self.store, &bucket).await?;
+            source::readability_status(&self.store, &bucket).await?;
         }
         Ok(is_whole)
     }
@@ -179,11 +179,15 @@ impl Round<'_> {
         }
         match (self.is_unchanged_here().await?, found.is_unchanged) {
             (Some(true), Some(true)) => {
-                let verdict = if self.target.is_plain { Verdict::Unknown } else { self.target.peer.verdict().await? };
-                if !verdict.is_repairable() {
+                let readability = if self.target.is_plain {
+                    ReadabilityStatus::Unknown
+                } else {
+                    self.target.peer.readability_status().await?
+                };
+                if !readability.is_repairable() {
                     self.link.value.existing = Existing::Refuse;
                     self.offer_settings(found.binding).await?;
-                    return Ok(verdict.into_failures());
+                    return Ok(readability.into_failures());
                 }
             }
             (Some(_), Some(_)) => {}
@@ -322,19 +326,19 @@ impl Round<'_> {
         let mut failures = mirror.send().await?;
         // The round that creates a base relies on bytes that it has not sent, so the target reads them once.
         let is_unread = found.is_unverified && 0 < failures.count;
-        let verdict = match target.verdict().await? {
-            _ if found.is_unverified && !is_unread => mirror.repair(Depth::Bytes).await?.verdict,
-            verdict if verdict.is_repairable() => mirror.repair(Depth::Index).await?.verdict,
-            verdict => verdict,
+        let readability = match target.readability_status().await? {
+            _ if found.is_unverified && !is_unread => mirror.repair(Depth::Bytes).await?.readability,
+            readability if readability.is_repairable() => mirror.repair(Depth::Index).await?.readability,
+            readability => readability,
         };
         let there = Hold::new(binding.holder(), env.random_u128());
         target.hold(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
         let tally = mirror.differences(there).await?;
         if tally.left == 0 && !is_unread {
             self.note_divergence(source, (here, there), tally.kept).await?;
-            return Ok((Some(there), verdict.into_failures()));
+            return Ok((Some(there), readability.into_failures()));
         }
-        failures.merge(verdict.into_failures());
+        failures.merge(readability.into_failures());
         Ok((None, failures))
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bucket_config::ReplicationRule;
 use env::Env;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use replication_client::{Bytestream, Error, Result, Source, Verdict};
+use replication_client::{Bytestream, Error, ReadabilityStatus, Result, Source};
 use replication_wire::protocol::Excerpt;
 use replication_wire::{Name, Page, Record, Span, Sum};
 use store::Store;
@@ -108,8 +108,8 @@ impl Source for Selection<'_> {
 }
 
 /// Returns whether all versions of a local bucket are readable. The cost is bounded, so every round can call this.
-pub(crate) async fn verdict(store: &Store, bucket: &Bucket) -> store::Result<Verdict> {
-    Verdict::settled(|| async move { store.records().readability(bucket).await.map(Some) }).await
+pub(crate) async fn readability_status(store: &Store, bucket: &Bucket) -> store::Result<ReadabilityStatus> {
+    ReadabilityStatus::settled(|| async move { store.records().readability(bucket).await.map(Some) }).await
 }
 
 /// Streams an excerpt of a local snapshot. Nothing is read before the stream is polled.

@@ -2,7 +2,7 @@
 
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
-use replication_client::{Peer, Verdict};
+use replication_client::{Peer, ReadabilityStatus};
 use replication_wire::protocol::{Hold, Pairing};
 use replication_wire::settings::{DENIALS_DEFERRED, DENIALS_MISSING};
 use replication_wire::{Change, Digest, Record, Span, Sum};
@@ -36,7 +36,7 @@ impl Sites {
             let error = pair.value.error.clone();
             let mut status = self.pair_status(bucket, pair.value).await?;
             if has_arrived(&status) {
-                let here = Verdict::of(Some(self.store.records().readability(bucket).await?));
+                let here = ReadabilityStatus::of(Some(self.store.records().readability(bucket).await?));
                 qualify(&mut status, "this site", here);
                 self.check_readable(&mut status, &peer).await;
                 // The last round's error also contains the reason why the repair failed.
@@ -104,7 +104,7 @@ impl Sites {
             self.check_settings(&mut status, bucket, &target.peer, link.error).await?;
         }
         if status.state != TargetState::Disabled {
-            let here = Verdict::of(Some(self.store.records().readability(bucket).await?));
+            let here = ReadabilityStatus::of(Some(self.store.records().readability(bucket).await?));
             check_source(&mut status, &bucket.name, &target, here);
         }
         Ok(status)
@@ -151,7 +151,7 @@ impl Sites {
         match self.in_time(async { Ok(peer.readability().await?) }).await {
             Ok(answer) => {
                 let site = status.site.clone();
-                qualify(status, &site, Verdict::of(answer));
+                qualify(status, &site, ReadabilityStatus::of(answer));
             }
             Err(error) => (status.state, status.error) = (TargetState::Failing, Some(error.to_string())),
         }
@@ -217,11 +217,11 @@ fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, bas
 }
 
 /// Downgrades `status` unless the source can read all its versions, and adds failback instructions.
-fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, verdict: Verdict) {
-    let is_lost = verdict.is_repairable();
+fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, readability: ReadabilityStatus) {
+    let is_lost = readability.is_repairable();
     // Versions that the source could not send are among the failures already.
-    if has_arrived(status) || (status.failed == 0 && verdict != Verdict::Inspecting) {
-        qualify(status, "the source", verdict);
+    if has_arrived(status) || (status.failed == 0 && readability != ReadabilityStatus::Inspecting) {
+        qualify(status, "the source", readability);
     }
     if !is_lost {
         return;
@@ -242,22 +242,22 @@ fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, verdic
 }
 
 /// Downgrades the state according to the readability of one `side`.
-fn qualify(status: &mut TargetStatus, side: &str, verdict: Verdict) {
-    let note = match verdict {
-        Verdict::Readable => return,
-        Verdict::Inspecting => {
+fn qualify(status: &mut TargetStatus, side: &str, readability: ReadabilityStatus) {
+    let note = match readability {
+        ReadabilityStatus::Readable => return,
+        ReadabilityStatus::Inspecting => {
             if has_arrived(status) {
                 status.state = TargetState::Behind;
             }
             "is still checking that it can read all versions"
         }
-        Verdict::Unknown => {
+        ReadabilityStatus::Unknown => {
             if status.state == TargetState::Proven {
                 status.state = TargetState::Compared;
             }
             "runs an older release, which cannot report unreadable versions"
         }
-        Verdict::Unreadable { failures, .. } => {
+        ReadabilityStatus::Unreadable { failures, .. } => {
             status.state = TargetState::Failing;
             status.failed += failures.count;
             status.failures.extend(failures.named);

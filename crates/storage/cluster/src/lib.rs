@@ -62,7 +62,7 @@ pub use disks::state::{DesiredState, DiskState, ObservedState};
 pub use error::{Error, Result};
 pub use health::capacity::Capacity;
 pub use health::speed::{DiskSpeed, LinkSpeed};
-pub use health::verdict::{Grade, UnreadableObjects, Verdict, too_few};
+pub use health::status::{HealthState, HealthStatus, UnreadableObjects, too_few};
 pub use health::{DiskHealth, Health};
 pub use membership::recovery::{Standing, StoppedNode};
 pub use node_queries::{Queries, QueryHandler, Topic};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Cluster, Verdict};
+use cluster::{Cluster, HealthStatus};
 use disk::Disk;
 use env::Env;
 use meta::level;
@@ -220,13 +220,13 @@ impl Store {
     }
 
     /// Returns the health status: which requests can be served, and which further failures are tolerated.
-    pub fn verdict(&self) -> Verdict {
-        self.cluster().verdict()
+    pub fn health_status(&self) -> HealthStatus {
+        self.cluster().health_status()
     }
 
     /// Returns the health status that would result from stopping this node now.
-    pub fn verdict_without_this_node(&self) -> Verdict {
-        self.cluster().verdict_without(self.cluster().node())
+    pub fn health_status_without_this_node(&self) -> HealthStatus {
+        self.cluster().health_status_without(self.cluster().node())
     }
 
     /// Returns the number of disks in the cluster that are believed to be reachable.

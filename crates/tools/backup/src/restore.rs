@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use replication_client::{Bytestream, Failures, Mirror, Peer, Repaired, Source, Verdict, ask_cluster};
+use replication_client::{Bytestream, Failures, Mirror, Peer, ReadabilityStatus, Repaired, Source, ask_cluster};
 use replication_wire::protocol::{Binding, Claim, Cluster, Description, Excerpt, LifecycleRules, Receive, Versioning};
 use replication_wire::readability::Depth;
 use replication_wire::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
@@ -141,9 +141,10 @@ impl Repository {
         let mirror = Mirror { env: &self.env, source: &copy, target: bucket, binding, base: None };
         let mut failures = mirror.send().await?;
         // The versions of this attempt were verified on arrival. Those of an earlier one may be damaged by now.
-        let verdict = mirror.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.verdict;
-        let restored = if verdict == Verdict::Readable { Restored::Proven } else { Restored::Compared };
-        let unreadable = verdict.into_failures();
+        let readability =
+            mirror.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.readability;
+        let restored = if readability == ReadabilityStatus::Readable { Restored::Proven } else { Restored::Compared };
+        let unreadable = readability.into_failures();
         if 0 < unreadable.count || !is_whole().await? {
             failures.merge(unreadable);
             copy.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
@@ -240,13 +241,13 @@ async fn missing_key(bucket: &Peer, index: &Index) -> replication_client::Result
 }
 
 /// Returns the outcome for a bucket that already had objects.
-fn outcome(Repaired { count, verdict, .. }: Repaired, is_same: bool) -> Result<Restored> {
-    match (verdict, count) {
-        (Verdict::Readable, 0) if is_same => Ok(Restored::AlreadyThere),
-        (Verdict::Readable, _) if is_same => Ok(Restored::Repaired(count)),
-        (Verdict::Unknown, _) if is_same => Ok(Restored::Compared),
-        (Verdict::Readable | Verdict::Unknown, 0) => Err(Error::Occupied),
-        (verdict, repaired) => Ok(Restored::Kept { repaired, unreadable: verdict.into_failures(), is_same }),
+fn outcome(Repaired { count, readability, .. }: Repaired, is_same: bool) -> Result<Restored> {
+    match (readability, count) {
+        (ReadabilityStatus::Readable, 0) if is_same => Ok(Restored::AlreadyThere),
+        (ReadabilityStatus::Readable, _) if is_same => Ok(Restored::Repaired(count)),
+        (ReadabilityStatus::Unknown, _) if is_same => Ok(Restored::Compared),
+        (ReadabilityStatus::Readable | ReadabilityStatus::Unknown, 0) => Err(Error::Occupied),
+        (readability, repaired) => Ok(Restored::Kept { repaired, unreadable: readability.into_failures(), is_same }),
     }
 }
 

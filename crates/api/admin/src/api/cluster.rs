@@ -25,7 +25,7 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> Answer<Overview
         (heal.ok(), warnings)
     };
     let ((heal, warnings), rebalance) = tokio::join!(metadata, state.maintenance.rebalance_report());
-    overview.verdict = overview.verdict.with_warnings(warnings);
+    overview.health_status = overview.health_status.with_warnings(warnings);
     Ok(Json(report::overview(overview, heal.as_ref(), &rebalance)))
 }
 

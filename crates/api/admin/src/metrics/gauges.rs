@@ -6,17 +6,17 @@ use super::observation::{Holdings, Observation};
 
 /// Sets the gauges of the node and the cluster. They contain no bucket names.
 pub(super) fn set_all(seen: &Observation) {
-    let Observation { status, verdict, .. } = seen;
+    let Observation { status, health_status, .. } = seen;
     metrics::gauge!("stonecrop_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
-    set("stonecrop_ready", u64::from(verdict.is_ready()));
-    set("stonecrop_verdict", verdict.grade as u64);
-    set("stonecrop_warnings", verdict.warnings.len() as u64);
-    set("stonecrop_writable", u64::from(verdict.tolerance.writes.is_some()));
-    let Losses { disks, nodes, racks } = verdict.tolerance.reads.unwrap_or_default();
+    set("stonecrop_ready", u64::from(health_status.is_ready()));
+    set("stonecrop_verdict", health_status.state as u64);
+    set("stonecrop_warnings", health_status.warnings.len() as u64);
+    set("stonecrop_writable", u64::from(health_status.tolerance.writes.is_some()));
+    let Losses { disks, nodes, racks } = health_status.tolerance.reads.unwrap_or_default();
     set("stonecrop_disks_may_fail", disks as u64);
     set("stonecrop_nodes_may_fail", nodes as u64);
     set("stonecrop_racks_may_fail", racks as u64);
-    let Losses { disks, nodes, .. } = verdict.tolerance.writes.unwrap_or_default();
+    let Losses { disks, nodes, .. } = health_status.tolerance.writes.unwrap_or_default();
     set("stonecrop_write_disks_may_fail", disks as u64);
     set("stonecrop_write_nodes_may_fail", nodes as u64);
     set("stonecrop_disks_in_service", status.disks_in_service as u64);

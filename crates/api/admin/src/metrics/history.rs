@@ -40,7 +40,7 @@ impl History {
         loop {
             let is_due = self.space.lock().back().is_none_or(|(at, _)| *at + SPACE_PERIOD <= clock.monotonic());
             // Data on disks that do not respond would appear to have been deleted.
-            if is_due && cluster.verdict().missing.is_empty() {
+            if is_due && cluster.health_status().missing.is_empty() {
                 let found = cluster.capacity().await;
                 let capacity = Capacity { used: found.used, available: found.available };
                 push(&self.space, (clock.monotonic(), capacity), SPACE_SAMPLES);

@@ -11,9 +11,9 @@ use super::observation::{Holdings, Observation};
 
 /// Sets the cluster-wide metrics of `/minio/v2/metrics/cluster`. That endpoint also serves the node's metrics.
 pub(super) fn set_cluster(seen: &Observation) {
-    let Observation { status, verdict, health, .. } = seen;
+    let Observation { status, health_status, health, .. } = seen;
     let (online, offline) = (status.disks_in_service as u64, status.disks_out_of_service as u64);
-    let is_served = u64::from(verdict.tolerance.reads.and(verdict.tolerance.writes).is_some());
+    let is_served = u64::from(health_status.tolerance.reads.and(health_status.tolerance.writes).is_some());
     let (data, parity) = (u64::from(health.profile.data()), u64::from(health.profile.parity()));
     let write_quorum = data + parity.div_ceil(2);
     set("minio_cluster_health_status", "1 if all objects can be read and written", is_served);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::{Health, Overview, UnreadableObjects, Verdict};
+use cluster::{Health, HealthStatus, Overview, UnreadableObjects};
 use env::{Clock, Env, ProcessUsage};
 use store::Status;
 use store::bucket::{Bucket, Usage};
@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 pub(super) struct Observation {
     pub(super) node: u64,
     pub(super) status: Status,
-    pub(super) verdict: Verdict,
+    pub(super) health_status: HealthStatus,
     pub(super) health: Health,
     pub(super) process: Option<ProcessUsage>,
     /// The disks of this node that respond.
@@ -97,14 +97,15 @@ impl Observer {
         let (holdings, disks) = tokio::join!(self.holdings(), self.disks());
         #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
         let now = self.env.clock.now().0 as f64 / 1000.0;
-        let mut verdict = maintenance.verdict();
+        let mut health_status = maintenance.health_status();
         if let Some(holdings) = &holdings {
-            verdict = verdict.with_unreadable(&holdings.unreadable).with_warnings(holdings.warnings.clone());
+            health_status =
+                health_status.with_unreadable(&holdings.unreadable).with_warnings(holdings.warnings.clone());
         }
         Observation {
             node: cluster.node().0,
             status: maintenance.status(),
-            verdict,
+            health_status,
             health: cluster.health(),
             process: self.env.blocking(ProcessUsage::read).await,
             disks,

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use s3_client::{number, size};
 
 use super::bucket::list;
-use super::cluster::{grid, verdict};
+use super::cluster::{grid, health_status};
 use crate::failure::Result;
 use crate::view::text::{milliseconds, span};
 use crate::view::{Page, card, hint};
@@ -21,9 +21,9 @@ pub(super) async fn show(visit: &Visit) -> Result<Response> {
     if visit.is_operator() {
         let cluster: Overview = visit.api().status("cluster").await?;
         let activity: Activity = visit.api().status("activity").await?;
-        is_available = verdict::is_available(&cluster);
+        is_available = health_status::is_available(&cluster);
         status = html! {
-            div id="verdict" data-live { (verdict::banner(visit, &cluster)) }
+            div id="verdict" data-live { (health_status::banner(visit, &cluster)) }
             @if let Some(capacity) = cluster.capacity { (space(capacity, activity.growth)) }
             div id="grid" data-live { (card("Nodes and disks", grid::draw(&cluster))) }
             (requests(&activity))

@@ -1,6 +1,6 @@
 //! Repairs the versions that one side of a pair cannot read from the other side (decision 0036).
 
-use replication_client::{Failed, Remedy, Repair, Verdict};
+use replication_client::{Failed, ReadabilityStatus, Remedy, Repair};
 use replication_wire::protocol::{Binding, Hold, Swap, Write};
 use replication_wire::readability::{Depth, Inspection, Position};
 use replication_wire::{Name, Record};
@@ -22,8 +22,8 @@ pub(super) struct Damaged<'a> {
 
 impl Damaged<'_> {
     /// Repairs the whole bucket, and returns its state afterwards.
-    pub(super) async fn repair(self, remedy: Remedy) -> Result<Verdict> {
-        Ok(replication_client::repair(&self.buckets.sites.env, &self, Depth::Index, remedy).await?.verdict)
+    pub(super) async fn repair(self, remedy: Remedy) -> Result<ReadabilityStatus> {
+        Ok(replication_client::repair(&self.buckets.sites.env, &self, Depth::Index, remedy).await?.readability)
     }
 }
 
@@ -51,15 +51,15 @@ impl Repair for Damaged<'_> {
 }
 
 /// Returns, for each side, whether all its versions are readable.
-pub(super) async fn verdicts(buckets: &Buckets<'_>) -> Result<BySide<Verdict>> {
-    let here = source::verdict(&buckets.sites.store, buckets.here).await?;
-    Ok(BySide::new(here, buckets.there.verdict().await?))
+pub(super) async fn readability_statuses(buckets: &Buckets<'_>) -> Result<BySide<ReadabilityStatus>> {
+    let here = source::readability_status(&buckets.sites.store, buckets.here).await?;
+    Ok(BySide::new(here, buckets.there.readability_status().await?))
 }
 
 /// Fails with the first unreadable version of either side.
-pub(super) fn require_readable(pair: &Pair, verdicts: &BySide<Verdict>) -> Result<()> {
+pub(super) fn require_readable(pair: &Pair, readabilities: &BySide<ReadabilityStatus>) -> Result<()> {
     for (side, site) in [(Side::Here, "this site"), (Side::There, pair.site.as_str())] {
-        if let Some((key, reason)) = verdicts[side].clone().into_failures().named.into_iter().next() {
+        if let Some((key, reason)) = readabilities[side].clone().into_failures().named.into_iter().next() {
             return Err(Error::Unreadable { site: site.to_owned(), key, reason });
         }
     }

@@ -8,7 +8,7 @@
 
 use env::Bug;
 use http::HeaderMap;
-use replication_client::{Remedy, Verdict};
+use replication_client::{ReadabilityStatus, Remedy};
 use replication_wire::protocol::{Binding, Hold, PairClaim};
 use replication_wire::{Span, Sum};
 
@@ -61,16 +61,16 @@ impl Sites {
 impl Round<'_> {
     async fn run(mut self) -> Result<()> {
         self.take_turns(0).await?;
-        let mut verdicts = repair::verdicts(&self.buckets).await?;
-        if Side::BOTH.into_iter().any(|side| verdicts[side].is_repairable()) {
+        let mut readabilities = repair::readability_statuses(&self.buckets).await?;
+        if Side::BOTH.into_iter().any(|side| readabilities[side].is_repairable()) {
             // The good copies are read from the last snapshots, which may predate an earlier replacement.
             self.take_turns(Side::BOTH.len()).await?;
-            self.repair(&mut verdicts).await?;
+            self.repair(&mut readabilities).await?;
         }
         match Side::BOTH.map(|side| self.overflows[side].take()) {
             [Some(sent), Some(received)] => Err(Error::BothWays(Box::new(sent), Box::new(received))),
             [Some(error), None] | [None, Some(error)] => Err(error),
-            [None, None] => repair::require_readable(&self.pair.value, &verdicts),
+            [None, None] => repair::require_readable(&self.pair.value, &readabilities),
         }
     }
 
@@ -103,8 +103,8 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// Repairs each side from the last snapshot of the other side, and updates its readability in `verdicts`.
-    async fn repair(&mut self, verdicts: &mut BySide<Verdict>) -> Result<()> {
+    /// Repairs each side from the last snapshot of the other side, and updates its readability in `readabilities`.
+    async fn repair(&mut self, readabilities: &mut BySide<ReadabilityStatus>) -> Result<()> {
         let found = self.buckets.inspect(&self.pair.value).await?;
         // This compare-and-swap confirms that no other leader has started a pass under the bindings just read.
         self.save().await?;
@@ -113,9 +113,10 @@ impl Round<'_> {
         let remedy = if progress.open.is_none() { Remedy::ShardsAndReplacements } else { Remedy::Shards };
         for side in Side::BOTH {
             let good = progress.last[side.other()].as_ref().map(|last| last.snapshot);
-            let good = good.filter(|good| verdicts[side].is_repairable() && found.has(side.other(), *good));
+            let good = good.filter(|good| readabilities[side].is_repairable() && found.has(side.other(), *good));
             if let Some((good, binding)) = good.zip(found.binding(side)) {
-                verdicts[side] = repair::Damaged { buckets: &self.buckets, side, binding, good }.repair(remedy).await?;
+                readabilities[side] =
+                    repair::Damaged { buckets: &self.buckets, side, binding, good }.repair(remedy).await?;
             }
         }
         Ok(())

@@ -11,7 +11,7 @@ use crate::disks::Entry;
 use crate::disks::state::DiskState;
 use crate::error::Result;
 use crate::health::capacity::Capacity;
-use crate::health::verdict::Verdict;
+use crate::health::status::HealthStatus;
 use crate::membership::fleet::Fleet;
 use crate::topology::Topology;
 
@@ -19,7 +19,7 @@ use crate::topology::Topology;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overview {
     /// The health status.
-    pub verdict: Verdict,
+    pub health_status: HealthStatus,
     /// Used and available capacity.
     pub capacity: Capacity,
     /// The cluster ID, in hexadecimal.
@@ -98,7 +98,7 @@ impl Cluster {
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
         let fleet = Fleet::read(view.as_ref())?;
         let capacity = self.capacity().await;
-        let verdict = self.verdict();
+        let health_status = self.health_status();
         let topology = self.topology();
         let (leader, voters) = {
             let metrics = self.consensus.metrics();
@@ -142,8 +142,8 @@ impl Cluster {
         Ok(Overview {
             cluster: format!("{:032x}", self.cluster_id),
             profile: table.profile().to_string(),
-            survives: survival(verdict.tolerance.reads),
-            verdict,
+            survives: survival(health_status.tolerance.reads),
+            health_status,
             capacity,
             answered_by: self.node().0,
             leader,

@@ -5,8 +5,8 @@ pub(crate) mod capacity;
 pub(crate) mod liveness;
 pub(crate) mod sightings;
 pub(crate) mod speed;
+pub(crate) mod status;
 pub(crate) mod stored_bytes;
-pub(crate) mod verdict;
 
 use std::path::PathBuf;
 

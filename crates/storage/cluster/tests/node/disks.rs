@@ -89,7 +89,7 @@ async fn vanished_disk_is_replaced_by_an_empty_directory() {
     let lost = disk_at(&node.topology(), 3);
     world.files.vanish(&path(3));
     world.wait_for(&node, |topology| is_absent(topology, lost)).await;
-    assert!(node.verdict().tolerance.writes.is_some(), "five of six disks are a write quorum");
+    assert!(node.health_status().tolerance.writes.is_some(), "five of six disks are a write quorum");
     create_bucket(&node, "photos").await.unwrap().unwrap();
 
     world.make_directory(3);

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, Entry, Error, Grade, NodeConfig, ObservedState, Purpose, StoppedNode};
+use cluster::{Cluster, ClusterConfig, Entry, Error, HealthState, NodeConfig, ObservedState, Purpose, StoppedNode};
 use env::{Files, OpenMode};
 use placement::Slot;
 
@@ -303,8 +303,8 @@ async fn missing_directories_leave_the_node_degraded() {
             let state = topology.members()[&disk_at(&topology, number)].state();
             assert_eq!(state.observed(), ObservedState::Absent);
         }
-        let verdict = node.verdict();
-        assert_eq!(verdict.grade, Grade::Unwritable, "{verdict:?}");
+        let health_status = node.health_status();
+        assert_eq!(health_status.state, HealthState::Unwritable, "{health_status:?}");
         assert!(has_bucket(&node, "photos").await);
         create_bucket(&node, "more").await.unwrap().unwrap();
 

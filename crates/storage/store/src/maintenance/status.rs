@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster::Verdict;
+use cluster::HealthStatus;
 use env::UnixMillis;
 
 use crate::maintenance::Maintenance;
@@ -36,8 +36,8 @@ pub struct Status {
 
 impl Maintenance {
     /// Returns the health status of the cluster as this node sees it. Does no I/O.
-    pub fn verdict(&self) -> Verdict {
-        self.shared.store.verdict().with_waiting_stripes(self.shared.progress.waiting_stripes())
+    pub fn health_status(&self) -> HealthStatus {
+        self.shared.store.health_status().with_waiting_stripes(self.shared.progress.waiting_stripes())
     }
 
     /// Returns the status of the store. Does no I/O.

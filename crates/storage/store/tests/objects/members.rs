@@ -148,7 +148,7 @@ impl World {
                 topology.members().values().all(|disk| disk.answers() != absent.contains(&disk.path))
             });
             let known = tokio::time::timeout(PATIENCE, known).await.map(|known| drop(known.unwrap()));
-            assert!(known.is_ok(), "without {absent:?}: {}", member.store.verdict().sentence());
+            assert!(known.is_ok(), "without {absent:?}: {}", member.store.health_status().sentence());
         }
     }
 

@@ -4,7 +4,7 @@ pub(super) mod accounts;
 pub(super) mod certificates;
 pub(super) mod disk;
 pub(super) mod grid;
+pub(super) mod health_status;
 pub(super) mod nodes;
 pub(super) mod trace;
-pub(super) mod verdict;
 pub(super) mod work;

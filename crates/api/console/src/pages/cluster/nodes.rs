@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 
-use super::{disk, grid, verdict};
+use super::{disk, grid, health_status};
 use crate::failure::{Failure, Result};
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
@@ -32,7 +32,7 @@ pub(super) fn badge(node: &Node) -> Markup {
 pub(crate) async fn list(visit: &Visit) -> Result<Response> {
     let cluster: Overview = visit.api().status("cluster").await?;
     let upgrade =
-        if verdict::is_available(&cluster) { visit.api().status::<Upgrade>("upgrade").await.ok() } else { None };
+        if health_status::is_available(&cluster) { visit.api().status::<Upgrade>("upgrade").await.ok() } else { None };
     let (rows, pager) = paged(visit, &cluster.nodes, ROWS_SIZE_MAX, |node| grid::row(&cluster, node));
     Ok(Page::new(visit, "Nodes and disks").tools(form::action(visit, "join", "Add a node", &[])).render(html! {
         (hint("Select a node to add a disk. Select a disk to drain, replace or remove it."))
@@ -57,7 +57,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Response> {
 pub(crate) async fn show(visit: &Visit) -> Result<Response> {
     let (cluster, id): (Overview, _) = (visit.api().status("cluster").await?, visit.required("node")?);
     let node = cluster.nodes.iter().find(|node| node.id.to_string() == id).ok_or_else(|| missing("node"))?;
-    let safety = match verdict::is_available(&cluster) {
+    let safety = match health_status::is_available(&cluster) {
         true => visit.api().admin(Method::GET, &["nodes", id, "safe-to-stop"]).json().await,
         false => Err(Failure::invalid("the cluster is unavailable")),
     };

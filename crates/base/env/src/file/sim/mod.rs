@@ -84,14 +84,14 @@ impl SimFiles {
     /// Counts a call on `path`, blocks while the path hangs, and returns the failure to inject, if any.
     fn arrive(&self, path: &Path) -> io::Result<(MutexGuard<'_, State>, Option<Failure>)> {
         let mut state = self.world.state.lock();
-        let verdict = state.faults.count_call(path);
+        let fault = state.faults.count_call(path);
         while state.faults.hangs(path) && state.start == self.start {
             self.world.released.wait(&mut state);
         }
         if state.start != self.start {
             return Err(Errno::IO.into());
         }
-        Ok((state, verdict))
+        Ok((state, fault))
     }
 
     /// Works like `arrive`, for a call that has no effect when it fails.
@@ -215,9 +215,9 @@ impl File for SimFile {
         if self.mode == OpenMode::CreateNewDirect {
             super::assert_direct(offset, bytes.len());
         }
-        let (mut state, verdict) = self.files.arrive(&self.path)?;
+        let (mut state, fault) = self.files.arrive(&self.path)?;
         let mut contents = self.contents.lock();
-        match verdict {
+        match fault {
             None => {
                 state.reserve(&self.path, &contents, offset + bytes.len() as u64)?;
                 contents.write(offset, bytes);
@@ -235,9 +235,9 @@ impl File for SimFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let (mut state, verdict) = self.files.arrive(&self.path)?;
+        let (mut state, fault) = self.files.arrive(&self.path)?;
         let mut contents = self.contents.lock();
-        match verdict.or(state.faults.of_sync()) {
+        match fault.or(state.faults.of_sync()) {
             None => {
                 contents.sync();
                 Ok(())

@@ -1,7 +1,7 @@
 //! Warnings about missing or unreadable objects, which are shown before a replica is promoted.
 
 use http::Method;
-use replication_client::{Peer, Verdict};
+use replication_client::{Peer, ReadabilityStatus};
 use replication_wire::protocol::{Binding, Hold};
 use s3_client::count;
 use s3_wire::past::{Snapshot, SnapshotList};
@@ -14,10 +14,12 @@ const NO_ROUND: &str =
 
 /// Returns one line for each warning. A failed check also becomes a warning, because it must not prevent a failover.
 pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Binding) -> Vec<String> {
-    let mut lines = Vec::from_iter(match peer.verdict().await {
-        Ok(Verdict::Readable | Verdict::Unknown) => None,
-        Ok(Verdict::Inspecting) => Some("the bucket is still checking that it can read all versions".to_owned()),
-        Ok(Verdict::Unreadable { failures, .. }) => failures.named.first().map(|(key, reason)| {
+    let mut lines = Vec::from_iter(match peer.readability_status().await {
+        Ok(ReadabilityStatus::Readable | ReadabilityStatus::Unknown) => None,
+        Ok(ReadabilityStatus::Inspecting) => {
+            Some("the bucket is still checking that it can read all versions".to_owned())
+        }
+        Ok(ReadabilityStatus::Unreadable { failures, .. }) => failures.named.first().map(|(key, reason)| {
             let versions = count(failures.count, "version");
             format!("at least {versions} cannot be read, and promotion stops the repair; the first is {key}: {reason}")
         }),

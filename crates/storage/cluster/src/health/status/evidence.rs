@@ -10,7 +10,7 @@ use super::words::{BEING_REBUILT, NAMED_MAX, count, since};
 use crate::cluster::Cluster;
 use crate::disks::member::Member;
 use crate::health::sightings::Noted;
-use crate::health::verdict::Verdict;
+use crate::health::status::HealthStatus;
 use crate::topology::Topology;
 
 /// This node's view of disks, nodes and voters at one time.
@@ -246,12 +246,12 @@ impl Cluster {
     }
 
     /// Returns the cluster's health status as this node sees it. Performs no I/O.
-    pub fn verdict(&self) -> Verdict {
-        Verdict::of(&self.evidence())
+    pub fn health_status(&self) -> HealthStatus {
+        HealthStatus::of(&self.evidence())
     }
 
     /// Returns the health status that the cluster would have if `node` were down.
-    pub fn verdict_without(&self, node: NodeId) -> Verdict {
-        Verdict::of(&self.evidence().without_node(node))
+    pub fn health_status_without(&self, node: NodeId) -> HealthStatus {
+        HealthStatus::of(&self.evidence().without_node(node))
     }
 }

@@ -70,7 +70,7 @@ impl Scene {
     }
 
     fn sentence(&self) -> String {
-        Verdict::of(&self.evidence()).sentence()
+        HealthStatus::of(&self.evidence()).sentence()
     }
 }
 
@@ -80,11 +80,11 @@ fn a_disk_without_a_slot_does_not_count_for_writes() {
     assert!(evidence.tolerance().writes.is_some());
     let members = evidence.topology.members().clone();
     evidence.topology = Publisher::new(Arc::new(placed_table_on((4, 2), 6, 7)), members).current();
-    assert_eq!(Verdict::of(&evidence).grade, Grade::Unwritable);
+    assert_eq!(HealthStatus::of(&evidence).state, HealthState::Unwritable);
 }
 
 #[test]
-fn a_verdict_says_what_is_missing_and_what_may_fail_next() {
+fn the_health_status_says_what_is_missing_and_what_may_fail_next() {
     let large = || Scene::new((8, 4), 16, 4);
     let small = || Scene::new((2, 2), 4, 4);
     let cases = [
@@ -138,9 +138,9 @@ fn a_verdict_says_what_is_missing_and_what_may_fail_next() {
 
 #[test]
 fn what_waits_for_repair_is_no_health() {
-    let verdict = Verdict::of(&Scene::new((8, 4), 16, 4).evidence());
-    assert_eq!(verdict.clone().with_waiting_stripes(0), verdict);
-    let waiting = verdict.with_waiting_stripes(7);
+    let health_status = HealthStatus::of(&Scene::new((8, 4), 16, 4).evidence());
+    assert_eq!(health_status.clone().with_waiting_stripes(0), health_status);
+    let waiting = health_status.with_waiting_stripes(7);
     assert_eq!(
         waiting.sentence(),
         "DEGRADED: some objects are waiting for repair. Tolerates the loss of 4 disks or 1 node."
@@ -160,9 +160,9 @@ fn a_node_that_is_needed_is_missed_before_it_stops() {
 
 #[test]
 fn warnings_end_health_but_not_readiness() {
-    let verdict = Verdict::of(&Scene::new((8, 4), 16, 4).evidence());
-    assert_eq!(verdict.clone().with_warnings(Vec::new()), verdict);
-    let warned = verdict.with_warnings(vec!["a site fails".to_owned(), "a target fails".to_owned()]);
+    let health_status = HealthStatus::of(&Scene::new((8, 4), 16, 4).evidence());
+    assert_eq!(health_status.clone().with_warnings(Vec::new()), health_status);
+    let warned = health_status.with_warnings(vec!["a site fails".to_owned(), "a target fails".to_owned()]);
     assert_eq!(
         warned.sentence(),
         "DEGRADED: a site fails, and 1 more warning. Tolerates the loss of 4 disks or 1 node."

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster::{Grade, Losses, Topology, Verdict};
+use cluster::{HealthState, HealthStatus, Losses, Topology};
 use placement::Slot;
 
 use crate::members::{Settings, World};
@@ -32,7 +32,7 @@ async fn filled() -> World {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nightly_a_verdict_says_what_then_happens_to_reads_and_writes() {
+async fn nightly_the_health_status_says_what_then_happens_to_reads_and_writes() {
     for losses in LOSSES {
         let world = filled().await;
         for count in 1..=losses.len() {
@@ -48,38 +48,48 @@ async fn nightly_a_verdict_says_what_then_happens_to_reads_and_writes() {
 async fn check(world: &World, lost: BTreeSet<(usize, usize)>) {
     world.lose(&lost, DISKS_PER_NODE).await;
     let node = lost.len() % world.members.len();
-    let verdict = world.members[node].store.verdict();
-    let said = format!("without {lost:?}: {}", verdict.sentence());
-    assert_eq!(verdict.tolerance.reads.map(|losses| losses.disks), 4_usize.checked_sub(lost.len()), "{said}");
+    let health_status = world.members[node].store.health_status();
+    let said = format!("without {lost:?}: {}", health_status.sentence());
+    assert_eq!(health_status.tolerance.reads.map(|losses| losses.disks), 4_usize.checked_sub(lost.len()), "{said}");
     // If only a few groups are unreadable, the objects may have no stripe in them.
     let (unreadable, groups) = unreadable_groups(&world.members[node].cluster.topology());
     if unreadable == 0 || groups < 4 * unreadable {
-        assert_eq!(verdict.tolerance.reads.is_some(), all_readable(world, node).await, "{said}");
+        assert_eq!(health_status.tolerance.reads.is_some(), all_readable(world, node).await, "{said}");
     }
     let written = world.members[node].put("new", bytes(1, 20_000)).await;
-    assert_eq!(verdict.tolerance.writes.is_some(), written.is_ok(), "{said}: {written:?}");
+    assert_eq!(health_status.tolerance.writes.is_some(), written.is_ok(), "{said}: {written:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_node_may_go_and_says_so_and_the_next_one_is_needed() {
     let mut world = filled().await;
-    let verdict = world.members[0].store.verdict();
-    assert_eq!(verdict.tolerance.reads, Some(Losses { disks: 4, nodes: 1, racks: 0 }), "{}", verdict.sentence());
+    let health_status = world.members[0].store.health_status();
+    assert_eq!(
+        health_status.tolerance.reads,
+        Some(Losses { disks: 4, nodes: 1, racks: 0 }),
+        "{}",
+        health_status.sentence()
+    );
     let judged = world.members[0].maintenance.judge_stop(4).await.unwrap();
     assert!(judged.safe, "{judged:?}");
     let leaving = world.members.pop().unwrap();
     leaving.cluster.announce_stop();
-    wait_for(&world, Grade::Degraded).await;
+    wait_for(&world, HealthState::Degraded).await;
     let judged = world.members[0].maintenance.judge_stop(3).await.unwrap();
     assert!(!judged.safe, "two nodes of four are too many");
     leaving.kill().await;
-    let verdict = world.members[0].store.verdict();
-    assert_eq!(verdict.tolerance.reads, Some(Losses { disks: 1, nodes: 0, racks: 0 }), "{}", verdict.sentence());
+    let health_status = world.members[0].store.health_status();
+    assert_eq!(
+        health_status.tolerance.reads,
+        Some(Losses { disks: 1, nodes: 0, racks: 0 }),
+        "{}",
+        health_status.sentence()
+    );
     assert!(all_readable(&world, 0).await);
     world.members[1].put("new", bytes(1, 20_000)).await.unwrap();
 
     world.members.pop().unwrap().kill().await;
-    wait_for(&world, Grade::Unavailable).await;
+    wait_for(&world, HealthState::Unavailable).await;
     assert!(!all_readable(&world, 0).await);
     for member in world.members {
         member.kill().await;
@@ -94,18 +104,19 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
     for seed in 0..OBJECTS {
         world.members[0].put(&seed.to_string(), bytes(seed, 20_000)).await.unwrap();
     }
-    wait_until(&world, |verdict| verdict.tolerance.reads == Some(Losses { disks: 2, nodes: 1, racks: 1 })).await;
+    wait_until(&world, |health_status| health_status.tolerance.reads == Some(Losses { disks: 2, nodes: 1, racks: 1 }))
+        .await;
 
     for leaving in world.members.split_off(4) {
         leaving.kill().await;
     }
     let none = Some(Losses { disks: 0, nodes: 0, racks: 0 });
     // Disks may be reported as missing shortly before their node is.
-    wait_until(&world, |verdict| {
-        verdict.tolerance.reads == none && verdict.sentence().contains("node 5 has been down")
+    wait_until(&world, |health_status| {
+        health_status.tolerance.reads == none && health_status.sentence().contains("node 5 has been down")
     })
     .await;
-    let sentence = world.members[0].store.verdict().sentence();
+    let sentence = world.members[0].store.health_status().sentence();
     assert!(sentence.contains("Does not tolerate the loss of another disk"), "{sentence}");
     assert!(all_readable(&world, 0).await);
     world.members[1].put("new", bytes(1, 20_000)).await.unwrap();
@@ -113,7 +124,7 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
     assert!(!judged.safe, "{judged:?}");
 
     world.members.pop().unwrap().kill().await;
-    wait_for(&world, Grade::Unavailable).await;
+    wait_for(&world, HealthState::Unavailable).await;
     assert!(!all_readable(&world, 0).await);
     for member in world.members {
         member.kill().await;
@@ -138,16 +149,16 @@ async fn all_readable(world: &World, node: usize) -> bool {
     true
 }
 
-async fn wait_for(world: &World, grade: Grade) {
-    wait_until(world, |verdict| verdict.grade == grade).await;
+async fn wait_for(world: &World, state: HealthState) {
+    wait_until(world, |health_status| health_status.state == state).await;
 }
 
-async fn wait_until(world: &World, is_expected: impl Fn(&Verdict) -> bool) {
+async fn wait_until(world: &World, is_expected: impl Fn(&HealthStatus) -> bool) {
     let reached = async {
-        while !is_expected(&world.members[0].store.verdict()) {
+        while !is_expected(&world.members[0].store.health_status()) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
     let reached = tokio::time::timeout(Duration::from_secs(60), reached).await;
-    assert!(reached.is_ok(), "it stays so: {:?}", world.members[0].store.verdict());
+    assert!(reached.is_ok(), "it stays so: {:?}", world.members[0].store.health_status());
 }

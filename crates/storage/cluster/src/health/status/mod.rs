@@ -1,4 +1,4 @@
-//! [`Verdict`]: the health status of the cluster, and its summary in one sentence.
+//! [`HealthStatus`]: the health status of the cluster, and its summary in one sentence.
 //!
 //! [`FaultTolerance`] computes how many more failures are tolerated, from the placement table and the disks and nodes
 //! that respond. Status output, health checks, metrics and the safety checks of commands all use that one result.
@@ -16,7 +16,7 @@ use words::{BEING_REBUILT, first_of, outlook};
 
 /// The health state of the cluster, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Grade {
+pub enum HealthState {
     /// All nodes and disks are available.
     Healthy,
     /// Something is missing or failing, but another disk failure is tolerated.
@@ -31,7 +31,7 @@ pub enum Grade {
     Lost,
 }
 
-impl Grade {
+impl HealthState {
     /// Returns the machine-readable name.
     pub fn word(self) -> &'static str {
         match self {
@@ -59,9 +59,9 @@ impl Grade {
 
 /// The health status of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct HealthStatus {
     /// The overall state.
-    pub grade: Grade,
+    pub state: HealthState,
     /// How many further failures are tolerated.
     pub tolerance: FaultTolerance,
     /// Descriptions of the unavailable nodes, disks and slots.
@@ -80,13 +80,13 @@ pub struct Verdict {
     outlook: String,
 }
 
-impl Verdict {
+impl HealthStatus {
     /// Computes the health status from `evidence`.
     pub(crate) fn of(evidence: &Evidence) -> Self {
         let tolerance = evidence.tolerance();
         let missing = evidence.missing();
         Self {
-            grade: grade(evidence, tolerance, missing.is_empty()),
+            state: health_state(evidence, tolerance, missing.is_empty()),
             outlook: outlook(tolerance, !missing.is_empty(), evidence.node_count(), evidence.rack_count()),
             missing,
             warnings: Vec::new(),
@@ -103,7 +103,7 @@ impl Verdict {
     pub fn with_waiting_stripes(mut self, stripes: u64) -> Self {
         if 0 < stripes {
             self.missing.push("some objects are waiting for repair".to_owned());
-            self.grade = self.grade.max(Grade::Degraded);
+            self.state = self.state.max(HealthState::Degraded);
         }
         self
     }
@@ -114,9 +114,9 @@ impl Verdict {
         if objects.count == 0 {
             return self;
         }
-        self.grade = self.grade.max(Grade::Unavailable);
+        self.state = self.state.max(HealthState::Unavailable);
         if objects.are_lost() {
-            self.grade = Grade::Lost;
+            self.state = HealthState::Lost;
             // A slot with a lost shard stays open, and must not look like a repair in progress.
             self.missing.retain(|phrase| !phrase.ends_with(BEING_REBUILT));
         }
@@ -130,7 +130,7 @@ impl Verdict {
     #[must_use]
     pub fn with_warnings(mut self, warnings: Vec<String>) -> Self {
         if !warnings.is_empty() {
-            self.grade = self.grade.max(Grade::Degraded);
+            self.state = self.state.max(HealthState::Degraded);
         }
         self.warnings = warnings;
         self
@@ -150,19 +150,19 @@ impl Verdict {
         let parts = [self.unreadable.clone(), missing, shortfall, warnings, self.notes.join(", ")];
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         let findings = if parts.is_empty() { String::new() } else { format!("{}. ", parts.join("; ")) };
-        format!("{}: {findings}{}", self.grade.title(), self.outlook).trim_end().to_owned()
+        format!("{}: {findings}{}", self.state.title(), self.outlook).trim_end().to_owned()
     }
 }
 
-fn grade(evidence: &Evidence, tolerance: FaultTolerance, is_complete: bool) -> Grade {
+fn health_state(evidence: &Evidence, tolerance: FaultTolerance, is_complete: bool) -> HealthState {
     match (tolerance.reads, tolerance.writes) {
         // A cluster that never had a write quorum has no large objects that could be unreadable.
-        (_, None) if evidence.is_incomplete() && evidence.has_majority() => Grade::Unwritable,
-        (None, _) => Grade::Unavailable,
-        (_, None) => Grade::Unwritable,
-        (Some(Losses { disks: 0, .. }), _) => Grade::AtRisk,
-        _ if is_complete => Grade::Healthy,
-        _ => Grade::Degraded,
+        (_, None) if evidence.is_incomplete() && evidence.has_majority() => HealthState::Unwritable,
+        (None, _) => HealthState::Unavailable,
+        (_, None) => HealthState::Unwritable,
+        (Some(Losses { disks: 0, .. }), _) => HealthState::AtRisk,
+        _ if is_complete => HealthState::Healthy,
+        _ => HealthState::Degraded,
     }
 }
 
