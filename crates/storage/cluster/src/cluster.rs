@@ -17,7 +17,7 @@ use crate::disks::monitor::{DiskHook, answer};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::health::Health;
-use crate::health::sightings::Sightings;
+use crate::health::availability::AvailabilityTracker;
 use crate::health::speed::SpeedMeter;
 use crate::health::stored_bytes::StoredBytesCounter;
 use crate::links::Links;
@@ -58,7 +58,7 @@ pub struct Cluster {
     pub(crate) node_queries: NodeQueries,
     pub(crate) speed_meter: Arc<SpeedMeter>,
     pub(crate) paused: watch::Sender<PausedWork>,
-    pub(crate) sightings: Sightings,
+    pub(crate) availability_tracker: AvailabilityTracker,
     pub(crate) stored_bytes: StoredBytesCounter,
     pub(crate) leaving: watch::Sender<bool>,
     pub(crate) env: Env,

@@ -12,7 +12,7 @@ use crate::disks::Entry;
 use crate::disks::member::Member;
 use crate::documents;
 use crate::error::Result;
-use crate::health::sightings::Sightings;
+use crate::health::availability::AvailabilityTracker;
 use crate::membership::fleet::Fleet;
 use crate::paused_work::{PAUSED_WORK, PausedWork};
 use crate::raft::RaftConsensus;
@@ -31,7 +31,7 @@ pub(crate) struct Follower {
     pub(crate) disks: RemoteDisks,
     pub(crate) members: watch::Sender<BTreeSet<NodeId>>,
     pub(crate) paused: watch::Sender<PausedWork>,
-    pub(crate) sightings: Sightings,
+    pub(crate) availability_tracker: AvailabilityTracker,
     pub(crate) down: watch::Receiver<BTreeSet<NodeId>>,
 }
 
@@ -68,7 +68,7 @@ impl Follower {
         if let Some(server) = &self.server {
             server.ban(nodes.removed.iter().copied().map(NodeId).collect());
         }
-        self.sightings.see_nodes(self.env.clock.monotonic(), nodes.racks(), down);
+        self.availability_tracker.see_nodes(self.env.clock.monotonic(), nodes.racks(), down);
         let ids: BTreeSet<NodeId> = nodes.ids().collect();
         self.members.send_if_modified(|members| {
             let changed = *members != ids;

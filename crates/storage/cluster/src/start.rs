@@ -27,9 +27,9 @@ use crate::divergence::{Comparison, MarksHandler};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::follow::Follower;
+use crate::health::availability::{AvailabilityTracker, Watcher};
 use crate::health::capacity::CapacityHandler;
 use crate::health::liveness::Liveness;
-use crate::health::sightings::{Sightings, Watcher};
 use crate::health::speed::SpeedMeter;
 use crate::links::Links;
 use crate::local::Local;
@@ -210,7 +210,7 @@ impl Parts {
             node_queries: Default::default(),
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
-            sightings: Sightings::default(),
+            availability_tracker: AvailabilityTracker::default(),
             stored_bytes: Default::default(),
             leaving: watch::Sender::new(false),
             cluster_id: self.identity.cluster_id,
@@ -270,7 +270,7 @@ impl Parts {
         let members = watch::Sender::new(BTreeSet::new());
         let (liveness, gossip, down) =
             Liveness::new(&self.env, self.node(), self.links.peers.clone(), members.subscribe());
-        let watcher = Watcher::begin(&self.env, self.node(), &cluster.publisher, &cluster.sightings).await;
+        let watcher = Watcher::begin(&self.env, self.node(), &cluster.publisher, &cluster.availability_tracker).await;
         let follower = Follower {
             node: self.node(),
             consensus: self.consensus.clone(),
@@ -280,7 +280,7 @@ impl Parts {
             disks: RemoteDisks::new(self.env.clone(), self.links.peers.clone()),
             members,
             env: self.env.clone(),
-            sightings: cluster.sightings.clone(),
+            availability_tracker: cluster.availability_tracker.clone(),
             paused: cluster.paused.clone(),
             down: down.clone(),
         };

@@ -123,7 +123,7 @@ impl Cluster {
     /// Returns the capacities of the disks of all nodes that respond.
     pub(crate) async fn capacities(&self) -> DiskCapacities {
         let capacities = DiskCapacities::ask(&self.env, self.node(), &self.publisher, &self.links.peers).await;
-        self.sightings.see_file_systems(&capacities);
+        self.availability_tracker.see_file_systems(&capacities);
         capacities
     }
 }

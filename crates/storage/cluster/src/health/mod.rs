@@ -1,9 +1,9 @@
 //! The health of the cluster: failure detection, the health status, capacity and speed tests. [`Health`] is the summary
 //! of one node.
 
+pub(crate) mod availability;
 pub(crate) mod capacity;
 pub(crate) mod liveness;
-pub(crate) mod sightings;
 pub(crate) mod speed;
 pub(crate) mod status;
 pub(crate) mod stored_bytes;

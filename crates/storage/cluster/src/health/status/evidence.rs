@@ -9,14 +9,14 @@ use placement::{DiskId, FaultTolerance, LiveDisk, LiveVoter, NodeId, RackId, Slo
 use super::words::{BEING_REBUILT, NAMED_MAX, count, since};
 use crate::cluster::Cluster;
 use crate::disks::member::Member;
-use crate::health::sightings::Noted;
+use crate::health::availability::Availability;
 use crate::health::status::HealthStatus;
 use crate::topology::Topology;
 
 /// This node's view of disks, nodes and voters at one time.
 pub(crate) struct Evidence {
     pub(super) topology: Arc<Topology>,
-    pub(super) noted: Noted,
+    pub(super) availability: Availability,
     pub(super) now: Duration,
     /// The Raft voters.
     pub(super) voters: BTreeSet<NodeId>,
@@ -49,19 +49,19 @@ impl Evidence {
     }
 
     fn is_down(&self, node: NodeId) -> bool {
-        self.noted.down.contains_key(&node) || self.without_nodes.contains(&node)
+        self.availability.down.contains_key(&node) || self.without_nodes.contains(&node)
     }
 
     fn rack(&self, node: NodeId) -> RackId {
-        self.noted.racks.get(&node).copied().unwrap_or(RackId(0))
+        self.availability.racks.get(&node).copied().unwrap_or(RackId(0))
     }
 
     pub(super) fn node_count(&self) -> usize {
-        self.noted.racks.len()
+        self.availability.racks.len()
     }
 
     pub(super) fn rack_count(&self) -> usize {
-        self.noted.racks.values().collect::<BTreeSet<_>>().len()
+        self.availability.racks.values().collect::<BTreeSet<_>>().len()
     }
 
     /// Returns the available disks. A disk whose file system is unknown is assumed to have its own.
@@ -72,7 +72,7 @@ impl Evidence {
         let is_placed = self.topology.members().keys().any(|id| self.topology.has_slot(*id));
         let mut devices: BTreeMap<(NodeId, Result<u64, DiskId>), u64> = BTreeMap::new();
         let live = self.topology.members().iter().filter(answers).map(|(&id, member)| {
-            let file_system = self.noted.file_systems.get(&id).copied().ok_or(id);
+            let file_system = self.availability.file_systems.get(&id).copied().ok_or(id);
             let next = devices.len() as u64;
             let device = *devices.entry((member.node, file_system)).or_insert(next);
             // Writers skip a disk without a slot. Before the first placement, every disk is about to get slots.
@@ -116,7 +116,7 @@ impl Evidence {
     }
 
     fn missing_nodes(&self) -> Vec<String> {
-        let down = &self.noted.down;
+        let down = &self.availability.down;
         if NAMED_MAX < down.len() {
             return vec![format!("{} down", are(down.len(), "node"))];
         }
@@ -137,7 +137,7 @@ impl Evidence {
         let phrase = |(id, member): (&DiskId, &Member)| {
             let place = if self.node_count() < 2 { String::new() } else { format!(" of node {}", member.node.0) };
             let state = if member.state().is_wanted() { "absent" } else { "offline" };
-            let at = self.noted.silent.get(id).copied().unwrap_or(self.now);
+            let at = self.availability.silent.get(id).copied().unwrap_or(self.now);
             format!("disk {}{place} has been {state} {}", member.path.display(), since(self.now.saturating_sub(at)))
         };
         missing.into_iter().map(phrase).collect()
@@ -179,7 +179,7 @@ impl Evidence {
     pub(super) fn notes(&self) -> Vec<String> {
         let mut live = self.live_disks();
         // A disk's file system is unknown briefly after startup, and on nodes with earlier releases.
-        live.retain(|id, _| self.noted.file_systems.contains_key(id));
+        live.retain(|id, _| self.availability.file_systems.contains_key(id));
         let file_systems: BTreeSet<u64> = live.values().map(|disk| disk.device).collect();
         if self.topology.table().profile().parity() == 0 {
             return vec!["objects have no parity, and adding disks does not add parity".to_owned()];
@@ -230,12 +230,12 @@ impl Cluster {
     /// Returns this node's current observations. Performs no I/O.
     pub(crate) fn evidence(&self) -> Evidence {
         let (topology, now) = (self.topology(), self.env.clock.monotonic());
-        self.sightings.see_disks(now, &topology);
+        self.availability_tracker.see_disks(now, &topology);
         let metrics = self.consensus.metrics();
         let voters = metrics.borrow().membership_config.voter_ids().map(NodeId).collect();
         Evidence {
             topology,
-            noted: self.sightings.noted(),
+            availability: self.availability_tracker.current(),
             now,
             voters,
             is_deciding: self.consensus.is_deciding(),

@@ -10,7 +10,7 @@ use placement::{DiskId, NodeId, RackId};
 use super::*;
 use crate::disks::member::Member;
 use crate::disks::state::{DiskState, ObservedState};
-use crate::health::sightings::Noted;
+use crate::health::availability::Availability;
 use crate::testing::placed_table_on;
 use crate::topology::Publisher;
 
@@ -50,7 +50,7 @@ impl Scene {
         let table = placed_table_on(self.profile, self.disks, self.per_node);
         let nodes: BTreeSet<NodeId> = (0..self.disks).map(|disk| self.node(disk)).collect();
         let long_ago = |seconds: u64| NOW - Duration::from_secs(seconds);
-        let noted = Noted {
+        let availability = Availability {
             racks: nodes.iter().map(|node| (*node, RackId(0))).collect(),
             down: self.down.iter().map(|(node, seconds)| (NodeId(*node), long_ago(*seconds))).collect(),
             silent: self.absent.iter().map(|disk| (DiskId((*disk).into()), long_ago(180))).collect(),
@@ -59,7 +59,7 @@ impl Scene {
         let members: BTreeMap<DiskId, Member> = (0..self.disks).map(member).collect();
         Evidence {
             topology: Publisher::new(Arc::new(table), members).current(),
-            noted,
+            availability,
             now: NOW,
             voters: nodes.iter().copied().take(if nodes.len() < 3 { 1 } else { 3 }).collect(),
             is_deciding: true,

@@ -1,4 +1,5 @@
-//! [`Sightings`]: tracks since when nodes and disks have been unavailable, and which directories share a file system.
+//! [`AvailabilityTracker`]: tracks since when nodes and disks have been unavailable, and which directories share a file
+//! system.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,11 +21,11 @@ const ASK_PAUSE: Duration = Duration::from_secs(10);
 
 /// A shared tracker of the availability of nodes and disks.
 #[derive(Clone, Default)]
-pub(crate) struct Sightings(Arc<Mutex<Noted>>);
+pub(crate) struct AvailabilityTracker(Arc<Mutex<Availability>>);
 
-/// The data of [`Sightings`]. Times are on the monotonic clock.
+/// The data of [`AvailabilityTracker`]. Times are on the monotonic clock.
 #[derive(Clone, Default)]
-pub(crate) struct Noted {
+pub(crate) struct Availability {
     /// The racks of all nodes.
     pub(crate) racks: BTreeMap<NodeId, RackId>,
     /// The nodes that are down, and since when.
@@ -35,17 +36,17 @@ pub(crate) struct Noted {
     pub(crate) file_systems: BTreeMap<DiskId, u64>,
 }
 
-impl Sightings {
+impl AvailabilityTracker {
     /// Returns a copy of the current data.
-    pub(crate) fn noted(&self) -> Noted {
+    pub(crate) fn current(&self) -> Availability {
         self.0.lock().clone()
     }
 
     /// Records the racks of all nodes, and which nodes are `down`.
     pub(crate) fn see_nodes(&self, now: Duration, racks: BTreeMap<NodeId, RackId>, down: &BTreeSet<NodeId>) {
-        let mut noted = self.0.lock();
-        noted.racks = racks;
-        keep_since(&mut noted.down, now, down.iter().copied());
+        let mut availability = self.0.lock();
+        availability.racks = racks;
+        keep_since(&mut availability.down, now, down.iter().copied());
     }
 
     /// Records which disks are unavailable.
@@ -60,8 +61,9 @@ impl Sightings {
     }
 
     fn is_complete(&self, topology: &Topology) -> bool {
-        let noted = self.0.lock();
-        let is_known = |(disk, member): (&DiskId, &Member)| !member.answers() || noted.file_systems.contains_key(disk);
+        let availability = self.0.lock();
+        let is_known =
+            |(disk, member): (&DiskId, &Member)| !member.answers() || availability.file_systems.contains_key(disk);
         topology.members().iter().all(is_known)
     }
 }
@@ -80,16 +82,26 @@ pub(crate) struct Watcher {
     env: Env,
     node: NodeId,
     publisher: Arc<Publisher>,
-    sightings: Sightings,
+    availability_tracker: AvailabilityTracker,
 }
 
 impl Watcher {
     /// Creates the watcher, and records the file systems of the disks of this `node`.
-    pub(crate) async fn begin(env: &Env, node: NodeId, publisher: &Arc<Publisher>, sightings: &Sightings) -> Self {
+    pub(crate) async fn begin(
+        env: &Env,
+        node: NodeId,
+        publisher: &Arc<Publisher>,
+        availability_tracker: &AvailabilityTracker,
+    ) -> Self {
         if let Some(capacities) = answer(env, DiskCapacities::of_node(env, node, publisher)).await {
-            sightings.see_file_systems(&capacities);
+            availability_tracker.see_file_systems(&capacities);
         }
-        Self { env: env.clone(), node, publisher: publisher.clone(), sightings: sightings.clone() }
+        Self {
+            env: env.clone(),
+            node,
+            publisher: publisher.clone(),
+            availability_tracker: availability_tracker.clone(),
+        }
     }
 
     /// Runs until `stopping` is set.
@@ -106,7 +118,7 @@ impl Watcher {
         let mut topologies = self.publisher.subscribe();
         loop {
             let topology = topologies.borrow_and_update().clone();
-            self.sightings.see_disks(self.env.clock.monotonic(), &topology);
+            self.availability_tracker.see_disks(self.env.clock.monotonic(), &topology);
             if topologies.changed().await.is_err() {
                 return;
             }
@@ -117,11 +129,11 @@ impl Watcher {
         let mut topologies = self.publisher.subscribe();
         loop {
             // The channel closes only when the node stops.
-            if topologies.wait_for(|topology| !self.sightings.is_complete(topology)).await.is_err() {
+            if topologies.wait_for(|topology| !self.availability_tracker.is_complete(topology)).await.is_err() {
                 return;
             }
             let capacities = DiskCapacities::ask(&self.env, self.node, &self.publisher, peers).await;
-            self.sightings.see_file_systems(&capacities);
+            self.availability_tracker.see_file_systems(&capacities);
             self.env.clock.sleep(ASK_PAUSE).await;
         }
     }
