@@ -332,7 +332,7 @@ async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
     loop {
         let health_status = cluster.health_status();
         let is_wanting = HealthState::AtRisk <= health_status.state && !health_status.missing.is_empty();
-        let is_forming = is_wanting && (node.gathering.is_some() || !health_status.is_incomplete);
+        let is_forming = is_wanting && (node.discovery.is_some() || !health_status.is_incomplete);
         if !is_forming || begun + FORMING_MAX <= clock.monotonic() {
             return;
         }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use cluster::{ClusterSecret, Entry, Gathering, NodeConfig};
+use cluster::{ClusterSecret, Discovery, Entry, NodeConfig};
 use env::Files;
 use serde::Deserialize;
 
@@ -123,12 +123,12 @@ impl NodeSettings {
             Some(token) if !seeds.is_empty() => Entry::Join { seeds, token },
             _ => Entry::Member { seeds },
         };
-        let gathering = |secret: String| {
+        let discovery = |secret: String| {
             let secret = ClusterSecret::new(&secret);
-            Gathering { secret, listed: entry.seeds().to_vec() }
+            Discovery { secret, listed: entry.seeds().to_vec() }
         };
-        let gathering = shared.map(gathering);
-        Ok(Some(NodeConfig { address, rack, entry, gathering }))
+        let discovery = shared.map(discovery);
+        Ok(Some(NodeConfig { address, rack, entry, discovery }))
     }
 }
 

@@ -303,7 +303,7 @@ impl Machine {
         config.log_reread_period = LOG_REREAD_PERIOD;
         config.meta = MetaConfig { highest_level: self.release().highest, ..meta_config() };
         if let Role::Member(entry) = role {
-            config.node = Some(NodeConfig { address: self.address(), rack: String::new(), entry, gathering: None });
+            config.node = Some(NodeConfig { address: self.address(), rack: String::new(), entry, discovery: None });
         }
         config
     }

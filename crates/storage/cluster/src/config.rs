@@ -28,12 +28,12 @@ pub struct NodeConfig {
     /// The action to take when the storage directories are blank.
     pub entry: Entry,
     /// Settings for cluster discovery, which runs on blank directories if `entry` is [`Entry::Member`].
-    pub gathering: Option<Gathering>,
+    pub discovery: Option<Discovery>,
 }
 
 /// Settings for cluster discovery, with which machines started by the same command form a cluster.
 #[derive(Clone, Debug)]
-pub struct Gathering {
+pub struct Discovery {
     /// The shared secret. It also admits machines that join later.
     pub secret: ClusterSecret,
     /// The `HOST:PORT` of each machine. The first machine creates the cluster.

@@ -54,7 +54,7 @@ mod upgrade;
 
 pub use admin::{DiskCommand, DiskOverview, GroupOverview, NodeCommand, NodeOverview, Overview, Safety, TableOverview};
 pub use cluster::{Cluster, SlotSeen};
-pub use config::{ClusterConfig, Entry, Gathering, NodeConfig, Purpose};
+pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose};
 pub use disks::NO_PARITY_WARNING;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
 pub use disks::member::Member;

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use crate::error::{Error, Result};
 use crate::membership::addresses::{Directory, announce};
-use crate::membership::gathering::Introduction;
+use crate::membership::discovery::Introduction;
 use crate::rpc::{Levels, Method, Peers, Server, Tls};
 use crate::security::{ClusterSecret, NodeCredentials};
 

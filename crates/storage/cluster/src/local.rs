@@ -9,7 +9,7 @@ use crate::disks::opening::{OpenDisks, open_disks, survey_all};
 use crate::error::{Error, Result};
 use crate::links::Links;
 use crate::membership::bootstrap::{Identity, identify};
-use crate::membership::gathering::find_entry;
+use crate::membership::discovery::find_entry;
 
 /// The identity and the open disks of this node.
 pub(crate) struct Local {

@@ -55,7 +55,7 @@ const WAIT_PAUSE: Duration = Duration::from_millis(500);
 /// See [`Cluster::open`].
 pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluster> {
     let seeds = config.node.as_ref().map_or_else(Vec::new, |node| node.entry.seeds().to_vec());
-    let secret = config.node.as_ref().and_then(|node| node.gathering.as_ref()).map(|all| all.secret.clone());
+    let secret = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map(|all| all.secret.clone());
     let links = Arc::new(Links::new(env, config.meta.highest_level, seeds, secret));
     let Local { sites, identity, disk_config, open } = Local::open(env, &mut config, &links).await?;
     let disks: Vec<Arc<Disk>> = open.values().cloned().collect();

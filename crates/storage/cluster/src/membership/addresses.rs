@@ -26,7 +26,7 @@ use placement::NodeId;
 use tokio::sync::watch;
 
 use crate::error::Result;
-use crate::membership::gathering::resolve;
+use crate::membership::discovery::resolve;
 use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Method, Peers, Tls};
 use crate::security::{Announcement, NodeCredentials};
 

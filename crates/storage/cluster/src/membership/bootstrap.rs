@@ -91,7 +91,7 @@ pub(crate) async fn identify(
 /// [`Error::TooFewDisks`].
 pub(crate) fn initial_profile(config: &ClusterConfig, disks: usize) -> Result<Profile> {
     // Machines that are started with the same command have the same number of disks.
-    let nodes = config.node.as_ref().and_then(|node| node.gathering.as_ref()).map_or(1, |all| all.listed.len().max(1));
+    let nodes = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map_or(1, |all| all.listed.len().max(1));
     let profile = config.profile.unwrap_or(Profile::default_for(disks * nodes, nodes));
     let waits = config.node.is_some() && (config.profile.is_some() || 1 < nodes);
     if disks < profile.shards() && !waits { Err(Error::TooFewDisks { profile, disks }) } else { Ok(profile) }

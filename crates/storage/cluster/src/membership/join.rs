@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::documents::{self, Document};
 use crate::error::{Error, Result};
-use crate::membership::gathering::resolve;
+use crate::membership::discovery::resolve;
 use crate::membership::nodes::{AUTHORITY, AuthorityDocument, NODES, NodeRecord, Nodes, TOKENS, Tokens};
 use crate::rpc::{Answer, Call, CallError, DoorFault, Handler, HandlerFuture, Levels, Method, Peers, ask_stranger};
 use crate::security::{Authority, ClusterSecret, JoinToken, NodeCredentials, NodeFile, NodeKey, PublicKey};

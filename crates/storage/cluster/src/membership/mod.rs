@@ -3,8 +3,8 @@
 pub(crate) mod addresses;
 pub(crate) mod bootstrap;
 pub(crate) mod certificate_renewal;
+pub(crate) mod discovery;
 pub(crate) mod fleet;
-pub(crate) mod gathering;
 pub(crate) mod join;
 pub(crate) mod nodes;
 pub(crate) mod recovery;

@@ -88,7 +88,7 @@ impl Machines {
     ) -> cluster::Result<Cluster> {
         let mut config = ClusterConfig::new(vec![disk]);
         config.node =
-            Some(NodeConfig { address: self.addresses[machine].clone(), rack: String::new(), entry, gathering: None });
+            Some(NodeConfig { address: self.addresses[machine].clone(), rack: String::new(), entry, discovery: None });
         config.profile = Some(Profile::new(1, 1).unwrap());
         config.meta.highest_level = highest;
         config.meta.log_segment_bytes = 1 << 20;

@@ -22,7 +22,7 @@ use placement::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::config::{ClusterConfig, Entry, Gathering, Purpose};
+use crate::config::{ClusterConfig, Discovery, Entry, Purpose};
 use crate::disks::{Found, Site};
 use crate::error::Result;
 use crate::links::{Links, listen};
@@ -170,17 +170,17 @@ pub(crate) async fn find_entry(env: &Env, config: &mut ClusterConfig, links: &Li
     let Some(node) = config.node.as_mut().filter(|_| is_blank && config.purpose == Purpose::Serve) else {
         return Ok(());
     };
-    let (Some(gathering), Entry::Member { .. }) = (&node.gathering, &node.entry) else { return Ok(()) };
+    let (Some(discovery), Entry::Member { .. }) = (&node.discovery, &node.entry) else { return Ok(()) };
     refuse_unreadable(sites)?;
-    node.entry = gather(env, &links.levels, &node.address, gathering).await?;
+    node.entry = discover(env, &links.levels, &node.address, discovery).await?;
     Ok(())
 }
 
-async fn gather(env: &Env, levels: &Arc<Levels>, address: &str, gathering: &Gathering) -> Result<Entry> {
+async fn discover(env: &Env, levels: &Arc<Levels>, address: &str, discovery: &Discovery) -> Result<Entry> {
     let own = env.random_u128();
     let credentials = passing_credentials(env)?;
     let introduction = Arc::new(Introduction {
-        secret: gathering.secret.clone(),
+        secret: discovery.secret.clone(),
         fingerprint: fingerprint(&credentials.authority),
         standing: Mutex::new(Standing::Blank { machine: own, first: None }),
     });
@@ -189,25 +189,25 @@ async fn gather(env: &Env, levels: &Arc<Levels>, address: &str, gathering: &Gath
     let listener = listen(env, address).await?;
     let stopping = watch::Sender::new(false);
     let listener = env.spawn.task("gathering", Box::pin(server.run(listener, stopping.subscribe())));
-    tracing::info!(machines = gathering.listed.join(" "), "storage directories are new: starting cluster discovery");
-    let entry = agree(env, levels, gathering, own, &introduction).await;
+    tracing::info!(machines = discovery.listed.join(" "), "storage directories are new: starting cluster discovery");
+    let entry = agree(env, levels, discovery, own, &introduction).await;
     stopping.send_replace(true);
     listener.join().await?;
     Ok(entry)
 }
 
 /// Runs discovery rounds until the machine can create or join a cluster.
-async fn agree(env: &Env, levels: &Levels, gathering: &Gathering, own: u128, introduction: &Introduction) -> Entry {
+async fn agree(env: &Env, levels: &Levels, discovery: &Discovery, own: u128, introduction: &Introduction) -> Entry {
     let mut before = Vec::new();
     for round in 0_u32.. {
-        let names = resolve(env, &gathering.listed).await;
-        let ask = |address: &String| ask(env, levels, &gathering.secret, address.clone());
+        let names = resolve(env, &discovery.listed).await;
+        let ask = |address: &String| ask(env, levels, &discovery.secret, address.clone());
         let met = join_all(names.iter().map(|addresses| join_all(addresses.iter().map(ask)))).await;
         *introduction.standing.lock() = Standing::Blank { machine: own, first: first_of(&met) };
         match decide(own, &before, &met) {
             Step::Begin => return Entry::Init,
             Step::Join { cluster_id, fingerprint } => {
-                let token = JoinToken { cluster_id, fingerprint, secret: gathering.secret.admission(cluster_id) };
+                let token = JoinToken { cluster_id, fingerprint, secret: discovery.secret.admission(cluster_id) };
                 let members = names.iter().flatten().zip(met.iter().flatten());
                 let is_member = |met: &Option<Met>| matches!(met, Some(Met { standing: Standing::Member { .. }, .. }));
                 let seeds = members.filter(|(_, met)| is_member(met)).map(|(address, _)| address.clone()).collect();
@@ -217,7 +217,7 @@ async fn agree(env: &Env, levels: &Levels, gathering: &Gathering, own: u128, int
         }
         if round % ROUNDS_OF_SILENCE == 2 {
             let is_silent = |met: &Vec<Option<Met>>| met.is_empty() || met.contains(&None);
-            let silent = gathering.listed.iter().zip(&met).filter(|(_, met)| is_silent(met));
+            let silent = discovery.listed.iter().zip(&met).filter(|(_, met)| is_silent(met));
             let silent: Vec<&str> = silent.map(|(name, _)| name.as_str()).collect();
             tracing::warn!(
                 silent = silent.join(" "),
