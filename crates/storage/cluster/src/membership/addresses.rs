@@ -44,7 +44,7 @@ const EAGER_ROUNDS: u32 = 60;
 const DEAF_ROUNDS: u32 = 20;
 
 /// Maximum announcements accepted from one message, more than any cluster has nodes.
-const WORDS_MAX: usize = 1024;
+const ANNOUNCEMENTS_MAX: usize = 1024;
 
 /// The latest known announcement of every node, including this one.
 pub(crate) struct Directory {
@@ -52,7 +52,7 @@ pub(crate) struct Directory {
     credentials: NodeCredentials,
     address: String,
     peers: Arc<Peers>,
-    words: Mutex<BTreeMap<NodeId, Announcement>>,
+    announcements: Mutex<BTreeMap<NodeId, Announcement>>,
 }
 
 impl Directory {
@@ -62,45 +62,47 @@ impl Directory {
     ///
     /// [`crate::Error::Certificate`].
     pub(crate) fn new(env: &Env, credentials: &NodeCredentials, address: &str, peers: Arc<Peers>) -> Result<Arc<Self>> {
-        let word = Announcement::sign(credentials, env.clock.now().0, address)?;
-        let words = Mutex::new([(credentials.node, word)].into());
+        let announcement = Announcement::sign(credentials, env.clock.now().0, address)?;
+        let announcements = Mutex::new([(credentials.node, announcement)].into());
         Ok(Arc::new(Self {
             env: env.clone(),
             credentials: credentials.clone(),
             address: address.to_owned(),
             peers,
-            words,
+            announcements,
         }))
     }
 
-    fn words(&self) -> Vec<Announcement> {
-        self.words.lock().values().cloned().collect()
+    fn announcements(&self) -> Vec<Announcement> {
+        self.announcements.lock().values().cloned().collect()
     }
 
     /// Merges announcements received from a peer.
     fn hear(&self, heard: Vec<Announcement>) -> Result<()> {
         let own = self.credentials.node;
         let mut moved = false;
-        for word in heard.into_iter().take(WORDS_MAX) {
-            let node = word.node;
+        for announcement in heard.into_iter().take(ANNOUNCEMENTS_MAX) {
+            let node = announcement.node;
             // Most announcements are already known, so this check precedes the expensive signature verification.
-            let is_news = self.words.lock().get(&node).is_none_or(|known| {
-                let contradicts = node == own && known.number == word.number && known.address != word.address;
-                known.number < word.number || contradicts
+            let is_news = self.announcements.lock().get(&node).is_none_or(|known| {
+                let contradicts =
+                    node == own && known.number == announcement.number && known.address != announcement.address;
+                known.number < announcement.number || contradicts
             });
-            if !is_news || !word.is_genuine(&self.env, &self.credentials) {
+            if !is_news || !announcement.is_genuine(&self.env, &self.credentials) {
                 continue;
             }
-            let word = match node == own {
-                true => Announcement::sign(&self.credentials, word.number.saturating_add(1), &self.address)?,
-                false => word,
+            let announcement = match node == own {
+                true => Announcement::sign(&self.credentials, announcement.number.saturating_add(1), &self.address)?,
+                false => announcement,
             };
-            moved |= enter(&mut self.words.lock(), word) && node != own;
+            moved |= enter(&mut self.announcements.lock(), announcement) && node != own;
         }
         if moved {
-            let words = self.words.lock();
-            let others = words.values().filter(|word| word.node != own);
-            self.peers.set_announced(others.map(|word| (word.node, word.address.clone())).collect());
+            let announcements = self.announcements.lock();
+            let others = announcements.values().filter(|announcement| announcement.node != own);
+            self.peers
+                .set_announced(others.map(|announcement| (announcement.node, announcement.address.clone())).collect());
         }
         Ok(())
     }
@@ -110,16 +112,16 @@ impl Directory {
         if let Err(error) = self.hear(heard) {
             tracing::warn!(%error, "cannot announce this node's address");
         }
-        Some(Answer::new(&self.words()))
+        Some(Answer::new(&self.announcements()))
     }
 }
 
-/// Stores `word` if it is newer than the known announcement of its node. Returns whether it was.
-fn enter(words: &mut BTreeMap<NodeId, Announcement>, word: Announcement) -> bool {
-    let is_news = words.get(&word.node).is_none_or(|known| known.number < word.number);
+/// Stores `announcement` if it is newer than the known announcement of its node. Returns whether it was.
+fn enter(announcements: &mut BTreeMap<NodeId, Announcement>, announcement: Announcement) -> bool {
+    let is_news = announcements.get(&announcement.node).is_none_or(|known| known.number < announcement.number);
     if is_news {
-        tracing::debug!(node = word.node.0, address = word.address, "received an address announcement");
-        words.insert(word.node, word);
+        tracing::debug!(node = announcement.node.0, address = announcement.address, "received an address announcement");
+        announcements.insert(announcement.node, announcement);
     }
     is_news
 }
@@ -145,12 +147,12 @@ pub(crate) async fn announce(
         let known = directory.peers.all_addresses().into_iter().chain(seeds);
         let targets: BTreeSet<String> = known.filter(|address| *address != directory.address).collect();
         deaf.retain(|_, until| round < *until);
-        let words = directory.words();
+        let announcements = directory.announcements();
         let begun = directory.env.clock.monotonic();
         // An address with no news is skipped until the long interval has passed, to save the TLS handshake.
-        told_at.retain(|_, (known, at)| *known == words && begun < *at + PAUSES[1]);
+        told_at.retain(|_, (known, at)| *known == announcements && begun < *at + PAUSES[1]);
         let tell = |address: String| {
-            let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &words, DEADLINE));
+            let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &announcements, DEADLINE));
             async move { (tls.ask_member(&directory.env, directory.peers.levels(), &address, call).await, address) }
         };
         let telling =
@@ -163,7 +165,7 @@ pub(crate) async fn announce(
         for (answer, address) in told {
             match answer.map(|answer| answer.parse(NodeId(0))) {
                 Ok(Ok(heard)) => {
-                    told_at.insert(address, (words.clone(), begun));
+                    told_at.insert(address, (announcements.clone(), begun));
                     if let Err(error) = directory.hear(heard) {
                         tracing::warn!(%error, "cannot announce this node's address");
                     }
@@ -199,7 +201,7 @@ mod tests {
     /// Nodes move and gossip at random, with clocks that jump. After full gossip rounds, every node knows all
     /// addresses.
     #[test]
-    fn however_nodes_move_and_meet_the_last_word_of_each_remains() {
+    fn however_nodes_move_and_meet_the_last_announcement_of_each_remains() {
         const NODES: u64 = 4;
         let door = Door::open(Env::real());
         let entropy = SeededEntropy::new(9);
@@ -214,14 +216,14 @@ mod tests {
                 let credentials = door.credentials(NodeId(node));
                 let directory = Directory::new(&door.env, &credentials, &format!("place-{place}:1"), peers).unwrap();
                 // The random sequence number stands for an arbitrary clock.
-                let word = Announcement::sign(&credentials, dice(50), &directory.address).unwrap();
-                directory.words.lock().insert(NodeId(node), word);
+                let announcement = Announcement::sign(&credentials, dice(50), &directory.address).unwrap();
+                directory.announcements.lock().insert(NodeId(node), announcement);
                 directory
             };
             let mut nodes: Vec<Arc<Directory>> = (0..NODES).map(|node| start(node, node)).collect();
             let meet = |one: &Directory, other: &Directory| {
-                other.hear(one.words()).unwrap();
-                one.hear(other.words()).unwrap();
+                other.hear(one.announcements()).unwrap();
+                one.hear(other.announcements()).unwrap();
             };
             for step in 0..30 {
                 let (one, other) = (dice(NODES), dice(NODES));
@@ -237,7 +239,7 @@ mod tests {
                 }
             }
             for (directory, node) in nodes.iter().flat_map(|one| nodes.iter().map(move |node| (one, node))) {
-                let known = directory.words.lock()[&node.credentials.node].address.clone();
+                let known = directory.announcements.lock()[&node.credentials.node].address.clone();
                 assert_eq!(known, node.address, "what node {} knows", directory.credentials.node.0);
             }
         }

@@ -61,7 +61,7 @@ struct Question {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Word {
+struct SignedState {
     standing: Standing,
     proof: [u8; 32],
 }
@@ -86,7 +86,7 @@ impl Introduction {
             return None;
         }
         let standing = *self.standing.lock();
-        Some(Answer::new(&Word { standing, proof: prove(&self.secret, &nonce, &self.fingerprint, &standing) }))
+        Some(Answer::new(&SignedState { standing, proof: prove(&self.secret, &nonce, &self.fingerprint, &standing) }))
     }
 }
 
@@ -246,12 +246,12 @@ async fn ask(env: &Env, levels: &Levels, secret: &ClusterSecret, address: String
             return None;
         }
     };
-    let word: Word = answer.parse(NodeId(0)).ok()?;
-    let is_proven = prove(secret, &nonce, &fingerprint, &word.standing) == word.proof;
+    let signed_state: SignedState = answer.parse(NodeId(0)).ok()?;
+    let is_proven = prove(secret, &nonce, &fingerprint, &signed_state.standing) == signed_state.proof;
     if !is_proven {
         tracing::warn!(address, "machine at this address has a different cluster secret");
     }
-    is_proven.then_some(Met { standing: word.standing, fingerprint })
+    is_proven.then_some(Met { standing: signed_state.standing, fingerprint })
 }
 
 /// Creates temporary TLS credentials for discovery. They identify no node of any cluster.
@@ -310,7 +310,7 @@ mod tests {
     }
 
     impl Machine {
-        fn word(&self) -> Option<Met> {
+        fn signed_state(&self) -> Option<Met> {
             let blank = Standing::Blank { machine: self.number, first: self.first };
             self.is_up.then(|| met(self.cluster.map_or(blank, |cluster_id| Standing::Member { cluster_id })))?
         }
@@ -355,8 +355,8 @@ mod tests {
                     }
                     _ if !machines[at].is_up || machines[at].cluster.is_some() => {}
                     _ if rounds[at][0].len() < count => {
-                        let word = machines[rounds[at][0].len()].word();
-                        rounds[at][0].push(vec![word]);
+                        let signed_state = machines[rounds[at][0].len()].signed_state();
+                        rounds[at][0].push(vec![signed_state]);
                     }
                     _ => {
                         let heard = std::mem::take(&mut rounds[at][0]);
@@ -421,7 +421,7 @@ mod tests {
             Member: [Standing::Member { cluster_id: 1 << 100 }],
         });
         for (name, standing) in standings {
-            samples.add_postcard(3, &name, &Word { standing, proof: [8; 32] });
+            samples.add_postcard(3, &name, &SignedState { standing, proof: [8; 32] });
         }
         samples.check();
     }

@@ -90,21 +90,21 @@ mod tests {
     fn only_a_node_itself_says_where_it_is() {
         let door = Door::open(Env::real());
         let (one, two) = (door.credentials(NodeId(1)), door.credentials(NodeId(2)));
-        let word = Announcement::sign(&one, 5, "10.0.0.1:9002").unwrap();
-        assert!(word.is_genuine(&door.env, &two));
+        let announcement = Announcement::sign(&one, 5, "10.0.0.1:9002").unwrap();
+        assert!(announcement.is_genuine(&door.env, &two));
         let forged = [
-            Announcement { node: NodeId(2), ..word.clone() },
-            Announcement { number: 6, ..word.clone() },
-            Announcement { address: "10.0.0.9:9002".to_owned(), ..word.clone() },
-            Announcement { certificate: two.certificate.clone(), ..word.clone() },
-            Announcement { certificate: Vec::new(), ..word.clone() },
-            Announcement { signature: Vec::new(), ..word.clone() },
+            Announcement { node: NodeId(2), ..announcement.clone() },
+            Announcement { number: 6, ..announcement.clone() },
+            Announcement { address: "10.0.0.9:9002".to_owned(), ..announcement.clone() },
+            Announcement { certificate: two.certificate.clone(), ..announcement.clone() },
+            Announcement { certificate: Vec::new(), ..announcement.clone() },
+            Announcement { signature: Vec::new(), ..announcement.clone() },
         ];
         for forged in forged {
             assert!(!forged.is_genuine(&door.env, &two), "{forged:?}");
         }
         let elsewhere = Door::open(Env::real());
-        assert!(!word.is_genuine(&door.env, &elsewhere.credentials(NodeId(2))), "another cluster's authority");
+        assert!(!announcement.is_genuine(&door.env, &elsewhere.credentials(NodeId(2))), "another cluster's authority");
         let long = Announcement::sign(&one, 5, &"x".repeat(ADDRESS_SIZE_MAX + 1)).unwrap();
         assert!(!long.is_genuine(&door.env, &two));
     }
@@ -113,9 +113,9 @@ mod tests {
     fn golden_announcement() {
         let message = message(1 << 100, NodeId(300), 301, "a:1");
         let (node, address, signature) = (NodeId(300), "a:1".to_owned(), message.to_vec());
-        let word = Announcement { node, number: 301, address, certificate: vec![1; 9], signature };
+        let announcement = Announcement { node, number: 301, address, certificate: vec![1; 9], signature };
         let mut samples = golden::Samples::new("call-addresses");
-        samples.add_postcard(2, "addresses", &vec![word]);
+        samples.add_postcard(2, "addresses", &vec![announcement]);
         samples.check();
     }
 }
