@@ -7,7 +7,7 @@ use std::path::Path;
 use cli::terminal::plain;
 use encryption::MASTER_KEY_NAME;
 use env::Env;
-use s3_wire::past::{KeyUsage, KeyUsagePage};
+use s3_wire::snapshots::{KeyUsage, KeyUsagePage};
 use serde::Serialize;
 
 use crate::config::{KeyServiceConfig, KeysConfig};

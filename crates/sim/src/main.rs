@@ -68,8 +68,15 @@ fn main() -> ExitCode {
         None if arguments.runs == 1 => {
             let Arguments { seed, nodes, seconds, past, shadow, sites, trace, .. } = arguments;
             let span = Duration::from_secs(seconds);
-            let world =
-                World { seed, nodes, span, has_past: past, has_shadow: shadow, has_sites: sites, is_verbose: trace };
+            let world = World {
+                seed,
+                nodes,
+                span,
+                has_snapshots: past,
+                has_shadow: shadow,
+                has_sites: sites,
+                is_verbose: trace,
+            };
             print(&arguments, &world.run())
         }
         None => sweep(&arguments),

@@ -43,7 +43,7 @@ impl Insight {
 
     /// Returns the error for a write that failed for lack of space.
     pub(crate) async fn storage_full(self, frontend: &Frontend) -> Error {
-        let (plain, held) = (Error::new(ErrorCode::StorageFull), frontend.store.past().held_cached().await);
+        let (plain, held) = (Error::new(ErrorCode::StorageFull), frontend.store.snapshots().held_cached().await);
         let name = |held: &Held| format!("{} (up to {} MiB)", held.snapshot.bucket.name, held.bytes.div_ceil(1 << 20));
         let named: Vec<String> = held.iter().filter(|held| self.covers(held)).take(NAMED_MAX).map(name).collect();
         if named.is_empty() {

@@ -14,9 +14,9 @@ pub mod events;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod inventory;
-pub mod past;
 pub mod replica;
 pub mod sites;
+pub mod snapshots;
 pub mod timestamp;
 pub mod uri;
 pub mod xml;

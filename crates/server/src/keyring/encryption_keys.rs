@@ -148,7 +148,7 @@ impl Keyring {
         while let Some(cursor) =
             next.filter(|_| !names.is_empty() && (pages < TRIAL_PAGES_MAX || !failed.is_disjoint(&names)))
         {
-            let (rows, rest) = store.past().key_usage_under(envelopes.clone(), &cursor).await?;
+            let (rows, rest) = store.snapshots().key_usage_under(envelopes.clone(), &cursor).await?;
             let rows: Vec<_> = rows.into_iter().filter(|row| names.contains(&row.key)).collect();
             for row in rows {
                 if row.unreadable < row.versions {

@@ -43,7 +43,7 @@ impl MissingKeys {
     async fn search(&self, store: &Store) -> store::Result<()> {
         let (mut found, mut next) = (BTreeSet::new(), Some(String::new()));
         while let Some(cursor) = next {
-            let (rows, rest) = store.past().key_usage(&cursor).await?;
+            let (rows, rest) = store.snapshots().key_usage(&cursor).await?;
             for row in rows.into_iter().filter(|row| 0 < row.unreadable) {
                 if self.0.lock().insert(row.key.clone()) {
                     tracing::warn!(key = row.key, bucket = row.bucket, "objects need a key that is missing");

@@ -61,10 +61,10 @@ impl<'a> PlainCopy<'a> {
     pub(crate) async fn changes(&self) -> Result<Failures> {
         let (Selection { store, bucket, snapshot, span, .. }, mut failures) = (self.source, Failures::default());
         let Some(base) = &span.from else { return Ok(failures) };
-        let (base, mut after) = (store.past().find(bucket, base).await?.bucket, None);
+        let (base, mut after) = (store.snapshots().find(bucket, base).await?.bucket, None);
         loop {
             let keys = KeySelection::Page { prefix: String::new(), after, limit: PAGE_SIZE };
-            let page = store.past().diff(&base, snapshot, keys).await?;
+            let page = store.snapshots().diff(&base, snapshot, keys).await?;
             self.settle_all(page.changes.into_iter().map(|change| change.key).collect(), &mut failures).await?;
             after = page.next;
             if after.is_none() {

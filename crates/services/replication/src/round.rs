@@ -303,7 +303,7 @@ impl Round<'_> {
 
     async fn selection(&self, here: Hold) -> Result<Selection<'_>> {
         let (store, bucket, link) = (&self.sites.store, self.bucket, &self.link.value);
-        let snapshot = store.past().find(bucket, &here.name()).await?.bucket;
+        let snapshot = store.snapshots().find(bucket, &here.name()).await?.bucket;
         let span =
             Span { from: link.base.as_ref().map(|base| base.here.name()), to: Some(here.name()), ..Span::default() };
         Ok(Selection {

@@ -113,7 +113,7 @@ async fn states(store: &Store) -> Result<Vec<Bucket>, Error> {
     let mut states = Vec::new();
     for prefix in [format!("{}{PREFIX}", deleted::PREFIX), PREFIX.to_owned()] {
         for bucket in store.buckets().list(&prefix, None, 1000).await? {
-            states.extend(store.past().list(&bucket).await?.into_iter().map(|snapshot| snapshot.bucket));
+            states.extend(store.snapshots().list(&bucket).await?.into_iter().map(|snapshot| snapshot.bucket));
             states.extend((!bucket.is_deleted()).then_some(bucket));
         }
     }
@@ -128,12 +128,12 @@ async fn take(store: &Store, step: Step, dice: &Dice) -> Result<(), Error> {
         if wanted.is_empty() { Err(Error::NoSuchBucket) } else { Ok(dice.pick(&wanted)) }
     };
     // Prefer a live bucket as the source, because data in a snapshot stays referenced anyway.
-    let may_be_past = dice.below(4) == 0;
-    let from = any(&|state| may_be_past || state.snapshot_of.is_none());
+    let may_be_snapshot = dice.below(4) == 0;
+    let from = any(&|state| may_be_snapshot || state.snapshot_of.is_none());
     let name = format!("{PREFIX}{}", dice.below(2));
     let Ok(bucket) = any(&|state| state.name == name) else {
         return match from {
-            Ok(from) if dice.below(4) != 0 => store.past().fork(from, NewBucket::new(&name, "owner")).await,
+            Ok(from) if dice.below(4) != 0 => store.snapshots().fork(from, NewBucket::new(&name, "owner")).await,
             _ => store.buckets().create(NewBucket::new(&name, "owner")).await.map(drop),
         };
     };
@@ -159,12 +159,13 @@ async fn take(store: &Store, step: Step, dice: &Dice) -> Result<(), Error> {
         Step::CopyPart => {
             store.uploads().copy_part(&source, None, bucket, &upload(store, bucket).await?, 1).await.map(drop)
         }
-        Step::Take => store.past().take(TakeSnapshot::manual(bucket.id, unique)).await,
+        Step::Take => store.snapshots().take(TakeSnapshot::manual(bucket.id, unique)).await,
         Step::Drop => store.buckets().delete(snapshot?).await,
-        Step::Restore => store.past().restore(bucket, own?, &unique, None).await,
+        Step::Restore => store.snapshots().restore(bucket, own?, &unique, None).await,
         Step::RestoreKey => {
-            let mut plan = store.past().plan_restore(bucket, &source.bucket, KeySelection::Key(source.key)).await?;
-            store.past().carry_out(&mut plan).await
+            let mut plan =
+                store.snapshots().plan_restore(bucket, &source.bucket, KeySelection::Key(source.key)).await?;
+            store.snapshots().carry_out(&mut plan).await
         }
         Step::Remove => store.buckets().remove(bucket).await,
     }

@@ -28,12 +28,12 @@ mod net;
 mod network;
 mod operator;
 mod panics;
-mod past;
 mod power;
 mod references;
 mod release;
 mod shadow;
 mod sites;
+mod snapshots;
 mod unknown_outcomes;
 mod usurper;
 
@@ -50,9 +50,9 @@ use self::ledger::{Ledger, Told};
 use self::machine::Machine;
 use self::nemesis::Nemesis;
 use self::operator::{Operator, Upgrader};
-use self::past::Historian;
 use self::release::{Release, Upgrading};
 use self::shadow::OldStore;
+use self::snapshots::Historian;
 use crate::dice::Dice;
 use crate::entropy;
 use crate::oracle::Violation;
@@ -79,10 +79,11 @@ pub struct World {
     /// Virtual time during which clients run and faults are injected.
     pub span: Duration,
     /// Whether the snapshot workload runs.
-    pub has_past: bool,
+    pub has_snapshots: bool,
     /// Whether the bucket shadows a bucket of a migration source.
     pub has_shadow: bool,
-    /// Whether to simulate two clusters that replicate a bucket. This overrides `nodes`, `has_past` and `has_shadow`.
+    /// Whether to simulate two clusters that replicate a bucket. This overrides `nodes`, `has_snapshots` and
+    /// `has_shadow`.
     pub has_sites: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
@@ -196,10 +197,10 @@ impl World {
         let taking = historian.clone();
         sim.client("clients", async move {
             let clients = try_join_all(clients.into_iter().map(|client| client.work(self.span)));
-            let past = async { if self.has_past { taking.work(self.span).await } else { Ok(()) } };
+            let snapshots = async { if self.has_snapshots { taking.work(self.span).await } else { Ok(()) } };
             tokio::try_join!(
                 clients,
-                past,
+                snapshots,
                 operator.work(self.span),
                 upgrader.work(self.span, !self.seed),
                 keeper.work(self.span)
@@ -215,7 +216,7 @@ impl World {
             shadow_ends.await?;
             ledger.look(CONVALESCENCE).await?;
             last.look(CONVALESCENCE).await?;
-            if self.has_past {
+            if self.has_snapshots {
                 historian.look(CONVALESCENCE).await?;
             }
             Ok(())

@@ -16,7 +16,7 @@
 //! * `Buckets` (`bucket`), `Listings` (`list`, `version`), `Annotations` (`annotation`) and `ObjectSettings`
 //!   (`object_settings`).
 //! * `Uploads` (`multipart`): multipart uploads.
-//! * `Past` (`snapshot`): snapshots, restores, forks and merges.
+//! * `Snapshots` (`snapshot`): snapshots, restores, forks and merges.
 //! * `Records` (`replication`): exports and imports versions for replication and backups.
 //! * `Shadows` (`shadow`): fetches objects from a migration source on demand.
 //! * `Events` (`events`): reads and trims the queues of notifications and change feeds.

@@ -24,7 +24,7 @@ use crate::object_settings::ObjectSettings;
 use crate::replication::Scans;
 use crate::shadow::{ShadowState, Shadows};
 use crate::shards::Shards;
-use crate::snapshot::{HeldCache, Past, Schedule};
+use crate::snapshot::{HeldCache, Schedule, Snapshots};
 use crate::write::etag_hasher::EtagHasher;
 
 /// Capacity of the repair and discard queues. The shard audit and orphan collection find whatever overflows.
@@ -156,9 +156,15 @@ impl Store {
     }
 
     /// Returns the handle for snapshots, restores, forks, diffs and merges.
-    pub fn past(&self) -> Past<'_> {
+    pub fn snapshots(&self) -> Snapshots<'_> {
         let default_schedule = self.config().snapshots.as_ref();
-        Past { store: self, metadata: self.metadata(), default_schedule, held: &self.shared.held, keys: self.keys() }
+        Snapshots {
+            store: self,
+            metadata: self.metadata(),
+            default_schedule,
+            held: &self.shared.held,
+            keys: self.keys(),
+        }
     }
 
     /// Returns the handle for listing keys and versions.

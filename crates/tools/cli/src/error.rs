@@ -202,7 +202,7 @@ pub(crate) enum Error {
     },
     /// The service does not support snapshots. Use a Stonecrop release that does.
     #[error("{}: this service does not support snapshots and forks", printable(.place))]
-    NoPast {
+    NoSnapshots {
         /// The subject of the request.
         place: String,
     },

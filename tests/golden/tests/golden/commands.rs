@@ -17,8 +17,8 @@ use meta::{BucketId, Command};
 use placement::{DiskId, Epoch, GroupId};
 
 use crate::event_commands::cause;
-use crate::past_commands::{copy_key, copy_object, copy_part, drop, fork, restore, set, take};
 use crate::replica_commands;
+use crate::snapshot_commands::{copy_key, copy_object, copy_part, drop, fork, restore, set, take};
 use crate::values::*;
 
 const BUCKET: BucketId = BucketId(300);

@@ -8,10 +8,10 @@ mod command_properties;
 mod commands;
 mod event_commands;
 mod history;
-mod past_commands;
 mod peer_messages;
 mod replica_commands;
 mod replies;
+mod snapshot_commands;
 mod values;
 
 #[test]

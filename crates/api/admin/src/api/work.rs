@@ -87,7 +87,7 @@ pub(crate) async fn held(State(state): State<AdminState>) -> Answer<Held> {
         snapshot: snapshot.bucket.name,
         taken: snapshot.bucket.created.0,
     };
-    let snapshots: Vec<_> = state.store.past().held().await?.into_iter().map(told).collect();
+    let snapshots: Vec<_> = state.store.snapshots().held().await?.into_iter().map(told).collect();
     Ok(Json(Held { bytes: snapshots.iter().map(|held| held.bytes).fold(0, u64::saturating_add), snapshots }))
 }
 

@@ -185,7 +185,7 @@ impl Frontend {
         if request.found().snapshot_of.is_some() {
             snapshot::check_unchanged(action)?;
             if let Some(key) = request.target.key() {
-                self.check_may_see_past(request, request.access(), key)?;
+                self.check_may_see_snapshot(request, request.access(), key)?;
             }
         }
         Ok(Authorization { may_list, charged })
@@ -286,7 +286,7 @@ impl Frontend {
         let object = self.facts_if_needed(request, &access, &[action], key, version).await?;
         let resource_context = ResourceContext::new(&access, object.as_ref());
         self.check(request, resource_context, action, &resource_name(bucket, Some(key)))?;
-        self.check_may_see_past(request, &access, key)?;
+        self.check_may_see_snapshot(request, &access, key)?;
         Ok(access.bucket)
     }
 

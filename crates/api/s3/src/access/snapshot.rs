@@ -50,7 +50,7 @@ impl Frontend {
     /// # Errors
     ///
     /// `AccessDenied`.
-    pub(super) fn check_may_see_past(&self, request: &Request, access: &BucketAccess, key: &str) -> Result<()> {
+    pub(super) fn check_may_see_snapshot(&self, request: &Request, access: &BucketAccess, key: &str) -> Result<()> {
         if access.bucket.snapshot_of.is_none() {
             return Ok(());
         }

@@ -66,10 +66,12 @@ pub(super) async fn deliver(
     let report = Report::new(layout, began, frontend.env.random_u128());
     delivery.destination(&report.manifest_key()).await?;
 
-    let (past, name) = (frontend.store.past(), format!("inventory-{:012x}", frontend.env.random_u128() >> 80));
-    past.take(TakeSnapshot { expiry_millis: Some(SNAPSHOT_MILLIS), ..TakeSnapshot::manual(bucket.id, name.clone()) })
+    let (snapshots, name) =
+        (frontend.store.snapshots(), format!("inventory-{:012x}", frontend.env.random_u128() >> 80));
+    snapshots
+        .take(TakeSnapshot { expiry_millis: Some(SNAPSHOT_MILLIS), ..TakeSnapshot::manual(bucket.id, name.clone()) })
         .await?;
-    let snapshot = past.find(bucket, &name).await?.bucket;
+    let snapshot = snapshots.find(bucket, &name).await?.bucket;
     let outcome = delivery.write(&snapshot, report).await;
     if let Err(error) = frontend.store.buckets().delete(&snapshot).await {
         tracing::debug!(snapshot = snapshot.name, %error, "cannot delete an inventory snapshot; it will expire");

@@ -203,7 +203,7 @@ pub(super) async fn delete_bucket(frontend: &Frontend, request: Request) -> Resu
     frontend.store.buckets().delete(request.found()).await?;
     log_if_pinned(&request, request.found(), "deleted");
     if request.found().snapshot_of.is_none() {
-        frontend.store.past().forget(request.found()).await;
+        frontend.store.snapshots().forget(request.found()).await;
     }
     Ok(response::empty(StatusCode::NO_CONTENT))
 }

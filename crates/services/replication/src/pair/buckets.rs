@@ -210,7 +210,7 @@ impl<'a> Buckets<'a> {
             let requests: Vec<_> = batches.map(|batch| self.receive(snapshot, binding, batch).boxed()).collect();
             return stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE).try_concat().await;
         }
-        let snapshot = self.sites.store.past().find(self.here, &snapshot.name()).await?.bucket;
+        let snapshot = self.sites.store.snapshots().find(self.here, &snapshot.name()).await?.bucket;
         let read = |excerpt: Excerpt| {
             self.connection.limiter.clone().slow(source::read(&self.sites.store, &snapshot, excerpt))
         };

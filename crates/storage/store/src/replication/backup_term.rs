@@ -32,7 +32,7 @@ impl Records<'_> {
             return Ok(());
         }
         let left = (taken + BACKUP_HOLD_MILLIS + TOLERANCE_MILLIS).saturating_sub(self.store.cluster().clock().now().0);
-        match self.store.past().set_term(&snapshot.bucket, SnapshotTerm::Expiry(Some(left))).await {
+        match self.store.snapshots().set_term(&snapshot.bucket, SnapshotTerm::Expiry(Some(left))).await {
             Err(Error::NoSuchBucket) => Ok(()),
             confirmed => confirmed,
         }

@@ -82,7 +82,7 @@ impl Records<'_> {
     pub async fn hold(self, bucket: &Bucket, hold: Hold, expiry_millis: u64) -> Result<()> {
         let expiry_millis = Some(backup_term::initial(expiry_millis));
         let snapshot = TakeSnapshot { expiry_millis, ..TakeSnapshot::manual(bucket.id, hold.name()) };
-        match self.store.past().take(snapshot).await {
+        match self.store.snapshots().take(snapshot).await {
             Err(Error::BucketExists) => Ok(()),
             taken => taken,
         }
@@ -94,7 +94,8 @@ impl Records<'_> {
     ///
     /// Only server errors.
     pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
-        let (snapshots, name) = (self.store.past().list(bucket).await?, kept.map(|tag| Hold { holder, tag }.name()));
+        let (snapshots, name) =
+            (self.store.snapshots().list(bucket).await?, kept.map(|tag| Hold { holder, tag }.name()));
         if let Some(kept) = snapshots.iter().find(|snapshot| Some(snapshot.name()) == name.as_deref()) {
             self.confirm_backup(kept).await?;
         }

@@ -76,7 +76,7 @@ impl Records<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn keep(self, bucket: &Bucket, binding: Binding, kept: &[u64]) -> Result<()> {
-        let snapshots = self.store.past().list(bucket).await?;
+        let snapshots = self.store.snapshots().list(bucket).await?;
         if self.describe(bucket).await?.binding != Some(binding) {
             return Ok(());
         }

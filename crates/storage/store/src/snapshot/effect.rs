@@ -8,7 +8,7 @@ use meta::query::{Annotations, VersionKey};
 use meta::record::{ObjectRecord, VersionName, VersionRecord, Versioning};
 use meta::{View, query};
 
-use super::Past;
+use super::Snapshots;
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
 
@@ -79,13 +79,13 @@ pub struct Growth {
     pub objects: i64,
 }
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Counts the versions and delete markers that restoring all versions of `bucket` would remove. Also returns
     /// whether the count is exact, which it is unless more than 100,000 versions differ.
     ///
     /// # Errors
     ///
-    /// As [`Past::diff`].
+    /// As [`Snapshots::diff`].
     pub async fn count_removed_versions(self, bucket: &Bucket, from: &Bucket) -> Result<(u64, bool)> {
         let (sides, mut count, mut after) = ([bucket.id, from.id], 0, None::<VersionKey>);
         for _ in 0..COUNTED_PAGES_MAX {
@@ -108,7 +108,7 @@ impl Past<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Past::diff`]; `InvalidRequest` for a malformed cursor.
+    /// As [`Snapshots::diff`]; `InvalidRequest` for a malformed cursor.
     pub async fn whole_effects(
         self,
         bucket: &Bucket,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use env::Clock;
 use meta::{View, query};
 
-use super::{COMPARED_MAX, COMPARED_TOTAL_MAX, Past, Snapshot, exclusive_bytes};
+use super::{COMPARED_MAX, COMPARED_TOTAL_MAX, Snapshot, Snapshots, exclusive_bytes};
 use crate::bucket::BucketId;
 use crate::error::Result;
 
@@ -38,7 +38,7 @@ impl HeldCache {
     }
 }
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Returns the snapshots of all buckets that retain any space, the largest first.
     ///
     /// # Errors
@@ -48,7 +48,7 @@ impl Past<'_> {
         self.count_held(COMPARED_TOTAL_MAX).await
     }
 
-    /// Like [`Past::held`], but approximate and cached. It is cheap enough to call for every rejected request.
+    /// Like [`Snapshots::held`], but approximate and cached. It is cheap enough to call for every rejected request.
     pub async fn held_cached(self) -> Arc<[Held]> {
         // The lock is held during the computation, so that concurrent callers share one result.
         let mut last = self.held.last.lock().await;

@@ -11,7 +11,7 @@ use meta::query::{ListUploads, UploadEntry, VersionKey};
 use meta::record::UploadId;
 use meta::{Reading, View, query};
 
-use super::Past;
+use super::Snapshots;
 use super::effect::{VERSION_COUNT_MAX, envelopes, format_cursor, parse_cursor};
 use crate::bucket::BucketId;
 use crate::error::Result;
@@ -48,7 +48,7 @@ type Counts = BTreeMap<String, [i64; 2]>;
 
 /// The state of the scan for one page.
 struct Scan<'a> {
-    past: Past<'a>,
+    store_snapshots: Snapshots<'a>,
     reading: Reading,
     check: KeyCheck,
     cost: usize,
@@ -56,7 +56,7 @@ struct Scan<'a> {
     rows: BTreeMap<(String, String), KeyUsage>,
 }
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Returns one page of key usage for all buckets, and the cursor of the next page. The first cursor is empty.
     ///
     /// # Errors
@@ -64,7 +64,8 @@ impl Past<'_> {
     /// `InvalidRequest` for a malformed cursor; `Key` if the key service does not respond.
     pub async fn key_usage(self, cursor: &str) -> Result<(Vec<KeyUsage>, Option<String>)> {
         let reading = self.metadata.read().await?;
-        let mut scan = Scan { past: self, reading, check: KeyCheck::default(), cost: 0, rows: BTreeMap::new() };
+        let mut scan =
+            Scan { store_snapshots: self, reading, check: KeyCheck::default(), cost: 0, rows: BTreeMap::new() };
         let mut next = Some(cursor.to_owned());
         let clock = &self.store.env().clock;
         let deadline = clock.monotonic() + PAGE_TIME_MAX;
@@ -74,11 +75,11 @@ impl Past<'_> {
         Ok((scan.rows.into_values().collect(), next))
     }
 
-    /// Like [`Past::key_usage`], but tries the keys of `envelopes` instead of those of the store.
+    /// Like [`Snapshots::key_usage`], but tries the keys of `envelopes` instead of those of the store.
     ///
     /// # Errors
     ///
-    /// As [`Past::key_usage`].
+    /// As [`Snapshots::key_usage`].
     pub async fn key_usage_under(
         self,
         envelopes: std::sync::Arc<encryption::Envelopes>,
@@ -86,7 +87,7 @@ impl Past<'_> {
     ) -> Result<(Vec<KeyUsage>, Option<String>)> {
         let keys = crate::keys::ObjectKeys::default();
         keys.unlock(envelopes);
-        Past { keys: &keys, ..self }.key_usage(cursor).await
+        Snapshots { keys: &keys, ..self }.key_usage(cursor).await
     }
 }
 
@@ -98,7 +99,7 @@ impl Scan<'_> {
             Some((name, version)) => (name.to_owned(), Some(parse_cursor(version)?)),
             None => (cursor.to_owned(), None),
         };
-        let metadata = self.past.metadata;
+        let metadata = self.store_snapshots.metadata;
         let range = metadata.ask(self.reading.clone(), move |view| Range::next(view, &name, after)).await?;
         let Some(Range { bucket, snapshots, after, until }) = range else { return Ok(None) };
         let origin = bucket.record.origin.unwrap_or(bucket.id);
@@ -126,7 +127,7 @@ impl Scan<'_> {
     async fn count(&mut self, counts: &mut Counts, origin: BucketId, deltas: Vec<Delta>) -> Result<()> {
         self.cost += COMPARISON_COST + deltas.len();
         let versions: Vec<&[Envelope]> = deltas.iter().map(|(_, envelopes)| envelopes.as_slice()).collect();
-        let checked = self.past.check_keys(&self.check, &versions, origin).await?;
+        let checked = self.store_snapshots.check_keys(&self.check, &versions, origin).await?;
         for (&(sign, _), needed) in deltas.iter().zip(checked) {
             for (name, is_usable) in needed {
                 let [versions, unreadable] = counts.entry(name).or_default();

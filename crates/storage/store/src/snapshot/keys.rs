@@ -11,7 +11,7 @@ use super::ancestry::Ancestry;
 use super::bases::VersionVector;
 use super::effect::{Effect, Growth, signed};
 use super::range::KeyRange;
-use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Past};
+use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 
@@ -73,7 +73,7 @@ pub struct Plan {
     pub next: Option<String>,
 }
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Refuses a restore or a merge into a read-only replica, before it takes a snapshot or enters the journal.
     ///
     /// # Errors
@@ -99,7 +99,7 @@ impl Past<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Past::diff`].
+    /// As [`Snapshots::diff`].
     pub async fn plan_restore(self, bucket: &Bucket, from: &Bucket, selection: KeySelection) -> Result<Plan> {
         let (source, target) = (from.id, bucket.clone());
         let plan = self.ask_of([bucket, from], move |view| {
@@ -115,7 +115,7 @@ impl Past<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Past::diff`]; `InvalidRequest` unless the fork has a merge base.
+    /// As [`Snapshots::diff`]; `InvalidRequest` unless the fork has a merge base.
     pub async fn plan_merge(
         self,
         bucket: &Bucket,

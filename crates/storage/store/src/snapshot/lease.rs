@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::{Either, select};
 
 use super::journal::{Journal, Lease};
-use super::{Past, Snapshot};
+use super::{Snapshot, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
 
@@ -19,7 +19,7 @@ const POLL_PERIOD: Duration = Duration::from_millis(50);
 /// Timeout for acquiring the lease. It is longer than [`EXPIRY`], and shorter than the timeouts of clients.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Runs `page` while no other request merges the fork `from`, or a snapshot of it, into `bucket`.
     ///
     /// If this future is dropped, the next merge waits until the lease has expired.

@@ -1,4 +1,4 @@
-//! [`Past`]: bucket snapshots, and the restores and forks that are based on them. Each of these operations is one
+//! [`Snapshots`]: bucket snapshots, and the restores and forks that are based on them. Each of these operations is one
 //! command, regardless of the size of the bucket.
 //!
 //! * `keys` compares, restores and merges key by key.
@@ -94,7 +94,7 @@ impl Snapshot {
 /// Takes and finds snapshots, and restores, forks, compares and merges buckets. Below feature level 3, all changes fail
 /// with `UpgradeUnfinished`.
 #[derive(Clone, Copy)]
-pub struct Past<'a> {
+pub struct Snapshots<'a> {
     pub(crate) store: &'a Store,
     pub(crate) metadata: &'a Metadata,
     pub(crate) default_schedule: Option<&'a Schedule>,
@@ -102,7 +102,7 @@ pub struct Past<'a> {
     pub(crate) keys: &'a ObjectKeys,
 }
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Takes a snapshot of a bucket. The caller must have validated the name.
     ///
     /// # Errors
@@ -136,7 +136,7 @@ impl Past<'_> {
         Ok(found.into_iter().map(|found| Snapshot::of(found, found_at)).collect())
     }
 
-    /// Like [`Past::list`], with the size of each snapshot.
+    /// Like [`Snapshots::list`], with the size of each snapshot.
     ///
     /// # Errors
     ///

@@ -10,7 +10,7 @@ use meta::record::{ObjectRecord, VersionName, VersionRecord};
 use replication_wire::readability::Cause;
 
 use super::effect::annotations;
-use super::{Effect, NewObject, Past};
+use super::{Effect, NewObject, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::Result;
 use crate::shards::Stripe;
@@ -29,7 +29,7 @@ pub struct MissingKeys {
     pub first_object: Option<String>,
 }
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Adds to `missing` the keys that the objects of `effects` need in `bucket` and this server cannot use.
     ///
     /// # Errors
@@ -58,7 +58,7 @@ impl Past<'_> {
         self.first_without_shards(&Vec::from_iter(striped)).await
     }
 
-    /// Like [`Past::find_missing_shards`], for keys with their buckets and versions.
+    /// Like [`Snapshots::find_missing_shards`], for keys with their buckets and versions.
     pub(crate) async fn first_without_shards(
         self,
         striped: &[(String, (BucketId, VersionName))],

@@ -9,7 +9,7 @@ use super::ancestry::forked;
 use super::bases::{BaseHistory, Bases};
 use super::journal::{Journal, NAME_PREFIX};
 use super::run::State;
-use super::{Past, Snapshot, SnapshotKind};
+use super::{Snapshot, SnapshotKind, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
 
@@ -18,7 +18,7 @@ const MERGED: &str = "merged-";
 /// Maximum number of journals that the deletion of a bucket checks for orphaned ones.
 const SWEPT_COUNT_MAX: usize = 1000;
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Records the parent of the new fork `name`, and gives it the merge bases of the bucket or snapshot `from`.
     ///
     /// # Errors

@@ -12,7 +12,7 @@ use super::journal::{Attempt, Journal, undo_snapshot};
 use super::keys::NO_FORK;
 use super::range::KeyRange;
 use super::relatives::base_prefix;
-use super::{Fate, KeySelection, Past, Plan, Snapshot, SnapshotKind, SnapshotTerm, TakeSnapshot};
+use super::{Fate, KeySelection, Plan, Snapshot, SnapshotKind, SnapshotTerm, Snapshots, TakeSnapshot};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 use crate::lifecycle::Lifecycle;
@@ -61,7 +61,7 @@ impl State {
     }
 }
 
-impl Past<'_> {
+impl Snapshots<'_> {
     /// Returns the name of the snapshot that undoes the last restore or merge of any of `keys` in `bucket`.
     ///
     /// # Errors
@@ -72,11 +72,12 @@ impl Past<'_> {
         Ok(journal.undo_target(&KeyRange::scope(keys), &snapshots).map(|snapshot| snapshot.name().to_owned()))
     }
 
-    /// Calls [`Past::restore`] and records it in the journal. Returns the name of the snapshot that undoes the run.
+    /// Calls [`Snapshots::restore`] and records it in the journal. Returns the name of the snapshot that undoes the
+    /// run.
     ///
     /// # Errors
     ///
-    /// As [`Past::restore`].
+    /// As [`Snapshots::restore`].
     pub async fn restore_whole(
         self,
         bucket: &Bucket,
@@ -118,7 +119,7 @@ impl Past<'_> {
     }
 
     /// Returns the snapshot that `attempt` merges into `bucket`: `from` itself, or one that the first page takes of it.
-    /// The caller holds the [lease](Past::with_merge_lease).
+    /// The caller holds the [lease](Snapshots::with_merge_lease).
     ///
     /// # Errors
     ///
@@ -155,7 +156,7 @@ impl Past<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Past::carry_out`]; `TooManySnapshots`; `InvalidRequest` for too many unresolved conflicts.
+    /// As [`Snapshots::carry_out`]; `TooManySnapshots`; `InvalidRequest` for too many unresolved conflicts.
     pub async fn apply(self, plan: &mut Plan, attempt: &Attempt) -> Result<Option<String>> {
         let bucket = plan.target;
         let enter = |journal: &mut Journal, snapshots: &[Snapshot]| {

@@ -62,7 +62,7 @@ impl Store {
     /// Returns whether the disk indexes list too few shards to read the source of a copy.
     async fn lacks_shards(&self, source: &CopySource, record: &ObjectRecord) -> Result<bool> {
         let version = (source.key.clone(), (source.bucket.id, record.version.into()));
-        Ok(self.past().first_without_shards(&[version]).await?.is_some())
+        Ok(self.snapshots().first_without_shards(&[version]).await?.is_some())
     }
 }
 

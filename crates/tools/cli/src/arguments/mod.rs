@@ -29,8 +29,8 @@ pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityComman
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
     AliasAction, BackupCommand, CopyArguments, DiffArguments, DigestArguments, FilterArguments, FindArguments,
-    FolderArguments, In, MirrorArguments, Openness, PastCommand, RemoveArguments, ReplicateArguments, ReplicateCommand,
-    Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,
+    FolderArguments, HistoryCommand, In, MirrorArguments, Openness, RemoveArguments, ReplicateArguments,
+    ReplicateCommand, Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,
 };
 pub(crate) use signing::Signing;
 pub(crate) use targets::NotifyAction;

@@ -15,9 +15,9 @@ use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
 
 use crate::bulk::run::Mode;
-use crate::commands::past::read_time;
 use crate::commands::public::closing::is_public;
 use crate::commands::sites::contents;
+use crate::commands::snapshots::read_time;
 use crate::services::place::{Place, Remote};
 use crate::terminal::text::moment;
 use crate::{Error, Result, Shell};

@@ -8,13 +8,13 @@ use futures_util::{Stream, StreamExt, stream};
 use http::Method;
 use replication_wire::protocol::Hold;
 use s3_client::{Scope, count, printable};
-use s3_wire::past::SnapshotList;
 use s3_wire::sites::ReplicationStatus;
+use s3_wire::snapshots::SnapshotList;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::bulk::pattern::Filter;
-use crate::commands::past::ask;
+use crate::commands::snapshots::ask;
 use crate::services::place::Remote;
 use crate::terminal::output::Output;
 use crate::{Error, Result, Shell};
@@ -69,7 +69,7 @@ impl Shell {
     ///
     /// Fails if the name is invalid or no such bucket is known. A place that cannot be searched counts as a failure.
     pub(crate) async fn locate(&self, place: &str) -> Result<()> {
-        let (target, everything) = (self.past().keys_named(place)?, Filter::default());
+        let (target, everything) = (self.snapshots().keys_named(place)?, Filter::default());
         let is_folder = target.is_folder();
         let selection =
             if is_folder { Selection::Folder(&target.key, &everything) } else { Selection::Key(&target.key) };
@@ -143,7 +143,7 @@ impl Family {
     async fn of(target: &Remote) -> Result<Self> {
         let mut family = Self { places: Vec::new(), copied: BTreeSet::new(), gaps: Vec::new() };
         let named = match family.add(Kind::Bucket, target.with_bucket(&target.bucket)).await {
-            Err(error @ Error::NoPast { .. }) => return Err(error),
+            Err(error @ Error::NoSnapshots { .. }) => return Err(error),
             named => named,
         };
         let related = target.service.related_buckets(&target.bucket).await.unwrap_or_else(|error| {

@@ -38,5 +38,5 @@ pub fn client(hooks: &'static ServerHooks, command: ClientCommand) -> anyhow::Re
 ///
 /// Fails only if the runtime cannot start. Errors of the command are printed and reflected in the exit code.
 pub fn key_usage(hooks: &ServerHooks, service: &ServiceArguments, name: Option<&str>) -> anyhow::Result<ExitCode> {
-    shell::just(hooks, service, async |shell| shell.past().key_usage(name).await)
+    shell::just(hooks, service, async |shell| shell.snapshots().key_usage(name).await)
 }

@@ -10,8 +10,8 @@ use env::Env;
 use s3_client::Keys;
 
 use crate::arguments::{
-    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, MirrorArguments,
-    Openness, PastCommand, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
+    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, HistoryCommand,
+    MirrorArguments, Openness, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
 use crate::bulk::pattern::{Filter, PatternScope};
 use crate::bulk::run::{Afterwards, Mode};
@@ -22,9 +22,9 @@ use crate::commands::diff::Compared;
 use crate::commands::find::FindOptions;
 use crate::commands::links::Access;
 use crate::commands::list::ListOptions;
-use crate::commands::past::{MergeOptions, Past, RestoreOptions};
 use crate::commands::public;
 use crate::commands::remove::RemoveOptions;
+use crate::commands::snapshots::{MergeOptions, RestoreOptions, Snapshots};
 use crate::commands::sync::{DeletionLimits, Existing, SyncOptions};
 use crate::commands::undo::UndoOptions;
 use crate::exit::{self, WRONG_USE};
@@ -141,7 +141,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> Result<Ex
             shell.head(&own.places, own.lines, own.version_id.as_deref()).await?;
         }
         ShellCommand::Stat(With { own, .. }) => shell.stat(&own.places, own.version_id.as_deref()).await?,
-        ShellCommand::Du(With { own, .. }) if own.is_own => shell.past().own_usage(&own.places, own.depth).await?,
+        ShellCommand::Du(With { own, .. }) if own.is_own => shell.snapshots().own_usage(&own.places, own.depth).await?,
         ShellCommand::Du(With { own, .. }) => shell.usage(&own.places, own.depth).await?,
         ShellCommand::Put(With { own, .. }) => {
             let (target, source) = own.places.split_last().ok_or(Error::Usage("specify the object to write"))?;
@@ -152,14 +152,15 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> Result<Ex
             shell.find(&place, &FindOptions { names, older, newer, larger, smaller }).await?;
         }
         ShellCommand::Diff(With { own: DiffArguments { first, second, inventory: Some(target), .. }, .. }) => {
-            shell.past().diff_into_inventory(&first, &second, &target).await?;
+            shell.snapshots().diff_into_inventory(&first, &second, &target).await?;
         }
         ShellCommand::Diff(With { own, .. }) => {
             let compared = if own.checksum { Compared::Content } else { Compared::Size };
             let count = if own.renames {
-                shell.past().diff_with_renames(&own.first, &own.second).await?
-            } else if own.changes || [&own.first, &own.second].iter().any(|name| shell.past().names_snapshot(name)) {
-                shell.past().diff_changes(&own.first, &own.second).await?
+                shell.snapshots().diff_with_renames(&own.first, &own.second).await?
+            } else if own.changes || [&own.first, &own.second].iter().any(|name| shell.snapshots().names_snapshot(name))
+            {
+                shell.snapshots().diff_changes(&own.first, &own.second).await?
             } else {
                 shell.diff(&own.first, &own.second, compared).await?
             };
@@ -178,9 +179,9 @@ async fn change(shell: &Shell, command: ShellCommand) -> Result<()> {
             let options = BucketOptions { with_lock, with_versioning, may_exist: own.ignore_existing };
             shell.make_buckets(&own.places, options).await
         }
-        ShellCommand::Past(command) => travel(&shell.past(), command).await,
+        ShellCommand::History(command) => travel(&shell.snapshots(), command).await,
         ShellCommand::Rb(With { own, .. }) if own.with_objects && !own.dry_run => {
-            shell.past().remove_with_objects(&own.places, consent(own.yes)).await
+            shell.snapshots().remove_with_objects(&own.places, consent(own.yes)).await
         }
         ShellCommand::Rb(With { own, .. }) => {
             let remains = if own.force || own.with_objects { Remains::Delete } else { Remains::Refuse };
@@ -210,48 +211,55 @@ async fn change(shell: &Shell, command: ShellCommand) -> Result<()> {
     }
 }
 
-async fn travel(past: &Past, command: PastCommand) -> Result<()> {
+async fn travel(snapshots: &Snapshots, command: HistoryCommand) -> Result<()> {
     match command {
-        PastCommand::Snapshot(command) => snapshot(past, command).await,
-        PastCommand::Restore(With { own, .. }) => {
+        HistoryCommand::Snapshot(command) => snapshot(snapshots, command).await,
+        HistoryCommand::Restore(With { own, .. }) => {
             let (to, mode, consent) = (own.to.filter(|_| !own.undo), mode(own.dry_run), consent(own.yes));
             let (keeps_lifecycle, allows_unreadable) = (own.keep_lifecycle, own.allow_unreadable);
-            past.restore(&own.place, &RestoreOptions { to, keeps_lifecycle, allows_unreadable, mode, consent }).await
+            snapshots
+                .restore(&own.place, &RestoreOptions { to, keeps_lifecycle, allows_unreadable, mode, consent })
+                .await
         }
-        PastCommand::Fork(With { own, .. }) if own.deleted => {
-            past.fork_deleted(&own.bucket, &own.fork, own.at.as_deref()).await
+        HistoryCommand::Fork(With { own, .. }) if own.deleted => {
+            snapshots.fork_deleted(&own.bucket, &own.fork, own.at.as_deref()).await
         }
-        PastCommand::Fork(With { own, .. }) => past.fork(&own.bucket, &own.fork, own.at.as_deref()).await,
-        PastCommand::Changes(With { own, .. }) if own.follow => past.follow_changes(&own.bucket, own.after).await,
-        PastCommand::Changes(With { own, .. }) => past.list_changes(&own.bucket, own.after).await,
-        PastCommand::Merge(With { own, .. }) => {
+        HistoryCommand::Fork(With { own, .. }) => snapshots.fork(&own.bucket, &own.fork, own.at.as_deref()).await,
+        HistoryCommand::Changes(With { own, .. }) if own.follow => {
+            snapshots.follow_changes(&own.bucket, own.after).await
+        }
+        HistoryCommand::Changes(With { own, .. }) => snapshots.list_changes(&own.bucket, own.after).await,
+        HistoryCommand::Merge(With { own, .. }) => {
             let (conflicts, allows_unreadable, mode) = (own.conflicts, own.allow_unreadable, mode(own.dry_run));
-            past.merge(&own.source, &own.target, MergeOptions { conflicts, allows_unreadable, mode }).await
+            snapshots.merge(&own.source, &own.target, MergeOptions { conflicts, allows_unreadable, mode }).await
         }
     }
 }
 
-async fn snapshot(past: &Past, command: SnapshotCommand) -> Result<()> {
+async fn snapshot(snapshots: &Snapshots, command: SnapshotCommand) -> Result<()> {
     match command {
         SnapshotCommand::Create(With { own, .. }) => {
-            past.take_snapshot(&own.bucket, own.name, (own.lock, own.expire), consent(own.yes)).await
+            snapshots.take_snapshot(&own.bucket, own.name, (own.lock, own.expire), consent(own.yes)).await
         }
         SnapshotCommand::List(With { own, .. }) => match own.bucket {
-            Some(bucket) if !own.deleted => past.list_snapshots(&bucket).await,
-            bucket => past.list_deleted(bucket.as_deref()).await,
+            Some(bucket) if !own.deleted => snapshots.list_snapshots(&bucket).await,
+            bucket => snapshots.list_deleted(bucket.as_deref()).await,
         },
         SnapshotCommand::Delete(With { own, .. }) => {
-            past.delete_snapshots(&own.bucket, (&own.names, own.older_than), mode(own.dry_run), consent(own.yes)).await
+            snapshots
+                .delete_snapshots(&own.bucket, (&own.names, own.older_than), mode(own.dry_run), consent(own.yes))
+                .await
         }
         SnapshotCommand::Lock(With { own, .. }) => {
-            past.lock_snapshot(&own.bucket, own.name, own.time, consent(own.yes)).await
+            snapshots.lock_snapshot(&own.bucket, own.name, own.time, consent(own.yes)).await
         }
         SnapshotCommand::Expire(With { own, .. }) => {
-            past.expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never), consent_on_terminal(own.yes))
+            snapshots
+                .expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never), consent_on_terminal(own.yes))
                 .await
         }
         SnapshotCommand::Schedule(With { own, .. }) => {
-            past.schedule_snapshots(&own.bucket, &own.rules, consent(own.yes)).await
+            snapshots.schedule_snapshots(&own.bucket, &own.rules, consent(own.yes)).await
         }
     }
 }

@@ -12,7 +12,7 @@ use meta::testing::MemoryView;
 use meta::{BucketId, Edit, LogStamp, Outcome, Refusal, TreeId, View};
 
 use super::writer::{Maker, Writer};
-use crate::past_commands::new_bucket;
+use crate::snapshot_commands::new_bucket;
 
 /// The weighted generators that apply from feature level 5.
 pub(super) const MAKERS: [(u64, Maker); 2] = [(2, Writer::bind_bucket), (12, Writer::receive_version)];

@@ -5,7 +5,7 @@ use meta::record::HistoryPosition;
 use meta::{View, query};
 
 use super::writer::{Maker, Writer};
-use crate::past_commands::new_bucket;
+use crate::snapshot_commands::new_bucket;
 
 /// The weighted generators that apply from feature level 4.
 pub(super) const MAKERS: [(u64, Maker); 3] =

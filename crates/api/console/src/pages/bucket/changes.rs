@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 use s3_client::{count, size};
-use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, Side, Snapshot};
+use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, Side, Snapshot};
 
 use super::{AT, time};
 use crate::failure::{Failure, Result};

@@ -4,7 +4,7 @@ use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 use replication_wire::protocol::Hold;
-use s3_wire::past::{Snapshot, SnapshotList};
+use s3_wire::snapshots::{Snapshot, SnapshotList};
 
 use crate::failure::Result;
 use crate::view::table::{ROWS_SIZE_MAX, paged};

@@ -60,12 +60,13 @@ pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
     if !checks_reading && !may_deny {
         return Ok(Whole::Atomic { checked: None, warning: None });
     }
-    let (past, bucket, mut missing) = (frontend.store.past(), request.found().clone(), MissingKeys::default());
+    let (snapshots, bucket, mut missing) =
+        (frontend.store.snapshots(), request.found().clone(), MissingKeys::default());
     let (mut cursor, mut unchecked) = (request.query.get("checked").map(str::to_owned), None);
     let deadline = frontend.env.clock.monotonic() + READABILITY_TIME_MAX;
     let mut warning = None;
     for _ in 0..PAGE_COUNT_MAX {
-        let (effects, next) = past.whole_effects(&bucket, snapshot, cursor).await?;
+        let (effects, next) = snapshots.whole_effects(&bucket, snapshot, cursor).await?;
         if may_deny
             && (check_effects(frontend, request, &effects).is_err() || may_deny_attributes(frontend, request, &effects))
         {
@@ -128,15 +129,15 @@ async fn check_readable(
     effects: &[Effect],
     missing: &mut MissingKeys,
 ) -> Result<()> {
-    let past = frontend.store.past();
-    if let Some((object, cause)) = past.find_missing_shards(effects).await? {
+    let snapshots = frontend.store.snapshots();
+    if let Some((object, cause)) = snapshots.find_missing_shards(effects).await? {
         let message = format!(
             "This operation would add unreadable objects, such as {object}: {cause}. Bring the disks back online, \
              repair the objects from a backup or a replica, or pass --allow-unreadable"
         );
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
     }
-    Ok(past.find_missing_keys(bucket, effects, missing).await?)
+    Ok(snapshots.find_missing_keys(bucket, effects, missing).await?)
 }
 
 fn refuse_missing(MissingKeys { names, first_object }: MissingKeys) -> Result<()> {

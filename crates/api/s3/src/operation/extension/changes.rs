@@ -2,7 +2,7 @@
 
 use bucket_config::Document;
 use iam::Action;
-use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
+use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
 use s3_wire::timestamp::iso_8601;
 use store::lifecycle::{self, Lifecycle};
 use store::snapshot::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan};
@@ -30,7 +30,7 @@ pub(crate) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Re
     let selection = selection(&request, &["from"])?;
     let from = request.required("from")?.to_owned();
     let from = frontend.authorize_other(&mut request, &from, Action::ListBucketVersions).await?;
-    let page = frontend.store.past().diff(&from.bucket, request.found(), selection).await?;
+    let page = frontend.store.snapshots().diff(&from.bucket, request.found(), selection).await?;
     let changes = page.changes.into_iter().map(|change| encode(change, None)).collect();
     Ok(response::json(&ChangePage { changes, next: page.next, ..ChangePage::default() }))
 }
@@ -38,11 +38,11 @@ pub(crate) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Re
 /// `POST ?stonecrop-restore`.
 pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let selection = selection(&request, &[&CHANGING[..], &["to", "keep-lifecycle"]].concat())?;
-    let (past, bucket) = (frontend.store.past(), request.found().clone());
+    let (snapshots, bucket) = (frontend.store.snapshots(), request.found().clone());
     let (undo, keeps_lifecycle) = (undo_name(&request)?, request.flag("keep-lifecycle")?);
     let to = request.required("to")?;
-    let snapshot = past.find(&bucket, to).await?.bucket;
-    past.check_writable(&bucket).await?;
+    let snapshot = snapshots.find(&bucket, to).await?.bucket;
+    snapshots.check_writable(&bucket).await?;
     // Restored objects keep their old timestamps, so lifecycle rules would expire them again.
     let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
     let keeps_rules = acting.is_some() && is_denied(frontend, &request, Action::PutLifecycleConfiguration);
@@ -52,7 +52,7 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
     let Whole::Atomic { checked, warning: of_encryption } = whole else {
         let attempt = undo.map(|undo| Attempt::new(&snapshot, &selection, undo));
-        let plan = past.plan_restore(&bucket, &snapshot, selection).await?;
+        let plan = snapshots.plan_restore(&bucket, &snapshot, selection).await?;
         return carry_out(frontend, request, plan, attempt).await;
     };
     // A dry run queries the replication partner only in its last request.
@@ -65,7 +65,7 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let Some(undo) = undo else {
         let mut page = ChangePage { atomic: true, checked, warning, ..ChangePage::default() };
         if bucket.versioning.is_some() && !request.query.has("checked") {
-            let (count, exact) = past.count_removed_versions(&bucket, &snapshot).await?;
+            let (count, exact) = snapshots.count_removed_versions(&bucket, &snapshot).await?;
             page.removed_versions = Some(RemovedVersions { count, exact });
         }
         return Ok(response::json(&page));
@@ -77,7 +77,7 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     });
     let lifecycle_disabled = disabled.is_some();
     let attempt = Attempt::new(&snapshot, &selection, undo.clone());
-    let undo = past.restore_whole(&bucket, &snapshot, &attempt, disabled).await.map_err(taken(&undo))?;
+    let undo = snapshots.restore_whole(&bucket, &snapshot, &attempt, disabled).await.map_err(taken(&undo))?;
     Ok(response::json(&ChangePage { atomic: true, lifecycle_disabled, undo, warning, ..ChangePage::default() }))
 }
 
@@ -97,19 +97,20 @@ pub(crate) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
     let from = request.required("from")?.to_owned();
     let from = frontend.authorize_other(&mut request, &from, Action::ListBucketVersions).await?;
     frontend.check_reads_all(&request, &from)?;
-    let (past, attempt) = (frontend.store.past(), undo.map(|undo| Attempt::new(&from.bucket, &selection, undo)));
+    let (snapshots, attempt) =
+        (frontend.store.snapshots(), undo.map(|undo| Attempt::new(&from.bucket, &selection, undo)));
     let (bucket, from) = (request.found().clone(), from.bucket);
-    past.check_writable(&bucket).await?;
+    snapshots.check_writable(&bucket).await?;
     let Some(attempt) = attempt else {
-        let plan = past.plan_merge(&bucket, &from, selection, conflicts).await?;
+        let plan = snapshots.plan_merge(&bucket, &from, selection, conflicts).await?;
         return carry_out(frontend, request, plan, None).await;
     };
     let page = Box::pin(async {
-        let source = past.pin_source(&bucket, &from, &attempt).await?;
-        let plan = past.plan_merge(&bucket, &source, selection, conflicts).await?;
+        let source = snapshots.pin_source(&bucket, &from, &attempt).await?;
+        let plan = snapshots.plan_merge(&bucket, &source, selection, conflicts).await?;
         carry_out(frontend, request, plan, Some(attempt)).await
     });
-    past.with_merge_lease(&bucket, &from, page).await?
+    snapshots.with_merge_lease(&bucket, &from, page).await?
 }
 
 /// Checks a page, and copies its keys. A dry run has no `attempt`.
@@ -122,7 +123,7 @@ async fn carry_out(
     let checked = check_page(frontend, &mut request, &plan).await?;
     let of_encryption = encryption_warning(&request, plan.effects());
     let (undo, checked) = match attempt {
-        Some(attempt) => (frontend.store.past().apply(&mut plan, &attempt).await?, None),
+        Some(attempt) => (frontend.store.snapshots().apply(&mut plan, &attempt).await?, None),
         None => (None, checked),
     };
     let changes = plan.keys.into_iter().map(|(change, fate)| encode(change, Some(fate))).collect();

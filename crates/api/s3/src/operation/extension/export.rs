@@ -121,7 +121,7 @@ async fn read_all(store: &Store, bucket: &Bucket, hold: Hold, excerpts: Vec<Exce
     {
         return Err(ErrorCode::MaxMessageLengthExceeded.into());
     }
-    let snapshot = store.past().find(bucket, &hold.name()).await?.bucket;
+    let snapshot = store.snapshots().find(bucket, &hold.name()).await?.bucket;
     let reads: Vec<_> = excerpts.into_iter().map(|excerpt| read(store, &snapshot, excerpt)).collect();
     let read: Vec<_> = stream::iter(reads).buffered(READS_AT_ONCE).collect().await;
     let outcomes: Outcomes = read.iter().map(|read| read.as_ref().err().map(store::Error::to_string)).collect();

@@ -47,13 +47,13 @@ pub(crate) async fn create(
     // The fork inherits default encryption, so that merging it back adds no plaintext to an encrypted bucket.
     fork.configurations.extend(source.settings.encryption.as_ref().map(stored));
     let name = fork.name.clone();
-    match frontend.store.past().fork(&source.bucket, fork).await {
+    match frontend.store.snapshots().fork(&source.bucket, fork).await {
         Err(store::Error::BucketExists) => Err(Error::with_message(
             ErrorCode::BucketAlreadyExists,
             "A bucket with the name of the fork already exists.",
         )),
         Err(error) => Err(error.into()),
-        Ok(()) => Ok(frontend.store.past().inherit_bases(&source.bucket, &name).await?),
+        Ok(()) => Ok(frontend.store.snapshots().inherit_bases(&source.bucket, &name).await?),
     }
 }
 
@@ -62,6 +62,6 @@ pub(crate) async fn remove_bucket(frontend: &Frontend, request: Request) -> Resu
     request.check_parameters(&[])?;
     denial::check_removal(frontend, &request)?;
     frontend.store.buckets().remove(request.found()).await?;
-    frontend.store.past().forget(request.found()).await;
+    frontend.store.snapshots().forget(request.found()).await;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }

@@ -1,6 +1,6 @@
 //! Lists the encryption keys that buckets, forks and snapshots need. This operation is reserved for the operator.
 
-use s3_wire::past::{KeyUsage, KeyUsagePage};
+use s3_wire::snapshots::{KeyUsage, KeyUsagePage};
 use store::Store;
 
 use crate::error::Result;
@@ -18,9 +18,9 @@ pub(crate) async fn list_key_usage(frontend: &Frontend, request: Request) -> Res
 ///
 /// # Errors
 ///
-/// The errors of [`store::snapshot::Past::key_usage`].
+/// The errors of [`store::snapshot::Snapshots::key_usage`].
 pub async fn key_usage_page(store: &Store, after: &str) -> store::Result<KeyUsagePage> {
-    let (rows, next) = store.past().key_usage(after).await?;
+    let (rows, next) = store.snapshots().key_usage(after).await?;
     let encode = |store::snapshot::KeyUsage { key, bucket, kind, versions, unreadable }| KeyUsage {
         key,
         bucket,

@@ -5,7 +5,7 @@ use http::StatusCode;
 use http::header::LOCATION;
 use iam::Action;
 use replication_wire::protocol::Hold;
-use s3_wire::past::{self, SnapshotList};
+use s3_wire::snapshots::{self, SnapshotList};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use store::snapshot::{
@@ -29,7 +29,7 @@ pub(crate) async fn create_snapshot(frontend: &Frontend, mut request: Request) -
     let (bucket, name) = snapshot_name(&full_name).ok_or(ErrorCode::InvalidBucketName)?;
     let access = frontend.authorize_other(&mut request, bucket, Action::CreateSnapshot).await?;
     let snapshot = TakeSnapshot::manual(access.bucket.id, chosen_name(bucket, name)?);
-    frontend.store.past().take(snapshot).await.map_err(taken(name))?;
+    frontend.store.snapshots().take(snapshot).await.map_err(taken(name))?;
     let mut created = response::empty(StatusCode::OK);
     response::set(created.headers_mut(), LOCATION, &format!("/{full_name}"));
     Ok(created)
@@ -48,33 +48,34 @@ pub(crate) async fn take_snapshot(frontend: &Frontend, request: Request) -> Resu
     let (mut name, mut number) = (chosen.clone().unwrap_or_else(|| time.clone()), 1);
     loop {
         let snapshot = TakeSnapshot { expiry_millis, lock_millis, ..TakeSnapshot::manual(bucket.id, name.clone()) };
-        match frontend.store.past().take(snapshot).await {
+        match frontend.store.snapshots().take(snapshot).await {
             Err(store::Error::BucketExists) if chosen.is_none() && number < NAMESAKES_MAX => number += 1,
             outcome => break outcome.map_err(taken(&name))?,
         }
         name = format!("{time}-{number}");
     }
-    Ok(response::json(&encode(frontend, &frontend.store.past().find(&bucket, &name).await?, None)))
+    Ok(response::json(&encode(frontend, &frontend.store.snapshots().find(&bucket, &name).await?, None)))
 }
 
 /// `GET ?stonecrop-snapshots`.
 pub(crate) async fn list_snapshots(frontend: &Frontend, request: Request) -> Result<Response> {
     request.check_parameters(&["sizes", "undo-key", "undo-prefix"])?;
-    let (past, bucket) = (frontend.store.past(), request.found());
-    let snapshots = if request.flag("sizes")? {
-        past.list_with_sizes(bucket)
+    let (snapshots, bucket) = (frontend.store.snapshots(), request.found());
+    let listed = if request.flag("sizes")? {
+        snapshots
+            .list_with_sizes(bucket)
             .await?
             .iter()
             .map(|(snapshot, size)| encode(frontend, snapshot, Some(*size)))
             .collect()
     } else {
-        past.list(bucket).await?.iter().map(|snapshot| encode(frontend, snapshot, None)).collect()
+        snapshots.list(bucket).await?.iter().map(|snapshot| encode(frontend, snapshot, None)).collect()
     };
-    let schedule = past.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
+    let schedule = snapshots.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
     let text = |name| request.query.get(name).map(str::to_owned);
     let folder = KeySelection::Page { prefix: text("undo-prefix").unwrap_or_default(), after: None, limit: 0 };
-    let undo = past.undo_target(bucket, &text("undo-key").map_or(folder, KeySelection::Key)).await?;
-    Ok(response::json(&SnapshotList { snapshots, schedule, undo }))
+    let undo = snapshots.undo_target(bucket, &text("undo-key").map_or(folder, KeySelection::Key)).await?;
+    Ok(response::json(&SnapshotList { snapshots: listed, schedule, undo }))
 }
 
 /// `POST ?stonecrop-lock`.
@@ -94,13 +95,14 @@ pub(crate) async fn put_snapshot_expiry(frontend: &Frontend, request: Request) -
 
 async fn set_term(frontend: &Frontend, request: Request, term: SnapshotTerm) -> Result<Response> {
     request.check_parameters(&["name", "seconds"])?;
-    let (past, bucket, name) = (frontend.store.past(), request.found(), request.required("name")?);
-    let (snapshot, expires) = (past.find(bucket, name).await?.bucket, matches!(term, SnapshotTerm::Expiry(Some(_))));
-    past.set_term(&snapshot, term).await?;
+    let (snapshots, bucket, name) = (frontend.store.snapshots(), request.found(), request.required("name")?);
+    let (snapshot, expires) =
+        (snapshots.find(bucket, name).await?.bucket, matches!(term, SnapshotTerm::Expiry(Some(_))));
+    snapshots.set_term(&snapshot, term).await?;
     if expires {
         log_if_pinned(&request, &snapshot, "set to expire");
     }
-    Ok(response::json(&encode(frontend, &past.find(bucket, name).await?, None)))
+    Ok(response::json(&encode(frontend, &snapshots.find(bucket, name).await?, None)))
 }
 
 /// Logs a warning if `changed` is a snapshot that a replication or a backup has pinned. Replication and backup release
@@ -127,7 +129,7 @@ pub(crate) async fn put_snapshot_schedule(frontend: &Frontend, request: Request)
     if schedule.as_ref().is_some_and(Schedule::locks) {
         frontend.check_bucket(&request, request.access(), Action::LockSnapshot)?;
     }
-    frontend.store.past().set_schedule(request.found(), schedule.as_ref()).await?;
+    frontend.store.snapshots().set_schedule(request.found(), schedule.as_ref()).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
@@ -166,14 +168,14 @@ fn millis(name: &'static str, text: &str) -> Result<u64> {
     Ok(seconds.ok_or_else(refused)? * 1000)
 }
 
-fn encode(frontend: &Frontend, snapshot: &Snapshot, size: Option<SnapshotSize>) -> past::Snapshot {
+fn encode(frontend: &Frontend, snapshot: &Snapshot, size: Option<SnapshotSize>) -> snapshots::Snapshot {
     let kind = match snapshot.kind {
         SnapshotKind::Manual => "manual",
         SnapshotKind::Scheduled => "scheduled",
-        SnapshotKind::Undo => past::UNDO,
+        SnapshotKind::Undo => snapshots::UNDO,
         SnapshotKind::ForkBase => "fork-base",
     };
-    past::Snapshot {
+    snapshots::Snapshot {
         name: snapshot.name().to_owned(),
         bucket: snapshot.bucket.name.clone(),
         taken: iso_8601(snapshot.bucket.created),

@@ -250,7 +250,7 @@ struct Name {
     key: Bytes,
     segment: Segment,
     /// Whether that record is in a snapshot, whose copy of the manifest may be outdated.
-    is_past: bool,
+    is_snapshot: bool,
     /// When its tree was last copied.
     copied: Option<Hlc>,
 }
@@ -263,18 +263,18 @@ fn names(view: &MemoryView) -> Vec<Name> {
         let records: Vec<_> = view.records(TreeId::Objects(bucket)).collect();
         let record = query::bucket_by_id(view, bucket).unwrap();
         assert!(records.is_empty() || record.is_some(), "objects without a bucket");
-        let is_past = record.as_ref().is_some_and(|record| record.snapshot_of.is_some());
+        let is_snapshot = record.as_ref().is_some_and(|record| record.snapshot_of.is_some());
         let copied = record.as_ref().and_then(|record| record.copied);
         check_versions(view, bucket, record.is_some_and(|record| record.versioning.is_some()));
         for (key, value) in records.iter().filter(|(key, _)| keys::names_writes(key)) {
             let tree = TreeId::Objects(bucket);
             for segment in VersionRecord::decode(value).unwrap().segments() {
-                names.push(Name { tree, key: (*key).clone(), segment: segment.clone(), is_past, copied });
+                names.push(Name { tree, key: (*key).clone(), segment: segment.clone(), is_snapshot, copied });
             }
         }
         for (key, value) in view.records(TreeId::Uploads(bucket)).filter(|(key, _)| keys::is_part(key)) {
             let (tree, segment) = (TreeId::Uploads(bucket), PartRecord::decode(value).unwrap().segment);
-            names.push(Name { tree, key: key.clone(), segment, is_past, copied: None });
+            names.push(Name { tree, key: key.clone(), segment, is_snapshot, copied: None });
         }
     }
     names
@@ -300,18 +300,18 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
     let names = names(view);
     let mut counts: BTreeMap<WriteId, usize> = BTreeMap::new();
     names.iter().for_each(|name| *counts.entry(name.segment.write_id).or_default() += 1);
-    for Name { tree, key, segment, is_past, copied } in names {
+    for Name { tree, key, segment, is_snapshot, copied } in names {
         let write_id = segment.write_id;
         let record = index.get(&write_id).unwrap_or_else(|| panic!("{write_id:?} is lost, which {tree:?} names"));
         referenced.insert(write_id);
-        if !is_past && !record.is_shared && (copied.is_none() || copied < record.first_referenced) {
+        if !is_snapshot && !record.is_shared && (copied.is_none() || copied < record.first_referenced) {
             assert_eq!(counts[&write_id], 1, "{write_id:?} would be retired with one of its names");
         }
-        if !is_past && !record.is_shared && *knows_places {
+        if !is_snapshot && !record.is_shared && *knows_places {
             assert_eq!((record.tree, &record.key), (tree, &key), "the index tells where the name is");
         }
         let manifest = record.manifest.as_ref().unwrap_or(&segment);
-        assert!(!is_past || record.manifest.is_some());
+        assert!(!is_snapshot || record.manifest.is_some());
         assert_eq!(Segment { exceptions: BTreeMap::new(), ..manifest.clone() }, {
             Segment { exceptions: BTreeMap::new(), ..segment.clone() }
         });

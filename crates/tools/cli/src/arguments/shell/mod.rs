@@ -4,8 +4,8 @@ mod backup;
 mod copies;
 mod import;
 mod objects;
-mod past;
 mod sites;
+mod snapshots;
 mod span;
 
 use std::ffi::OsString;
@@ -20,8 +20,8 @@ pub(crate) use objects::{
     LocateArguments, MakeBucketArguments, Openness, PublicArguments, PutArguments, RemoveArguments,
     RemoveBucketArguments, ShareArguments, StatArguments, UndoArguments, UsageArguments, VersionsArguments,
 };
-pub(crate) use past::{PastCommand, SnapshotCommand};
 pub(crate) use sites::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand};
+pub(crate) use snapshots::{HistoryCommand, SnapshotCommand};
 pub use span::read_span;
 
 /// The client commands. Their paths are `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` or local paths.
@@ -79,7 +79,7 @@ pub(crate) enum ShellCommand {
     /// Manage aliases, which are short names for S3 services and their credentials.
     Alias(With<AliasArguments>),
     #[command(flatten)]
-    Past(PastCommand),
+    History(HistoryCommand),
 }
 
 impl ShellCommand {
@@ -108,7 +108,7 @@ impl ShellCommand {
             | Self::Locate(With { service, .. })
             | Self::Undo(With { service, .. })
             | Self::Alias(With { service, .. }) => service,
-            Self::Past(command) => command.service(),
+            Self::History(command) => command.service(),
         }
     }
 }

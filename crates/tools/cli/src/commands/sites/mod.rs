@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::commands::alias;
-use crate::commands::past::ask;
+use crate::commands::snapshots::ask;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
 use crate::terminal::output::Output;
@@ -98,7 +98,7 @@ impl Replication<'_> {
 
     /// Starts replicating a bucket to a site.
     pub(crate) async fn start(&self, bucket: &str, site: &str, options: ReplicateOptions) -> Result<()> {
-        let bucket = self.0.past().bucket_named(bucket)?;
+        let bucket = self.0.snapshots().bucket_named(bucket)?;
         let (name, to) = (&bucket.bucket, options.to.unwrap_or_else(|| bucket.bucket.clone()));
         let mut parameters = vec![("site", site.to_owned()), ("to", to.clone())];
         let flags = [
@@ -126,7 +126,7 @@ impl Replication<'_> {
 
     /// Stops replicating a bucket to a site.
     pub(crate) async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
-        let bucket = self.0.past().bucket_named(bucket)?;
+        let bucket = self.0.snapshots().bucket_named(bucket)?;
         ask::<()>(&bucket, Method::POST, "replication", &[("site", site.to_owned()), ("stop", String::new())]).await?;
         self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
             format!("{} is no longer replicated to {site}, which keeps its data", bucket.bucket)
@@ -135,7 +135,7 @@ impl Replication<'_> {
 
     /// Makes a replica writable, applies the settings of its source, and lists those that differ.
     pub(crate) async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
-        let bucket = self.0.past().bucket_named(bucket)?;
+        let bucket = self.0.snapshots().bucket_named(bucket)?;
         let peer = peer_of(&bucket);
         let binding = peer.describe().await.map_err(refused(&bucket))?.binding;
         let warnings = match binding {
@@ -175,7 +175,7 @@ impl Replication<'_> {
     /// Waits until no target is behind or failing, or until the timeout `patience` expires, and prints the status.
     /// Returns whether there are targets and all of them are up to date.
     pub(crate) async fn status(&self, bucket: &str, patience: Duration) -> Result<bool> {
-        let (bucket, clock) = (self.0.past().bucket_named(bucket)?, &self.0.env.clock);
+        let (bucket, clock) = (self.0.snapshots().bucket_named(bucket)?, &self.0.env.clock);
         let deadline = clock.monotonic().saturating_add(patience);
         loop {
             let status: ReplicationStatus = ask(&bucket, Method::GET, "replication", &[]).await?;
@@ -192,14 +192,14 @@ impl Replication<'_> {
 
     /// Lists the writes that lost a conflict in two-way replication.
     pub(crate) async fn conflicts(&self, bucket: &str) -> Result<()> {
-        let bucket = self.0.past().bucket_named(bucket)?;
+        let bucket = self.0.snapshots().bucket_named(bucket)?;
         let list: ConflictList = ask(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
         self.0.output.tell(&list, || conflicts_text(&list))
     }
 
     /// Prints the digest of a bucket or a snapshot.
     pub(crate) async fn digest(&self, bucket: &str) -> Result<()> {
-        let bucket = self.0.past().bucket_named(bucket)?;
+        let bucket = self.0.snapshots().bucket_named(bucket)?;
         let digest = self.digest_of(peer_of(&bucket)).await.map_err(refused(&bucket))?;
         let text = || format!("{}  {}  {}", digest.digest, bucket.bucket, contents(&digest));
         self.0.output.tell(&digest, text)

@@ -4,9 +4,9 @@ use http::Method;
 use replication_client::{Peer, ReadabilityStatus};
 use replication_wire::protocol::{Binding, Hold};
 use s3_client::count;
-use s3_wire::past::{Snapshot, SnapshotList};
+use s3_wire::snapshots::{Snapshot, SnapshotList};
 
-use crate::commands::past::{ask, shown_time};
+use crate::commands::snapshots::{ask, shown_time};
 use crate::services::place::Remote;
 
 const NO_ROUND: &str =

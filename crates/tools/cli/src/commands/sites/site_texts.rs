@@ -5,8 +5,8 @@ use replication_wire::settings::{DENIALS_MISSING, Difference};
 use s3_client::{count, printable, size};
 use s3_wire::sites::{Arrived, ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
 
-use crate::commands::past::shown_time;
 use crate::commands::sites::contents;
+use crate::commands::snapshots::shown_time;
 
 const DIVERGED_SHOWN_MAX: usize = 10;
 

@@ -5,9 +5,9 @@ mod append;
 mod check;
 mod copy;
 mod fork;
-mod past;
 mod rename;
 mod repair;
+mod snapshots;
 mod upload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use env::UnixMillis;
 use proptest::prelude::*;
 
-use self::past::{ModelSnapshot, past_step};
+use self::snapshots::{ModelSnapshot, snapshot_step};
 use super::fixture::{Fixture, create_bucket};
 use super::lifecycle::{End, expected_end, rules};
 use super::model::{ModelBucket, ModelVersion, Stored, Subject, condition_on};
@@ -184,7 +184,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (0_u64..100_000).prop_map(Step::Wait),
         1 => Just(Step::Upgrade),
         2 => (1_u32..9).prop_map(Step::Gather),
-        20 => past_step(),
+        20 => snapshot_step(),
     ]
 }
 
@@ -646,7 +646,7 @@ proptest! {
 
     #[test]
     fn histories_full_of_copies_lose_nothing_and_leave_nothing(
-        steps in prop::collection::vec(prop_oneof![step(), past_step()], 1..80),
+        steps in prop::collection::vec(prop_oneof![step(), snapshot_step()], 1..80),
     ) {
         let mut history = History::at(level::HIGHEST);
         history.create_bucket(0);

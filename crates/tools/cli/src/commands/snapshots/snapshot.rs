@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use http::Method;
 use s3_client::{count, number, printable, size};
-use s3_wire::past::{Snapshot, SnapshotList};
+use s3_wire::snapshots::{Snapshot, SnapshotList};
 use s3_wire::timestamp;
 use serde_json::json;
 
-use super::{Parameters, Past, ask, refused, shown_time, snapshots_of};
+use super::{Parameters, Snapshots, ask, refused, shown_time, snapshots_of};
 use crate::bulk::run::Mode;
 use crate::commands::sites::warn_of_pinned;
 use crate::services::place::Remote;
@@ -18,7 +18,7 @@ use crate::{Error, Result};
 const LOCK_QUESTION: &str =
     "A locked snapshot cannot be deleted, and its space cannot be freed, until the lock expires. Lock?";
 
-impl Past {
+impl Snapshots {
     /// Takes a snapshot. Its name defaults to its timestamp.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use meta::query::{self, Bucket, ChangedKey, KeySelection, ReferenceScan};
 use meta::{Command, View};
 
 use super::writer::Writer;
-use crate::past_commands::{new_bucket, no_rules};
+use crate::snapshot_commands::{new_bucket, no_rules};
 
 impl Writer {
     pub(super) fn take_snapshot(&mut self, view: &dyn View) -> Option<Command> {

@@ -6,7 +6,7 @@ use http::Method;
 use s3_client::printable;
 use s3_wire::events::{FeedChange, FeedPage};
 
-use super::{Past, ask, shown_time};
+use super::{Snapshots, ask, shown_time};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
@@ -14,7 +14,7 @@ use crate::{Error, Result};
 const LOOK_PERIOD: Duration = Duration::from_millis(250);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-impl Past {
+impl Snapshots {
     /// Prints the changes after a cursor, or all changes in the feed.
     ///
     /// # Errors
@@ -33,7 +33,7 @@ impl Past {
     ///
     /// # Errors
     ///
-    /// Fails like [`Past::list_changes`].
+    /// Fails like [`Snapshots::list_changes`].
     pub(crate) async fn follow_changes(&self, name: &str, after: Option<String>) -> Result<()> {
         let keys = self.keys_named(name)?;
         let mut page = self.tell_page(&keys, after.or_else(|| Some("now".to_owned()))).await?;

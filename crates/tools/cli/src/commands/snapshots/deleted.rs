@@ -2,11 +2,11 @@
 
 use s3_client::printable;
 
-use super::{Past, snapshots_of};
+use super::{Snapshots, snapshots_of};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
-impl Past {
+impl Snapshots {
     /// Lists the snapshots of the deleted buckets that had this name, or of all.
     ///
     /// # Errors

@@ -2,14 +2,14 @@
 
 use http::Method;
 use s3_client::{count, number, printable};
-use s3_wire::past::{KeyUsage, KeyUsagePage};
+use s3_wire::snapshots::{KeyUsage, KeyUsagePage};
 use s3_wire::uri::encode;
 
-use super::{Past, refused};
+use super::{Snapshots, refused};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
-impl Past {
+impl Snapshots {
     /// Lists the buckets, forks and snapshots that need the encryption key `name`, or any key.
     ///
     /// # Errors

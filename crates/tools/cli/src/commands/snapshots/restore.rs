@@ -5,12 +5,12 @@ use std::time::Duration;
 use env::UnixMillis;
 use http::Method;
 use s3_client::{count, printable};
-use s3_wire::past::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UNDO};
+use s3_wire::snapshots::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UNDO};
 use s3_wire::timestamp;
 use serde_json::json;
 
 use super::changes::{Pages, is_left, selection};
-use super::{Parameters, Past, ask, decode, shown_time, snapshots_of};
+use super::{Parameters, Snapshots, ask, decode, shown_time, snapshots_of};
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
@@ -35,7 +35,7 @@ pub(crate) struct RestoreOptions {
     pub(crate) consent: Consent,
 }
 
-impl Past {
+impl Snapshots {
     /// Restores a bucket, all keys below a name that ends in a slash, or one key.
     ///
     /// # Errors
@@ -51,8 +51,8 @@ impl Past {
         parameters.extend(selection(&target));
         parameters.extend(options.keeps_lifecycle.then(|| ("keep-lifecycle", String::new())));
         parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
-        let past = target.with_bucket(&snapshot.bucket).at(&target.key);
-        let mut diff = Pages::diff(&target.bucket, &past);
+        let earlier = target.with_bucket(&snapshot.bucket).at(&target.key);
+        let mut diff = Pages::diff(&target.bucket, &earlier);
         let what = format!("{} to {} ({} UTC)", target.shown(), snapshot.name, shown_time(&snapshot.taken));
         let what = printable(&what);
         if options.mode == Mode::DryRun {

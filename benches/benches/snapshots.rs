@@ -3,7 +3,7 @@
 //! One node with one disk in the temporary directory (`TMPDIR`) is called as the S3 layer calls it. Buckets are filled
 //! with empty objects by metadata commands, because requests would take an hour. Prints Markdown tables.
 //!
-//! `cargo bench --package benches --bench past [-- 100000 10000000 put copy year year-rewriting]`
+//! `cargo bench --package benches --bench snapshots [-- 100000 10000000 put copy year year-rewriting]`
 
 #![expect(clippy::unwrap_used, reason = "a benchmark that cannot run has nothing to say")]
 
@@ -81,8 +81,8 @@ impl Node {
     }
 
     async fn take(&self, name: impl ToString) -> Bucket {
-        self.store.past().take(TakeSnapshot::manual(self.bucket.id, name.to_string())).await.unwrap();
-        self.store.past().find(&self.bucket, &name.to_string()).await.unwrap().bucket
+        self.store.snapshots().take(TakeSnapshot::manual(self.bucket.id, name.to_string())).await.unwrap();
+        self.store.snapshots().find(&self.bucket, &name.to_string()).await.unwrap().bucket
     }
 
     /// Prints a row with the median and the longest time of `work`, and its mean CPU time.
@@ -143,13 +143,13 @@ fn own_figure(file: &str, name: &str) -> u64 {
 
 async fn whole_bucket(object_count: u64) -> Node {
     let node = Node::open(object_count, HIGHEST).await;
-    let (past, bucket, first) = (node.store.past(), &node.bucket, &node.take("first").await);
+    let (snapshots, bucket, first) = (node.store.snapshots(), &node.bucket, &node.take("first").await);
     node.change(0..CHANGES).await;
     let diff = async |_| {
         let (mut after, mut found) = (None, 0);
         while found == 0 || after.is_some() {
             let selection = KeySelection::Page { prefix: String::new(), after, limit: 1000 };
-            let page = past.diff(first, bucket, selection).await.unwrap();
+            let page = snapshots.diff(first, bucket, selection).await.unwrap();
             (after, found) = (page.next, found + page.changes.len());
         }
         assert_eq!(found as u64, CHANGES.min(object_count));
@@ -160,11 +160,13 @@ async fn whole_bucket(object_count: u64) -> Node {
     node.change(CHANGES..2 * CHANGES).await;
     node.measure("snapshot", async |round| drop(node.take(round).await)).await;
     node.measure("fork", async |round| {
-        past.fork(bucket, NewBucket::new(&format!("fork-{round}"), "owner")).await.unwrap()
+        snapshots.fork(bucket, NewBucket::new(&format!("fork-{round}"), "owner")).await.unwrap()
     })
     .await;
-    node.measure("restore", async |round| past.restore(bucket, first, &format!("undo-{round}"), None).await.unwrap())
-        .await;
+    node.measure("restore", async |round| {
+        snapshots.restore(bucket, first, &format!("undo-{round}"), None).await.unwrap()
+    })
+    .await;
     node
 }
 

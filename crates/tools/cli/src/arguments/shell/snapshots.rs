@@ -8,7 +8,7 @@ use super::span::read_span;
 use super::{ServiceArguments, With};
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum PastCommand {
+pub(crate) enum HistoryCommand {
     /// Manage snapshots, which are read-only point-in-time copies of a bucket.
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
@@ -52,7 +52,7 @@ pub(crate) enum SnapshotCommand {
     Schedule(With<ScheduleArguments>),
 }
 
-impl PastCommand {
+impl HistoryCommand {
     pub(super) fn service(&self) -> &ServiceArguments {
         match self {
             Self::Snapshot(

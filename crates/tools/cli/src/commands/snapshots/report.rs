@@ -4,18 +4,19 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
 use s3_client::{Checksum, ChecksumKind, printable};
 use s3_wire::inventory::{File, Layout, Report};
-use s3_wire::past::Change;
+use s3_wire::snapshots::Change;
 use serde_json::json;
 
-use super::Past;
+use super::Snapshots;
 use super::changes::{Pages, word};
 use crate::Result;
 use crate::services::place::Remote;
 
 const COLUMNS: [&str; 4] = ["Size", "LastModifiedDate", "ETag", "Change"];
 
-impl Past {
-    /// Writes the changes that [`Past::diff_changes`] lists into the folder `target`, which may be in another service.
+impl Snapshots {
+    /// Writes the changes that [`Snapshots::diff_changes`] lists into the folder `target`, which may be in another
+    /// service.
     ///
     /// # Errors
     ///

@@ -23,7 +23,7 @@ use super::super::model::ModelBucket;
 const SCAN_SIZE: usize = 7;
 
 /// Generates steps that copy trees and records or delete the copies, and ordinary steps spread evenly over the buckets.
-pub(super) fn past_step() -> impl Strategy<Value = Step> {
+pub(super) fn snapshot_step() -> impl Strategy<Value = Step> {
     let (bucket, key, index) = (|| 0..BUCKETS.len(), || 0_usize..2, || 0_usize..1000);
     let (span, stale) = (|| 0_u64..60_000, || prop::bool::weighted(0.1));
     let term =

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::changes::{Pages, is_left};
 use super::restore::undo_advice;
-use super::{Past, ask};
+use super::{Snapshots, ask};
 use crate::bulk::run::Mode;
 use crate::commands::usage::FolderSizes;
 use crate::services::place::Place;
@@ -24,7 +24,7 @@ pub(crate) struct MergeOptions {
     pub(crate) mode: Mode,
 }
 
-impl Past {
+impl Snapshots {
     /// Creates a fork of `source`, or of its snapshot `at`.
     ///
     /// # Errors

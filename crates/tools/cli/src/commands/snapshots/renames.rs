@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use s3_client::printable;
-use s3_wire::past::Change;
+use s3_wire::snapshots::Change;
 use serde_json::json;
 
-use super::Past;
+use super::Snapshots;
 use super::changes::Pages;
 use crate::Result;
 
 /// The number of changes in a window. A rename is detected only if both keys are in the same window.
 const WINDOW_SIZE: usize = 100_000;
 
-impl Past {
-    /// Prints the changes like [`Past::diff_changes`], and detects renames.
+impl Snapshots {
+    /// Prints the changes like [`Snapshots::diff_changes`], and detects renames.
     ///
     /// # Errors
     ///

@@ -139,9 +139,9 @@ impl Historian {
         let taken = self.ask(move |store| async move {
             let bucket = store.buckets().find(BUCKET).await?;
             if is_fork {
-                store.past().fork(&bucket, NewBucket::new(&own_name, &bucket.owner)).await
+                store.snapshots().fork(&bucket, NewBucket::new(&own_name, &bucket.owner)).await
             } else {
-                store.past().take(TakeSnapshot::manual(bucket.id, own_name)).await
+                store.snapshots().take(TakeSnapshot::manual(bucket.id, own_name)).await
             }
         });
         let is_taken = matches!(taken.await, Some(Ok(_)));
@@ -217,12 +217,12 @@ impl Historian {
             for key in keys {
                 store.delete_object(&bucket, Deletion::of(&key)).await?;
             }
-            let base = store.past().find(&bucket, FORK_BASE).await?.bucket;
+            let base = store.snapshots().find(&bucket, FORK_BASE).await?.bucket;
             if !is_by_key {
-                return store.past().restore(&bucket, &base, &undo, None).await;
+                return store.snapshots().restore(&bucket, &base, &undo, None).await;
             }
             let all = KeySelection::Page { prefix: String::new(), after: None, limit: 1000 };
-            store.past().carry_out(&mut store.past().plan_restore(&bucket, &base, all).await?).await
+            store.snapshots().carry_out(&mut store.snapshots().plan_restore(&bucket, &base, all).await?).await
         });
         if matches!(restored.await, Some(Ok(()))) {
             self.note(&format!("{name} is restored, key by key: {is_by_key}"));
@@ -241,7 +241,7 @@ impl Historian {
             if bucket.snapshot_of.is_some() {
                 return store.buckets().delete(&bucket).await;
             }
-            for snapshot in store.past().list(&bucket).await?.into_iter().skip(1) {
+            for snapshot in store.snapshots().list(&bucket).await?.into_iter().skip(1) {
                 match store.buckets().delete(&snapshot.bucket).await {
                     Err(Error::NoSuchBucket) => {}
                     deleted => deleted?,

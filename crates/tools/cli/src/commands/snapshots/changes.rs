@@ -5,10 +5,10 @@ use std::path::Path;
 use env::UserFiles;
 use http::Method;
 use s3_client::{number, printable};
-use s3_wire::past::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
+use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
 use serde::Serialize;
 
-use super::{Parameters, Past, ask};
+use super::{Parameters, Snapshots, ask};
 use crate::services::place::{Place, Remote};
 use crate::{Error, Result};
 
@@ -133,7 +133,7 @@ pub(super) fn word(change: &Change) -> &'static str {
     }
 }
 
-impl Past {
+impl Snapshots {
     /// Prints the changes between two states of a bucket, and returns the number of changed keys.
     ///
     /// # Errors

@@ -1,5 +1,5 @@
-//! [`Past`]: the snapshot commands `snapshot`, `restore`, `fork`, `merge`, `changes` and `diff --changes`. They use S3
-//! extensions that only Stonecrop implements.
+//! [`Snapshots`]: the snapshot commands `snapshot`, `restore`, `fork`, `merge`, `changes` and `diff --changes`. They
+//! use S3 extensions that only Stonecrop implements.
 
 mod changes;
 mod deleted;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use env::Env;
 use http::Method;
-use s3_wire::past::SnapshotList;
+use s3_wire::snapshots::SnapshotList;
 use s3_wire::timestamp;
 use serde::de::DeserializeOwned;
 
@@ -32,7 +32,7 @@ use crate::{Error, Result, Shell};
 type Parameters = Vec<(&'static str, String)>;
 
 /// The commands for snapshots and forks.
-pub(crate) struct Past {
+pub(crate) struct Snapshots {
     env: Env,
     services: Arc<Services>,
     output: Arc<Output>,
@@ -40,12 +40,12 @@ pub(crate) struct Past {
 
 impl Shell {
     /// Returns the commands for snapshots and forks.
-    pub(crate) fn past(&self) -> Past {
-        Past { env: self.env.clone(), services: self.services.clone(), output: self.output.clone() }
+    pub(crate) fn snapshots(&self) -> Snapshots {
+        Snapshots { env: self.env.clone(), services: self.services.clone(), output: self.output.clone() }
     }
 }
 
-impl Past {
+impl Snapshots {
     /// Parses a bucket with an optional key. `s3://` may be omitted, because the argument cannot be a local path.
     pub(crate) fn keys_named(&self, text: &str) -> Result<Remote> {
         match Place::parse(&self.services, text)? {
@@ -92,7 +92,7 @@ pub(crate) async fn ask<T: DeserializeOwned>(
 fn decode<T: DeserializeOwned>(bucket: &Remote, answer: s3_client::Result<bytes::Bytes>) -> Result<T> {
     let body = answer.map_err(|error| refused(bucket, error))?;
     serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
-        .map_err(|_| Error::NoPast { place: bucket.shown() })
+        .map_err(|_| Error::NoSnapshots { place: bucket.shown() })
 }
 
 /// Converts the error of an extension request. Some codes have several meanings here, so the server's message is kept.
