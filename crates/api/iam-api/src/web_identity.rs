@@ -38,7 +38,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     call.api.issuers.verify(&provider.url, &token).await?;
     let audience = check_claims(call, &provider.client_ids, &token.claims)?;
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
-    let attributes = vouched(&token.claims)?;
+    let attributes = signed_attributes(&token.claims)?;
     attributes.check()?;
     check_trust(call, &role, &provider, &token.claims, &attributes)?;
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(SECONDS), role.session_seconds_max)?;
@@ -97,7 +97,7 @@ pub(crate) fn check_claims(call: &Call<'_>, client_ids: &[String], claims: &Clai
 }
 
 /// Reads the session tags and the source identity from the token's claims.
-fn vouched(claims: &Claims) -> Result<Attributes> {
+fn signed_attributes(claims: &Claims) -> Result<Attributes> {
     let malformed = || CallError::bad_web_token("The tags in the token are malformed.");
     let given = claims.value(TAGS);
     let transitive = match given.and_then(|given| given.get("transitive_tag_keys")) {

@@ -17,10 +17,10 @@ pub(crate) fn synchronised() -> Option<UnixMillis> {
     // SAFETY: the pointer is to a `timex` of our own, and with `modes` 0 the call only fills it.
     let state = unsafe { libc::adjtimex(&raw mut clock) };
     // The time and its error come from the same call, so the clock cannot have been set in between.
-    let is_vouched = state != -1 && i64::from(clock.maxerror) < ERROR_MICROS_MAX;
+    let is_synchronized = state != -1 && i64::from(clock.maxerror) < ERROR_MICROS_MAX;
     let fraction_per_milli = if clock.status & libc::STA_NANO == 0 { 1000 } else { 1_000_000 };
     let millis = i64::from(clock.time.tv_sec) * 1000 + i64::from(clock.time.tv_usec) / fraction_per_milli;
-    u64::try_from(millis).ok().filter(|_| is_vouched).map(UnixMillis)
+    u64::try_from(millis).ok().filter(|_| is_synchronized).map(UnixMillis)
 }
 
 /// Returns the random id that the kernel generates at each boot.

@@ -75,8 +75,8 @@ impl ServerCertVerifier for ServerVerifier {
 
 /// Reports an untrusted self-signed CA certificate as `UnknownIssuer`. rustls has no error variant for this case.
 fn as_unknown_issuer(error: Error) -> Error {
-    let is_authority = error.to_string().contains("CaUsedAsEndEntity");
-    if is_authority { CertificateError::UnknownIssuer.into() } else { error }
+    let is_ca = error.to_string().contains("CaUsedAsEndEntity");
+    if is_ca { CertificateError::UnknownIssuer.into() } else { error }
 }
 
 fn check_validity(certificate: &[u8], now: UnixMillis) -> Result<(), CertificateError> {

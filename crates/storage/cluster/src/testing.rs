@@ -8,20 +8,20 @@ use placement::{DiskId, DiskSpec, DiskState, NodeId, Profile, RackId, Table};
 use tokio::sync::watch;
 
 use crate::rpc::{Levels, Peers, Server, Tls};
-use crate::security::{Authority, NodeCredentials, NodeKey};
+use crate::security::{CertificateAuthority, NodeCredentials, NodeKey};
 
 pub(crate) const CLUSTER: u128 = 77;
 
 /// A test cluster's certificate authority, which issues node credentials.
 pub(crate) struct Door {
     pub(crate) env: Env,
-    pub(crate) authority: Authority,
+    pub(crate) authority: CertificateAuthority,
 }
 
 impl Door {
     /// Creates a new cluster.
     pub(crate) fn open(env: Env) -> Self {
-        let authority = Authority::create(&env, CLUSTER).unwrap();
+        let authority = CertificateAuthority::create(&env, CLUSTER).unwrap();
         Self { env, authority }
     }
 

@@ -28,7 +28,7 @@ use crate::error::Result;
 use crate::links::{Links, listen};
 use crate::membership::bootstrap::refuse_unreadable;
 use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Levels, Method, Server, Tls, ask_stranger};
-use crate::security::{Authority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
+use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
 
 /// Timeout for a machine's response, and for a DNS lookup.
 const DEADLINE: Duration = Duration::from_secs(3);
@@ -256,7 +256,7 @@ async fn ask(env: &Env, levels: &Levels, secret: &ClusterSecret, address: String
 
 /// Creates temporary TLS credentials for discovery. They identify no node of any cluster.
 fn passing_credentials(env: &Env) -> Result<NodeCredentials> {
-    let (key, authority) = (NodeKey::generate(env), Authority::create(env, 0)?);
+    let (key, authority) = (NodeKey::generate(env), CertificateAuthority::create(env, 0)?);
     let certificate = authority.sign(env, 0, NodeId(0), &key.public_key()?)?;
     let authority = authority.certificate().to_vec();
     Ok(NodeCredentials { cluster_id: 0, node: NodeId(0), key, certificate, authority })

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::documents::{self, Document};
 use crate::error::{Error, Result};
 use crate::membership::discovery::resolve;
-use crate::membership::nodes::{AUTHORITY, AuthorityDocument, NODES, NodeRecord, Nodes, TOKENS, Tokens};
+use crate::membership::nodes::{AUTHORITY, CaDocument, NODES, NodeRecord, Nodes, TOKENS, Tokens};
 use crate::rpc::{Answer, Call, CallError, DoorFault, Handler, HandlerFuture, Levels, Method, Peers, ask_stranger};
-use crate::security::{Authority, ClusterSecret, JoinToken, NodeCredentials, NodeFile, NodeKey, PublicKey};
+use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeFile, NodeKey, PublicKey};
 
 /// Timeout for a member to respond to a join request.
 const DEADLINE: Duration = Duration::from_secs(15);
@@ -160,8 +160,8 @@ impl JoinHandler {
                 "the join token is not valid or has expired: create a new one with `stonecrop admin token`".to_owned(),
             ));
         }
-        let AuthorityDocument(authority) = documents::read(reading.view.as_ref(), AUTHORITY)?;
-        let authority = Authority::decode(&authority)?;
+        let CaDocument(authority) = documents::read(reading.view.as_ref(), AUTHORITY)?;
+        let authority = CertificateAuthority::decode(&authority)?;
         let twin = documents::read::<Nodes>(reading.view.as_ref(), NODES)?.twin(&request);
         let gone = match twin {
             Some(twin) if !self.is_there(twin).await => Some(twin),
@@ -258,11 +258,11 @@ pub(crate) async fn create_token(
     proven: UnixMillis,
 ) -> Result<JoinToken> {
     let reading = consensus.read().await?;
-    let AuthorityDocument(authority) = documents::read(reading.view.as_ref(), AUTHORITY)?;
+    let CaDocument(authority) = documents::read(reading.view.as_ref(), AUTHORITY)?;
     if authority.is_empty() {
         return Err(Error::NotJoinable);
     }
-    let authority = Authority::decode(&authority)?;
+    let authority = CertificateAuthority::decode(&authority)?;
     let token = JoinToken::generate(env, cluster_id, authority.certificate());
     let record = token.record(env, valid_for);
     let remember = |tokens: &mut Tokens| {
@@ -279,15 +279,19 @@ pub(crate) async fn create_token(
 /// # Errors
 ///
 /// [`Error::Meta`], [`Error::Certificate`].
-pub(crate) async fn authority(env: &Env, cluster_id: u128, consensus: &Arc<dyn Consensus>) -> Result<Authority> {
-    let new = Authority::create(env, cluster_id)?.encode();
-    let kept = documents::change(consensus, AUTHORITY, |document: &mut AuthorityDocument| {
+pub(crate) async fn authority(
+    env: &Env,
+    cluster_id: u128,
+    consensus: &Arc<dyn Consensus>,
+) -> Result<CertificateAuthority> {
+    let new = CertificateAuthority::create(env, cluster_id)?.encode();
+    let kept = documents::change(consensus, AUTHORITY, |document: &mut CaDocument| {
         if document.0.is_empty() {
             document.0.clone_from(&new);
         }
         Ok(document.encode())
     });
-    Authority::decode(&kept.await?)
+    CertificateAuthority::decode(&kept.await?)
 }
 
 #[cfg(test)]

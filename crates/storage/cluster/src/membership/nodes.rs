@@ -19,7 +19,7 @@ pub(crate) const NODES: &str = "cluster/nodes";
 /// Name of the document that lists the valid [`Tokens`].
 pub(crate) const TOKENS: &str = "cluster/tokens";
 
-/// Name of the document with the certificate authority ([`AuthorityDocument`]).
+/// Name of the document with the certificate authority ([`CaDocument`]).
 pub(crate) const AUTHORITY: &str = "cluster/authority";
 
 /// Format version of these documents.
@@ -54,9 +54,9 @@ pub(crate) struct Tokens {
     pub(crate) records: Vec<TokenRecord>,
 }
 
-/// The encoded [`Authority`](crate::security::Authority). Empty until it is created.
+/// The encoded [`CertificateAuthority`](crate::security::CertificateAuthority). Empty until it is created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct AuthorityDocument(pub(crate) Vec<u8>);
+pub(crate) struct CaDocument(pub(crate) Vec<u8>);
 
 /// An opaque value that all nodes share, or `None` until it is set. The caller defines its format.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -128,7 +128,7 @@ impl Document for Tokens {
     }
 }
 
-impl Document for AuthorityDocument {
+impl Document for CaDocument {
     const WHAT: &'static str = "certificate authority";
 
     fn encode(&self) -> Vec<u8> {

@@ -6,7 +6,7 @@ use rcgen::{KeyPair, PKCS_ED25519};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName};
 use zeroize::Zeroizing;
 
-use super::authority::PublicKey;
+use super::certificate_authority::PublicKey;
 use crate::error::{Error, Result};
 
 /// The DNS suffix of the names in certificates. It is never resolved.

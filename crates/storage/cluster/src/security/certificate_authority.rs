@@ -18,14 +18,14 @@ use crate::error::{Error, Result};
 pub(crate) const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 
 /// How long the CA certificate is valid.
-const AUTHORITY_LIFETIME: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
+const CA_LIFETIME: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
 /// Clocks of nodes may differ by this much.
 const CLOCK_SKEW: Duration = Duration::from_secs(24 * 3600);
 
 /// Signs the certificates of nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct Authority {
+pub(crate) struct CertificateAuthority {
     key: NodeKey,
     certificate: Vec<u8>,
 }
@@ -54,7 +54,7 @@ struct Stored {
 
 const VERSION: u8 = 1;
 
-impl Authority {
+impl CertificateAuthority {
     /// Creates the certificate authority for a cluster.
     ///
     /// # Errors
@@ -62,7 +62,7 @@ impl Authority {
     /// [`Error::Certificate`].
     pub(crate) fn create(env: &Env, cluster_id: u128) -> Result<Self> {
         let key = NodeKey::generate(env);
-        let params = authority_params(env, cluster_id);
+        let params = ca_params(env, cluster_id);
         let certificate = params.self_signed(&key.pair()?).map_err(certificate_error)?;
         Ok(Self { key, certificate: certificate.der().to_vec() })
     }
@@ -78,7 +78,7 @@ impl Authority {
     ///
     /// [`Error::Certificate`].
     pub(crate) fn sign(&self, env: &Env, cluster_id: u128, node: NodeId, public_key: &PublicKey) -> Result<Vec<u8>> {
-        let issuer = Issuer::new(authority_params(env, cluster_id), self.key.pair()?);
+        let issuer = Issuer::new(ca_params(env, cluster_id), self.key.pair()?);
         let mut params = dated(env, LIFETIME);
         params.distinguished_name = name(format!("stonecrop node {}", node.0));
         let alternative = node_name(cluster_id, node).try_into().map_err(certificate_error)?;
@@ -95,7 +95,7 @@ impl Authority {
         postcard::to_stdvec(&stored).expect("plain values always encode")
     }
 
-    /// The inverse of [`Authority::encode`].
+    /// The inverse of [`CertificateAuthority::encode`].
     ///
     /// # Errors
     ///
@@ -113,8 +113,8 @@ impl Authority {
     }
 }
 
-fn authority_params(env: &Env, cluster_id: u128) -> CertificateParams {
-    let mut params = dated(env, AUTHORITY_LIFETIME);
+fn ca_params(env: &Env, cluster_id: u128) -> CertificateParams {
+    let mut params = dated(env, CA_LIFETIME);
     params.distinguished_name = name(format!("stonecrop cluster {cluster_id:032x}"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn certificates_name_their_node_in_their_cluster_only() {
         let env = Env::real();
-        let authority = Authority::create(&env, 7).unwrap();
+        let authority = CertificateAuthority::create(&env, 7).unwrap();
         let key = NodeKey::generate(&env);
         let certificate = authority.sign(&env, 7, NodeId(12), &key.public_key().unwrap()).unwrap();
         let der = CertificateDer::from(certificate);
@@ -167,17 +167,17 @@ mod tests {
     #[test]
     fn an_authority_is_decoded_as_it_was() {
         let env = Env::real();
-        let authority = Authority::create(&env, 7).unwrap();
+        let authority = CertificateAuthority::create(&env, 7).unwrap();
         let bytes = authority.encode();
-        assert_eq!(Authority::decode(&bytes).unwrap().encode(), bytes);
-        assert!(matches!(Authority::decode(&[9, 0]), Err(Error::UnknownFormat { found: 9, .. })));
-        assert!(matches!(Authority::decode(&bytes[..20]), Err(Error::Damaged { .. })));
-        assert!(matches!(Authority::decode(b""), Err(Error::Damaged { .. })));
+        assert_eq!(CertificateAuthority::decode(&bytes).unwrap().encode(), bytes);
+        assert!(matches!(CertificateAuthority::decode(&[9, 0]), Err(Error::UnknownFormat { found: 9, .. })));
+        assert!(matches!(CertificateAuthority::decode(&bytes[..20]), Err(Error::Damaged { .. })));
+        assert!(matches!(CertificateAuthority::decode(b""), Err(Error::Damaged { .. })));
     }
 
     #[test]
     fn golden_authority() {
-        let authority = Authority { key: NodeKey::from_pkcs8(vec![1; 83]), certificate: vec![2; 300] };
+        let authority = CertificateAuthority { key: NodeKey::from_pkcs8(vec![1; 83]), certificate: vec![2; 300] };
         let mut samples = golden::Samples::new("document-authority");
         samples.add(1, "authority", authority.encode());
         samples.check();
