@@ -139,7 +139,7 @@ async fn customers_keys_are_needed_for_everything_that_tells_of_an_object() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn entity_tags_are_digests_only_where_aws_has_them_so() {
+async fn etags_are_digests_only_where_aws_has_them_so() {
     let node = start().await;
     let body = bytes(3, 1000);
     let plain = put(&node, "key", &body, None).await.etag;
