@@ -195,7 +195,7 @@ impl Service {
     /// # Errors
     ///
     /// [`Error::Sign`] without credentials.
-    pub fn link(
+    pub fn presign(
         &self,
         method: Method,
         bucket: &str,
@@ -204,7 +204,7 @@ impl Service {
         valid: Duration,
     ) -> Result<String> {
         let call = Call::new(method, object_path(bucket, key, version));
-        self.endpoint().link(&call, valid, self.pool.env().clock.now())
+        self.endpoint().presign(&call, valid, self.pool.env().clock.now())
     }
 }
 

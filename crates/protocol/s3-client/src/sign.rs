@@ -114,7 +114,7 @@ impl Endpoint {
     /// # Errors
     ///
     /// [`Error::Sign`] without credentials.
-    pub(crate) fn link(&self, call: &Call, valid: Duration, now: UnixMillis) -> Result<String> {
+    pub(crate) fn presign(&self, call: &Call, valid: Duration, now: UnixMillis) -> Result<String> {
         if self.credentials.is_none() {
             return Err(Error::Sign { reason: "no credentials are configured".to_owned() });
         }
@@ -177,13 +177,14 @@ mod tests {
     fn a_link_names_its_credentials_and_its_end() {
         let endpoint = Endpoint::new("http://127.0.0.1:9000", "us-east-1", "KEY", "SECRET").unwrap();
         let call = Call::new(Method::GET, "/photos/a%20b.jpg");
-        let link = endpoint.link(&call, Duration::from_secs(86_400), UnixMillis(1_369_353_600_000)).unwrap();
-        assert!(link.starts_with("http://127.0.0.1:9000/photos/a%20b.jpg?"), "{link}");
+        let presigned_url =
+            endpoint.presign(&call, Duration::from_secs(86_400), UnixMillis(1_369_353_600_000)).unwrap();
+        assert!(presigned_url.starts_with("http://127.0.0.1:9000/photos/a%20b.jpg?"), "{presigned_url}");
         for part in ["X-Amz-Credential=KEY%2F20130524%2Fus-east-1%2Fs3%2Faws4_request", "X-Amz-Expires=86400"] {
-            assert!(link.contains(part), "{link}");
+            assert!(presigned_url.contains(part), "{presigned_url}");
         }
         let anonymous = Endpoint::anonymous("http://127.0.0.1:9000", "us-east-1").unwrap();
-        assert!(anonymous.link(&call, Duration::from_secs(1), UnixMillis(0)).is_err());
+        assert!(anonymous.presign(&call, Duration::from_secs(1), UnixMillis(0)).is_err());
         assert!(anonymous.signed(&call, Cover::Head, UnixMillis(0)).unwrap().headers().get("authorization").is_none());
     }
 

@@ -373,13 +373,13 @@ mod tests {
     }
 
     #[test]
-    fn links_end() {
-        let link = |expires: &str| {
+    fn presigned_urls_expire() {
+        let is_valid = |expires: &str| {
             let head = head("GET", &format!("/b/k?AWSAccessKeyId=key&Signature=s&Expires={expires}"), &[]);
             let query = Query::parse(head.uri.query().unwrap_or_default()).unwrap();
             let claim = claim(&head, &query).unwrap().unwrap();
             claim.check(&head, &query, NOW).is_ok()
         };
-        assert!(link("1175024203") && !link("1175024202") && !link("soon") && !link("-1"));
+        assert!(is_valid("1175024203") && !is_valid("1175024202") && !is_valid("soon") && !is_valid("-1"));
     }
 }

@@ -40,13 +40,14 @@ pub(crate) async fn create(visit: &Visit) -> Result<Response> {
         None => "The URL stops working earlier if the access key that you logged in with is disabled.",
     };
     let service = Service::new(env, env.blocking(move || endpoint(&url, &region, Some(&keys))).await?);
-    let link = service.link(Method::GET, visit.required("bucket")?, key, version, Duration::from_secs(seconds))?;
+    let presigned_url =
+        service.presign(Method::GET, visit.required("bucket")?, key, version, Duration::from_secs(seconds))?;
     Ok(Page::new(visit, "Presigned URL").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
         p {
             "Anyone with this URL can download " strong { (short(key, 200)) }
             " until " (moment(env.clock.now().0 + 1000 * seconds)) "."
         }
-        (snippet("URL", &link))
+        (snippet("URL", &presigned_url))
         (hint(end))
     }))
 }

@@ -21,7 +21,7 @@ pub(crate) enum Access {
 }
 
 #[derive(Serialize)]
-struct Link<'a> {
+struct PresignedUrl<'a> {
     status: &'static str,
     url: &'a str,
     share: &'a str,
@@ -48,9 +48,15 @@ impl Shell {
                     Method::GET
                 }
             };
-            let link = target.service.link(method, &target.bucket, &target.key, None, valid).map_err(target.error())?;
-            let event = Link { status: "success", url: &target.shown(), share: &link, seconds: valid.as_secs() };
-            self.output.tell(&event, || link.clone())?;
+            let presigned_url =
+                target.service.presign(method, &target.bucket, &target.key, None, valid).map_err(target.error())?;
+            let event = PresignedUrl {
+                status: "success",
+                url: &target.shown(),
+                share: &presigned_url,
+                seconds: valid.as_secs(),
+            };
+            self.output.tell(&event, || presigned_url.clone())?;
         }
         Ok(())
     }
