@@ -98,10 +98,10 @@ async fn measure() {
     let joining = Entry::Join { seeds: vec![address], token };
     let (second, _) = node(&env, &directory.path().join("second"), joining).await;
     let mut topologies = first.subscribe();
-    let complete = topologies.wait_for(|topology| topology.members().len() == 2 * DISKS).await;
+    let complete = topologies.wait_for(|topology| topology.disks().len() == 2 * DISKS).await;
     let topology = complete.expect("the node runs").clone();
-    let own = topology.members().keys().filter_map(|id| topology.disk(*id)).find(|disk| disk.local().is_some());
-    let other = topology.members().keys().filter_map(|id| topology.disk(*id)).find(|disk| disk.local().is_none());
+    let own = topology.disks().keys().filter_map(|id| topology.disk(*id)).find(|disk| disk.local().is_some());
+    let other = topology.disks().keys().filter_map(|id| topology.disk(*id)).find(|disk| disk.local().is_none());
     let (own, other) = (own.expect("a disk of its own"), other.expect("a disk of the other node"));
 
     println!("CPU seconds per GiB; the network's share is what the other node's disk costs more than an own one.\n");

@@ -60,8 +60,8 @@ fn object(LoggedObject { key, version, failure }: &LoggedObject) -> Value {
 
 /// Removes the null fields of `object`.
 pub(crate) fn known(mut object: Value) -> Value {
-    if let Some(members) = object.as_object_mut() {
-        members.retain(|_, member| !member.is_null());
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, field| !field.is_null());
     }
     object
 }

@@ -168,9 +168,9 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn versioning_and_lock(&self, bucket: &str) -> Result<(bool, bool)> {
-        let says = |body: Option<Bytes>, root, member| {
+        let says = |body: Option<Bytes>, root, field| {
             let found = body.and_then(|body| document(&body, root, "the request").ok());
-            found.is_some_and(|found| !text(&found, member).is_empty())
+            found.is_some_and(|found| !text(&found, field).is_empty())
         };
         if !says(self.known_document(bucket, "versioning").await?, "VersioningConfiguration", "Status") {
             return Ok((false, false));

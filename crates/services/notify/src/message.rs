@@ -134,7 +134,7 @@ fn record_of(position: Position, event: &Event, region: &str) -> String {
 fn object_of(position: Position, Event { key, object, is_minio, .. }: &Event) -> Map<String, Value> {
     // Both formats use form URL encoding, but Amazon S3 does not encode slashes.
     let key = if *is_minio { encode(key).to_string() } else { encode_path(key).to_string() };
-    let mut members = vec![
+    let mut fields = vec![
         ("key", json!(key.replace("%20", "+"))),
         ("size", json!(object.size)),
         ("eTag", json!(object.etag.as_ref().map(ToString::to_string))),
@@ -148,9 +148,9 @@ fn object_of(position: Position, Event { key, object, is_minio, .. }: &Event) ->
         let content_type = json!(without_nul(object.content_type.as_deref().unwrap_or("binary/octet-stream")));
         let metadata = object.metadata.iter().map(|(name, value)| (header_name(name), json!(without_nul(value))));
         let metadata = metadata.chain([("content-type".to_owned(), content_type.clone())]).collect();
-        members.extend([("contentType", content_type), ("userMetadata", metadata)]);
+        fields.extend([("contentType", content_type), ("userMetadata", metadata)]);
     }
-    members.into_iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.to_owned(), value)).collect()
+    fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Converts a metadata name such as `camera-model` to its header name, `X-Amz-Meta-Camera-Model`.

@@ -85,7 +85,7 @@ impl Record<'_> {
             OutputFormat::Json { .. } if matches!(value, Value::Missing) => return Ok(()),
             OutputFormat::Json { .. } => {
                 self.batch.push(if self.is_empty { '{' } else { ',' });
-                JsonWriter::new(self.batch).member(name, value)?;
+                JsonWriter::new(self.batch).field(name, value)?;
             }
             OutputFormat::Csv { dialect, always_quotes } => {
                 self.batch.push_str(if self.is_empty { "" } else { &dialect.field_delimiter });

@@ -240,8 +240,8 @@ impl Cluster {
         }
         let decided = self.consensus.close().await;
         let parted = self.links.close().await;
-        for (id, member) in self.publisher.current().members() {
-            let Some(disk) = member.local() else { continue };
+        for (id, cluster_disk) in self.publisher.current().disks() {
+            let Some(disk) = cluster_disk.local() else { continue };
             match answer(&self.env, disk.close()).await {
                 Some(Ok(())) => {}
                 Some(Err(error)) => {

@@ -9,7 +9,7 @@ use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
 
 use crate::disks::Entry;
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::documents;
 use crate::error::Result;
 use crate::health::availability::AvailabilityTracker;
@@ -77,18 +77,18 @@ impl Follower {
         });
         let paused: PausedWork = documents::read(view.as_ref(), PAUSED_WORK)?;
         self.paused.send_if_modified(|known| std::mem::replace(known, paused) != paused);
-        self.publisher.set_remote_members(self.node, self.remote_members(&fleet, down));
+        self.publisher.set_remote_disks(self.node, self.remote_disks(&fleet, down));
         if let Some(document) = query::placement_table(view.as_ref())? {
             self.publisher.set_table(Arc::new(Table::decode(&document.value)?));
         }
         Ok(())
     }
 
-    fn remote_members(&self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> BTreeMap<DiskId, Member> {
+    fn remote_disks(&self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> BTreeMap<DiskId, ClusterDisk> {
         let member = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             let state = fleet.state(node, entry, down);
             let disk = state.is_open().then(|| self.disks.handle(node, id));
-            (id, Member::remote(node, entry.path.clone(), state, disk))
+            (id, ClusterDisk::remote(node, entry.path.clone(), state, disk))
         };
         fleet.disks().filter(|(node, _, _)| *node != self.node).map(member).collect()
     }

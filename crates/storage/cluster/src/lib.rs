@@ -56,8 +56,8 @@ pub use admin::{DiskCommand, DiskOverview, GroupOverview, NodeCommand, NodeOverv
 pub use cluster::{Cluster, SlotSeen};
 pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose};
 pub use disks::NO_PARITY_WARNING;
+pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
-pub use disks::member::Member;
 pub use disks::state::{DesiredState, DiskState, ObservedState};
 pub use error::{Error, Result};
 pub use health::capacity::Capacity;

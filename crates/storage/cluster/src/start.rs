@@ -16,7 +16,7 @@ use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Purpose};
 use crate::controller::Controller;
 use crate::disks::additions::Additions;
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::monitor::{Monitor, SCRUB_PAUSE_MIN};
 use crate::disks::opening::{OpenDisks, close_disks, open_disks, open_metadata};
 use crate::disks::probes::DiskProbes;
@@ -184,7 +184,7 @@ impl Parts {
         refuse(keeper.roster(), &sites)?;
         let mut disks = DiskSet::new(self.env.clone(), self.disk_config.clone(), self.node(), keeper);
 
-        let mut members: BTreeMap<DiskId, Member> = BTreeMap::new();
+        let mut members: BTreeMap<DiskId, ClusterDisk> = BTreeMap::new();
         let steps = reconcile(disks.roster(), &sites);
         let steps = if self.inspects() { without_admissions(steps)? } else { steps };
         if let Some(kept) = Kept::load(consensus.as_ref()).await? {
@@ -193,9 +193,9 @@ impl Parts {
         let mut admitted = Vec::new();
         for step in steps {
             let is_new = matches!(step, Step::Admit { .. });
-            let (id, member) = disks.perform(step, &mut open).await?;
-            admitted.extend(is_new.then(|| member.path.clone()));
-            members.insert(id, member);
+            let (id, cluster_disk) = disks.perform(step, &mut open).await?;
+            admitted.extend(is_new.then(|| cluster_disk.path.clone()));
+            members.insert(id, cluster_disk);
         }
         self.leave_alone(open).await;
         let kept = self.table(consensus.as_ref(), members.len()).await?;
@@ -229,11 +229,12 @@ impl Parts {
             return Ok(cluster);
         }
         disks.note_states(&members).await?;
-        let present = members.values().filter(|member| member.disk().is_some());
-        disks.begin_start(present.map(|member| member.path.clone()).collect()).await?;
+        let present = members.values().filter(|cluster_disk| cluster_disk.disk().is_some());
+        disks.begin_start(present.map(|cluster_disk| cluster_disk.path.clone()).collect()).await?;
         for path in admitted {
             // The node file was written before these directories were formatted.
-            let others = members.values().map(|member| member.path.clone()).filter(|other| *other != path).collect();
+            let others =
+                members.values().map(|cluster_disk| cluster_disk.path.clone()).filter(|other| *other != path).collect();
             copy_node_file(&self.env, others, path).await;
         }
         let monitor = Monitor {

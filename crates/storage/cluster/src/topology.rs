@@ -7,8 +7,8 @@ use disk::Disk;
 use placement::{DiskId, Group, GroupId, NodeId, StripeId, Table, WritableGroups};
 use tokio::sync::watch;
 
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::handle::DiskHandle;
-use crate::disks::member::Member;
 use crate::disks::state::ObservedState;
 
 /// The reason why no group accepts new stripes.
@@ -27,15 +27,15 @@ pub struct Topology {
     writable: WritableGroups,
     /// The disks that at least one slot references.
     holders: BTreeSet<DiskId>,
-    members: BTreeMap<DiskId, Member>,
+    cluster_disks: BTreeMap<DiskId, ClusterDisk>,
 }
 
 impl Topology {
-    fn new(table: Arc<Table>, members: BTreeMap<DiskId, Member>) -> Self {
-        let writable = groups_that_take(&table, &members, takes_shards);
+    fn new(table: Arc<Table>, cluster_disks: BTreeMap<DiskId, ClusterDisk>) -> Self {
+        let writable = groups_that_take(&table, &cluster_disks, takes_shards);
         let mut holders = BTreeSet::new();
         holders.extend(table.groups().flat_map(|(_, group)| &group.slots).flat_map(|slot| slot.read_sources()));
-        Self { table, writable, holders, members }
+        Self { table, writable, holders, cluster_disks }
     }
 
     /// Returns the placement table.
@@ -53,14 +53,15 @@ impl Topology {
         let chosen = self.writable.choose(stripe);
         let row = chosen.and_then(|group| Some((group, self.table.group(group)?)));
         row.ok_or_else(|| {
-            let reachable = groups_that_take(&self.table, &self.members, |member| member.disk().is_some());
+            let reachable =
+                groups_that_take(&self.table, &self.cluster_disks, |cluster_disk| cluster_disk.disk().is_some());
             if reachable.is_empty() { NoGroup::TooFewDisks } else { NoGroup::DisksFull }
         })
     }
 
     /// Returns the handle of `disk`, or `None` if it is absent or unknown.
     pub fn disk(&self, disk: DiskId) -> Option<&DiskHandle> {
-        self.members.get(&disk)?.disk()
+        self.cluster_disks.get(&disk)?.disk()
     }
 
     /// Returns a handle of `disk` whose calls bypass the circuit breaker of its node. The handle is the last resort of
@@ -68,7 +69,7 @@ impl Topology {
     ///
     /// Returns `None` for a disk of this node, and for a disk whose node is reported as down or has failed a call.
     pub fn last_resort(&self, disk: DiskId) -> Option<DiskHandle> {
-        match self.members.get(&disk).filter(|member| member.answers())?.disk()? {
+        match self.cluster_disks.get(&disk).filter(|cluster_disk| cluster_disk.answers())?.disk()? {
             DiskHandle::Local(_) => None,
             DiskHandle::Remote(disk) => disk.without_breaker().map(DiskHandle::Remote),
         }
@@ -76,13 +77,15 @@ impl Topology {
 
     /// Returns the open disks of this node.
     pub fn local_disks(&self) -> impl Iterator<Item = &Arc<Disk>> {
-        self.members.values().filter_map(Member::local)
+        self.cluster_disks.values().filter_map(ClusterDisk::local)
     }
 
     /// Returns the draining disks that have no slot left. They may still hold handoff shards.
     pub fn emptied(&self) -> BTreeSet<DiskId> {
-        let draining =
-            self.members.iter().filter(|(_, member)| member.state().is_draining() && member.disk().is_some());
+        let draining = self
+            .cluster_disks
+            .iter()
+            .filter(|(_, cluster_disk)| cluster_disk.state().is_draining() && cluster_disk.disk().is_some());
         draining.map(|(id, _)| *id).filter(|id| !self.has_slot(*id)).collect()
     }
 
@@ -94,35 +97,36 @@ impl Topology {
 
     /// Returns whether `disk` is open and accepts new shards.
     pub fn is_writable(&self, disk: DiskId) -> bool {
-        self.members.get(&disk).is_some_and(takes_shards)
+        self.cluster_disks.get(&disk).is_some_and(takes_shards)
     }
 
     /// Returns whether `node` is unreachable. This is derived from its disks, so it is false if all of them are absent.
     pub(crate) fn is_down(&self, node: NodeId) -> bool {
-        let is_silent = |member: &Member| matches!(member.state().observed(), ObservedState::Unreachable { .. });
-        self.members.values().any(|member| member.node == node && is_silent(member))
+        let is_silent =
+            |cluster_disk: &ClusterDisk| matches!(cluster_disk.state().observed(), ObservedState::Unreachable { .. });
+        self.cluster_disks.values().any(|cluster_disk| cluster_disk.node == node && is_silent(cluster_disk))
     }
 
     /// Returns all disks of the cluster, including absent ones.
-    pub fn members(&self) -> &BTreeMap<DiskId, Member> {
-        &self.members
+    pub fn disks(&self) -> &BTreeMap<DiskId, ClusterDisk> {
+        &self.cluster_disks
     }
 }
 
-fn takes_shards(member: &Member) -> bool {
-    member.state().takes_shards()
+fn takes_shards(cluster_disk: &ClusterDisk) -> bool {
+    cluster_disk.state().takes_shards()
 }
 
 /// Returns the groups that can receive new stripes. `takes` tests whether a disk accepts new shards.
 fn groups_that_take(
     table: &Table,
-    members: &BTreeMap<DiskId, Member>,
-    takes: impl Fn(&Member) -> bool,
+    cluster_disks: &BTreeMap<DiskId, ClusterDisk>,
+    takes: impl Fn(&ClusterDisk) -> bool,
 ) -> WritableGroups {
     let quorum = table.profile().write_quorum();
-    let takes_shards = |disk| members.get(&disk).is_some_and(&takes);
+    let takes_shards = |disk| cluster_disks.get(&disk).is_some_and(&takes);
     let groups = table.writable_groups(quorum, takes_shards);
-    if groups.is_empty() && quorum <= members.values().filter(|member| takes(member)).count() {
+    if groups.is_empty() && quorum <= cluster_disks.values().filter(|cluster_disk| takes(cluster_disk)).count() {
         return table.writable_groups(usize::from(table.profile().data()), takes_shards);
     }
     groups
@@ -134,8 +138,8 @@ pub(crate) struct Publisher {
 }
 
 impl Publisher {
-    pub(crate) fn new(table: Arc<Table>, members: BTreeMap<DiskId, Member>) -> Self {
-        Self { current: watch::Sender::new(Arc::new(Topology::new(table, members))) }
+    pub(crate) fn new(table: Arc<Table>, cluster_disks: BTreeMap<DiskId, ClusterDisk>) -> Self {
+        Self { current: watch::Sender::new(Arc::new(Topology::new(table, cluster_disks))) }
     }
 
     pub(crate) fn current(&self) -> Arc<Topology> {
@@ -152,35 +156,36 @@ impl Publisher {
         self.current.send_if_modified(|current| {
             let is_newer = current.table.version() < table.version();
             if is_newer {
-                *current = Arc::new(Topology::new(table, current.members.clone()));
+                *current = Arc::new(Topology::new(table, current.cluster_disks.clone()));
             }
             is_newer
         });
     }
 
     /// Replaces the disks of all nodes except `node` with `remote`. Notifies subscribers if anything changed.
-    pub(crate) fn set_remote_members(&self, node: NodeId, remote: BTreeMap<DiskId, Member>) {
+    pub(crate) fn set_remote_disks(&self, node: NodeId, remote: BTreeMap<DiskId, ClusterDisk>) {
         self.current.send_if_modified(|current| {
-            let before = current.members.iter().filter(|(_, member)| member.node != node);
+            let before = current.cluster_disks.iter().filter(|(_, cluster_disk)| cluster_disk.node != node);
             let is_same = before.clone().count() == remote.len()
                 && before.zip(&remote).all(|((old_id, old), (id, new))| old_id == id && old.is_like(new));
             if is_same {
                 return false;
             }
-            let own = current.members.iter().filter(|(_, member)| member.node == node);
-            let mut members: BTreeMap<DiskId, Member> = own.map(|(id, member)| (*id, member.clone())).collect();
-            members.extend(remote);
-            *current = Arc::new(Topology::new(current.table.clone(), members));
+            let own = current.cluster_disks.iter().filter(|(_, cluster_disk)| cluster_disk.node == node);
+            let mut cluster_disks: BTreeMap<DiskId, ClusterDisk> =
+                own.map(|(id, cluster_disk)| (*id, cluster_disk.clone())).collect();
+            cluster_disks.extend(remote);
+            *current = Arc::new(Topology::new(current.table.clone(), cluster_disks));
             true
         });
     }
 
     /// Applies `change` to the members, and notifies subscribers.
-    pub(crate) fn change_members(&self, change: impl FnOnce(&mut BTreeMap<DiskId, Member>)) {
+    pub(crate) fn change_disks(&self, change: impl FnOnce(&mut BTreeMap<DiskId, ClusterDisk>)) {
         self.current.send_modify(|current| {
-            let mut members = current.members.clone();
-            change(&mut members);
-            *current = Arc::new(Topology::new(current.table.clone(), members));
+            let mut cluster_disks = current.cluster_disks.clone();
+            change(&mut cluster_disks);
+            *current = Arc::new(Topology::new(current.table.clone(), cluster_disks));
         });
     }
 }
@@ -194,8 +199,8 @@ mod tests {
     use super::*;
     use crate::disks::state::DiskState;
 
-    fn member(node: NodeId, observed: ObservedState) -> Member {
-        Member::remote(node, PathBuf::new(), DiskState::default().seen(observed), None)
+    fn cluster_disk(node: NodeId, observed: ObservedState) -> ClusterDisk {
+        ClusterDisk::remote(node, PathBuf::new(), DiskState::default().seen(observed), None)
     }
 
     #[test]
@@ -215,8 +220,8 @@ mod tests {
         table.apply(&placement::plan(&table, &specs)).unwrap();
         let found = |failed: &[u64]| {
             let state = |disk| ObservedState::InService { full: failed.contains(&node_of(disk).0) };
-            let members = (0..16).map(|disk| (DiskId(disk), member(node_of(disk), state(disk)))).collect();
-            !groups_that_take(&table, &members, takes_shards).is_empty()
+            let cluster_disks = (0..16).map(|disk| (DiskId(disk), cluster_disk(node_of(disk), state(disk)))).collect();
+            !groups_that_take(&table, &cluster_disks, takes_shards).is_empty()
         };
         assert!(found(&[]));
         for node in 1..=4 {
@@ -229,8 +234,9 @@ mod tests {
     fn a_node_is_down_whatever_was_wrong_with_its_disks_before() {
         let table = Arc::new(Table::vacant(Profile::new(1, 1).unwrap(), 2));
         let is_down = |observed: [ObservedState; 2]| {
-            let members = observed.into_iter().zip(1..).map(|(observed, id)| (DiskId(id), member(NodeId(2), observed)));
-            Topology::new(table.clone(), members.collect()).is_down(NodeId(2))
+            let cluster_disks =
+                observed.into_iter().zip(1..).map(|(observed, id)| (DiskId(id), cluster_disk(NodeId(2), observed)));
+            Topology::new(table.clone(), cluster_disks.collect()).is_down(NodeId(2))
         };
         let [works, silent] = [ObservedState::InService { full: false }, ObservedState::Unreachable { full: false }];
         assert!(is_down([silent, silent]) && is_down([ObservedState::Absent, silent]));

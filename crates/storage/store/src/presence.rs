@@ -106,9 +106,9 @@ impl Shards {
 
     /// Returns whether this node is responsible for the shards that belong on `target`.
     pub(crate) fn cares_for(&self, topology: &Topology, target: Option<DiskId>) -> bool {
-        match target.and_then(|disk| topology.members().get(&disk)) {
-            Some(member) if member.node == self.cluster().node() => true,
-            Some(member) if member.answers() => false,
+        match target.and_then(|disk| topology.disks().get(&disk)) {
+            Some(cluster_disk) if cluster_disk.node == self.cluster().node() => true,
+            Some(cluster_disk) if cluster_disk.answers() => false,
             Some(_) | None => self.cluster().is_leader(),
         }
     }
@@ -121,7 +121,7 @@ fn ask_disks(topology: &Topology, stripe: &Stripe, index: u8, mut ask: impl FnMu
         match topology.disk(disk) {
             Some(handle) => ask(disk, handle),
             // A handoff disk that has since left the cluster or been declared lost cannot have the shard.
-            None if !topology.members().contains_key(&disk) && stripe.is_at(index, disk) => {}
+            None if !topology.disks().contains_key(&disk) && stripe.is_at(index, disk) => {}
             None => all_answer = false,
         }
     }

@@ -296,7 +296,7 @@ impl Shards {
         let (id, _) = topology.choose(stripe).map_err(|reason| match reason {
             NoGroup::DisksFull => Error::DiskFull,
             NoGroup::TooFewDisks => Error::TooFewDisks {
-                taking: topology.members().values().filter(|member| member.state().takes_shards()).count(),
+                taking: topology.disks().values().filter(|cluster_disk| cluster_disk.state().takes_shards()).count(),
                 needed: topology.table().profile().write_quorum(),
             },
         })?;
@@ -396,7 +396,7 @@ impl Shards {
     /// and meant for stripes that would otherwise be lost.
     pub(crate) async fn read_anywhere(&self, stripe: &Stripe, index: u8, size: usize) -> Option<Bytes> {
         let topology = self.cluster.topology();
-        for disk in topology.members().values().filter_map(|member| member.disk()) {
+        for disk in topology.disks().values().filter_map(|cluster_disk| cluster_disk.disk()) {
             if let Ok(payload) = disk.read(&stripe.identity(index), 0..size as u64).await {
                 Moment::FoundElsewhere.note();
                 return Some(payload);

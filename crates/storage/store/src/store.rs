@@ -237,7 +237,7 @@ impl Store {
 
     /// Returns the number of disks in the cluster that are believed to be reachable.
     pub(crate) fn disks_in_service(&self) -> usize {
-        self.cluster().topology().members().values().filter(|member| member.answers()).count()
+        self.cluster().topology().disks().values().filter(|cluster_disk| cluster_disk.answers()).count()
     }
 
     /// Returns this node's open disks.

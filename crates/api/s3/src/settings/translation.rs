@@ -142,9 +142,9 @@ pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> boo
 /// Normalizes a statement for comparison: removes its `Sid`, sorts lists, and unwraps single-element lists.
 fn normalize(json: &mut Json) {
     match json {
-        Json::Object(members) => {
-            members.remove("Sid");
-            members.values_mut().for_each(normalize);
+        Json::Object(fields) => {
+            fields.remove("Sid");
+            fields.values_mut().for_each(normalize);
         }
         Json::Array(values) if values.len() == 1 => *json = values.remove(0),
         Json::Array(values) => values.sort_by_cached_key(Json::to_string),

@@ -10,8 +10,8 @@ const ARN_PREFIX: &str = "arn:aws:s3:::";
 pub(super) fn expand(text: &str, bucket: &str) -> Option<String> {
     let (mut policy, mut is_changed) = (serde_json::from_str::<Json>(text).ok()?, false);
     let mut statements = take_list(policy.get_mut("Statement")?);
-    let members = statements.iter_mut().filter_map(Json::as_object_mut).flatten();
-    for (_, slot) in members.filter(|(name, _)| matches!(name.as_str(), "Resource" | "NotResource")) {
+    let fields = statements.iter_mut().filter_map(Json::as_object_mut).flatten();
+    for (_, slot) in fields.filter(|(name, _)| matches!(name.as_str(), "Resource" | "NotResource")) {
         let mut resources = Vec::new();
         for resource in take_list(slot) {
             let pattern = resource.as_str()?.strip_prefix(ARN_PREFIX)?;

@@ -33,7 +33,7 @@ impl Json {
     /// Returns the fields of an object.
     pub(super) fn as_object(&self) -> Option<&[(String, Json)]> {
         match self {
-            Self::Object(members) => Some(members),
+            Self::Object(fields) => Some(fields),
             _ => None,
         }
     }
@@ -100,14 +100,14 @@ impl<'de> Visitor<'de> for JsonVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Json, A::Error> {
-        let mut members: Vec<(String, Json)> = Vec::new();
+        let mut fields: Vec<(String, Json)> = Vec::new();
         while let Some((name, value)) = map.next_entry::<String, Json>()? {
-            if members.iter().any(|(known, _)| *known == name) {
+            if fields.iter().any(|(known, _)| *known == name) {
                 return Err(de::Error::custom("duplicate field"));
             }
-            members.push((name, value));
+            fields.push((name, value));
         }
-        Ok(Json::Object(members))
+        Ok(Json::Object(fields))
     }
 }
 

@@ -78,7 +78,7 @@ impl Columns {
             scan.session.check_wanted()?;
             match (&path[..], matches!(projection, Projection::All(all) if *all == index)) {
                 ([], true) => Ok(0),
-                ([Step::Member(name)], false) => position(name, &header),
+                ([Step::Field(name)], false) => position(name, &header),
                 _ => Err(Code::InvalidTableAlias.into()),
             }
         };

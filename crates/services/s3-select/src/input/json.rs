@@ -64,9 +64,9 @@ impl Reader<'_> {
         let mut has_matched = false;
         while let Some(key) = self.next_key(&mut container)? {
             let matches = match (step, key) {
-                (Step::Member(name), Key::Name(key)) if name.matches(&key) => !has_matched || name.ambiguous()?,
+                (Step::Field(name), Key::Name(key)) if name.matches(&key) => !has_matched || name.ambiguous()?,
                 (Step::Index(wanted), Key::Index(index)) => *wanted == index,
-                (Step::AllMembers, Key::Name(_)) | (Step::AllItems, Key::Index(_)) => true,
+                (Step::AllFields, Key::Name(_)) | (Step::AllItems, Key::Index(_)) => true,
                 _ => false,
             };
             has_matched |= matches;
@@ -85,17 +85,17 @@ impl Reader<'_> {
             return self.meter.add(self.token.len()).map(|()| scalar);
         };
         self.meter.add(1)?;
-        let (mut members, mut items) = (Vec::new(), Vec::new());
+        let (mut fields, mut items) = (Vec::new(), Vec::new());
         while let Some(key) = self.next_key(&mut container)? {
             match key {
                 Key::Name(name) => {
                     self.meter.add(name.len())?;
-                    members.push((name, self.value()?));
+                    fields.push((name, self.value()?));
                 }
                 Key::Index(_) => items.push(self.value()?),
             }
         }
-        Ok(if container.is_object { Value::Struct(members.into()) } else { Value::List(items.into()) })
+        Ok(if container.is_object { Value::Struct(fields.into()) } else { Value::List(items.into()) })
     }
 
     fn skip_value(&mut self) -> Result<()> {

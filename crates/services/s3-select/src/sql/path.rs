@@ -20,10 +20,10 @@ pub(crate) struct Name {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
-    Member(Name),
+    Field(Name),
     Index(usize),
     /// `.*`
-    AllMembers,
+    AllFields,
     /// `[*]`
     AllItems,
 }
@@ -55,8 +55,8 @@ impl Name {
 pub(crate) fn follow(mut value: &Value, path: &[Step]) -> Result<Value> {
     for step in path {
         let next = match (step, value) {
-            (Step::Member(name), Value::Struct(members)) => {
-                name.find(members.iter().map(|(name, _)| &**name))?.map(|index| &members[index].1)
+            (Step::Field(name), Value::Struct(fields)) => {
+                name.find(fields.iter().map(|(name, _)| &**name))?.map(|index| &fields[index].1)
             }
             (Step::Index(index), Value::List(items)) => items.get(*index),
             _ => None,
@@ -91,7 +91,7 @@ impl Tokens<'_> {
     /// Consumes a path if one follows. Otherwise returns an empty path.
     pub(super) fn path(&mut self) -> Result<Vec<Step>> {
         let Some(first) = self.name()? else { return Ok(Vec::new()) };
-        let mut path = vec![Step::Member(first)];
+        let mut path = vec![Step::Field(first)];
         while self.is_any(&[".", "["]) {
             if DEPTH_MAX < path.len() {
                 return Err(Code::UnsupportedSqlStructure.into());
@@ -108,15 +108,15 @@ impl Tokens<'_> {
 
     fn dotted_step(&mut self) -> Result<Step> {
         match self.any_name() {
-            Some(name) => Ok(Step::Member(name)),
-            None if self.eat("*") => Ok(Step::AllMembers),
+            Some(name) => Ok(Step::Field(name)),
+            None if self.eat("*") => Ok(Step::AllFields),
             None => self.lacks(Code::ParseInvalidPathComponent, "a name"),
         }
     }
 
     fn bracketed_step(&mut self) -> Result<Step> {
         let step = match self.quoted("'") {
-            Some(text) => Step::Member(Name { text, is_exact: true }),
+            Some(text) => Step::Field(Name { text, is_exact: true }),
             None if self.eat("*") => Step::AllItems,
             None => Step::Index(self.count()?),
         };

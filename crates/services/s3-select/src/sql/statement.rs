@@ -47,10 +47,10 @@ impl Statement {
         for path in &mut columns {
             // In CSV a single name is always a column, even if it equals the alias of the row.
             let is_column = matches!(format, InputFormat::Csv(_)) && path.len() == 1;
-            if !is_column && matches!(&path[0], Step::Member(name) if row_names.iter().any(|row| name.matches(row))) {
+            if !is_column && matches!(&path[0], Step::Field(name) if row_names.iter().any(|row| name.matches(row))) {
                 path.remove(0);
             }
-            path.pop_if(|step| matches!(step, Step::AllMembers));
+            path.pop_if(|step| matches!(step, Step::AllFields));
         }
         Ok(Self { projection, source, filter, limit, columns, aggregates })
     }
@@ -58,8 +58,8 @@ impl Statement {
 
 fn projection(parser: &mut Parser<'_>) -> Result<Projection> {
     let mut ahead = parser.tokens;
-    let path = if ahead.eat("*") { vec![Step::AllMembers] } else { ahead.path()? };
-    if let [inner @ .., Step::AllMembers] = &path[..] {
+    let path = if ahead.eat("*") { vec![Step::AllFields] } else { ahead.path()? };
+    if let [inner @ .., Step::AllFields] = &path[..] {
         if ahead.next == "," {
             return Err(Code::ParseAsteriskIsNotAloneInSelectList.into());
         }
@@ -72,7 +72,7 @@ fn projection(parser: &mut Parser<'_>) -> Result<Projection> {
         let item = parser.expression()?;
         let last_step = if let Expression::Column(index) = item { parser.columns[index].last() } else { None };
         let name = match (&parser.tokens.alias()?, last_step) {
-            (Some(name), _) | (None, Some(Step::Member(name))) => name.text.clone(),
+            (Some(name), _) | (None, Some(Step::Field(name))) => name.text.clone(),
             _ => format!("_{}", items.len() + 1),
         };
         items.push((name, item));
@@ -88,7 +88,7 @@ fn projection(parser: &mut Parser<'_>) -> Result<Projection> {
 
 /// Rejects a path that contains wildcards.
 pub(super) fn check_plain(path: &[Step]) -> Result<()> {
-    if path.iter().any(|step| matches!(step, Step::AllItems | Step::AllMembers)) {
+    if path.iter().any(|step| matches!(step, Step::AllItems | Step::AllFields)) {
         return refuse(Code::ParseInvalidPathComponent, "A wildcard is allowed only in FROM, or alone after SELECT.");
     }
     Ok(())
@@ -115,7 +115,7 @@ fn source(tokens: &mut Tokens<'_>, format: &InputFormat) -> Result<Vec<Step>> {
 fn row_names<'a>(source: &'a [Step], alias: Option<&'a Name>) -> Vec<&'a str> {
     match (alias, source.last()) {
         (Some(alias), _) => vec![&alias.text],
-        (None, Some(Step::Member(last))) => vec![&last.text, "_1"],
+        (None, Some(Step::Field(last))) => vec![&last.text, "_1"],
         (None, _) => vec![TABLE, "_1"],
     }
 }

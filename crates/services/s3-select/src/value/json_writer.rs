@@ -15,7 +15,7 @@ impl<'a> JsonWriter<'a> {
         Self { start: text.len(), text }
     }
 
-    pub(crate) fn member(&mut self, name: &str, value: &Value) -> Result<()> {
+    pub(crate) fn field(&mut self, name: &str, value: &Value) -> Result<()> {
         self.string(name);
         self.text.push(':');
         self.value(value)
@@ -29,7 +29,7 @@ impl<'a> JsonWriter<'a> {
             Value::Bool(_) | Value::Number(_) | Value::Numeral(_) => self.text.push_str(&value.to_text()?),
             Value::Text(_) | Value::Timestamp(_) => self.string(&value.to_text()?),
             Value::List(items) => self.sequence(['[', ']'], items, Self::value)?,
-            Value::Struct(members) => self.sequence(['{', '}'], members, |own, (name, item)| own.member(name, item))?,
+            Value::Struct(fields) => self.sequence(['{', '}'], fields, |own, (name, item)| own.field(name, item))?,
         }
         check_record_size(self.text.len() - self.start)
     }

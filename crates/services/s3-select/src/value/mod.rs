@@ -134,10 +134,10 @@ impl Value {
                 left.len() == right.len() && left.iter().zip(right.iter()).all(|(left, right)| left.is_same(right))
             }
             (Self::Struct(left), Self::Struct(right)) if left.len() == right.len() => {
-                let [left, right] = [left, right].map(|members| {
-                    let mut members = Vec::from_iter(members.iter());
-                    members.sort_by_key(|(name, _)| name);
-                    members
+                let [left, right] = [left, right].map(|fields| {
+                    let mut fields = Vec::from_iter(fields.iter());
+                    fields.sort_by_key(|(name, _)| name);
+                    fields
                 });
                 left.iter().zip(right).all(|(left, right)| left.0 == right.0 && left.1.is_same(&right.1))
             }

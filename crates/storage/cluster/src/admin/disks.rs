@@ -124,8 +124,10 @@ impl Cluster {
     async fn refuse_last_prepared(&self, disk: DiskId) -> Result<()> {
         let Some(hook) = self.disk_hook.lock().clone() else { return Ok(()) };
         let topology = self.topology();
-        for (_, member) in topology.members().iter().filter(|(id, member)| **id != disk && member.local().is_some()) {
-            let (hook, path) = (hook.clone(), member.path.clone());
+        for (_, cluster_disk) in
+            topology.disks().iter().filter(|(id, cluster_disk)| **id != disk && cluster_disk.local().is_some())
+        {
+            let (hook, path) = (hook.clone(), cluster_disk.path.clone());
             if answer(&self.env, self.env.blocking(move || hook(&path))).await.is_some_and(|done| done.is_ok()) {
                 return Ok(());
             }

@@ -161,7 +161,7 @@ impl Cluster {
 /// Returns the state of a disk, combining the documents with this node's own observations.
 fn disk_state(fleet: &Fleet, topology: &Topology, node: NodeId, id: DiskId, entry: &Entry) -> DiskState {
     let state = fleet.state(node, entry, &BTreeSet::new());
-    topology.members().get(&id).map_or(state, |member| state.also_seen(member.state().observed()))
+    topology.disks().get(&id).map_or(state, |cluster_disk| state.also_seen(cluster_disk.state().observed()))
 }
 
 /// Describes the largest failure after which all data is still readable.

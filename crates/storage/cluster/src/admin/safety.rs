@@ -45,8 +45,8 @@ impl Cluster {
         }
         let mut safety = Safety { node, safe: true, reasons: Vec::new() };
         let topology = self.topology();
-        let members = topology.members().iter().filter(|(_, member)| member.node.0 == node);
-        let disks: BTreeSet<DiskId> = members.map(|(id, _)| *id).collect();
+        let cluster_disks = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node.0 == node);
+        let disks: BTreeSet<DiskId> = cluster_disks.map(|(id, _)| *id).collect();
         if let Some(shortfall) = self.evidence().without_node(NodeId(node)).shortfall() {
             safety.object(format!("without this node, {shortfall}"));
         }

@@ -85,11 +85,11 @@ impl Monitor {
         let site = answer(&self.env, looked).await.ok_or_else(silent)??;
         let formatted = self.refuse(&Fleet::read(view.as_ref())?, &site)?;
         let replaces = self.disks.roster().at(&site.path).map(|(disk, _)| disk).filter(|disk| Some(*disk) != formatted);
-        let (disk, member) = self.disks.add(site.path.clone(), formatted, replaces).await?;
+        let (disk, cluster_disk) = self.disks.add(site.path.clone(), formatted, replaces).await?;
         if !self.directories.contains(&site.path) {
             self.directories.push(site.path);
         }
-        self.take_in(disk, member).await?;
+        self.take_in(disk, cluster_disk).await?;
         Ok(disk)
     }
 
@@ -98,11 +98,13 @@ impl Monitor {
         let path = site.path.clone();
         let topology = self.publisher.current();
         let node = self.disks.node();
-        for (&disk, member) in topology.members().iter().filter(|(_, member)| member.node == node) {
-            match member.path == path {
-                true if member.local().is_some() => return Err(Error::AlreadyAdded { path, disk }),
+        for (&disk, cluster_disk) in topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node == node) {
+            match cluster_disk.path == path {
+                true if cluster_disk.local().is_some() => return Err(Error::AlreadyAdded { path, disk }),
                 true => {}
-                false if nests(&member.path, &path) => return Err(Error::Nested { path, other: member.path.clone() }),
+                false if nests(&cluster_disk.path, &path) => {
+                    return Err(Error::Nested { path, other: cluster_disk.path.clone() });
+                }
                 false => {}
             }
         }

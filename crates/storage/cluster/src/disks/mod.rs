@@ -5,10 +5,10 @@
 //! The same steps run at startup and in the monitor.
 
 pub(crate) mod additions;
+pub(crate) mod cluster_disk;
 mod flags;
 pub(crate) mod handle;
 mod marker;
-pub(crate) mod member;
 pub(crate) mod monitor;
 mod no_parity;
 mod open;

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, watch};
 
 use crate::config::ClusterConfig;
 use crate::disks::additions::Addition;
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::probes::DiskProbes;
 use crate::disks::state::{DesiredState, ObservedState};
 use crate::disks::{DiskSet, Found, OFFLINE, Roster, Site, Step, look, meta_directory, reconcile};
@@ -97,18 +97,18 @@ impl Monitor {
     pub(crate) async fn look(&mut self) -> Result<()> {
         let view = self.consensus.engine().view();
         self.disks.refresh(view.as_ref())?;
-        for (id, member) in self.publisher.current().members().clone() {
-            let Some(disk) = member.local() else { continue };
+        for (id, cluster_disk) in self.publisher.current().disks().clone() {
+            let Some(disk) = cluster_disk.local() else { continue };
             match self.disks.reason_to_leave(id) {
-                Some(reason) => self.take_out(id, &member, disk, reason.to_owned()).await,
-                None => self.check(id, &member, disk).await,
+                Some(reason) => self.take_out(id, &cluster_disk, disk, reason.to_owned()).await,
+                None => self.check(id, &cluster_disk, disk).await,
             }
         }
         self.forget_removed();
         self.welcome().await?;
         self.note_desired_states(&documents::read(view.as_ref(), NODES)?);
-        let members = self.publisher.current().members().clone();
-        self.disks.note_states(&members).await?;
+        let cluster_disks = self.publisher.current().disks().clone();
+        self.disks.note_states(&cluster_disks).await?;
         self.mirror().await;
         self.scrub_metadata().await;
         self.reread_log().await;
@@ -155,14 +155,14 @@ impl Monitor {
     }
 
     /// Checks an open disk and publishes its state. Takes it out of service if it has failed.
-    async fn check(&mut self, id: DiskId, member: &Member, disk: &Arc<Disk>) {
+    async fn check(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Arc<Disk>) {
         let Some(checked) = answer(&self.env, disk.check()).await else {
-            return self.take_out(id, member, disk, "the disk is not responding".to_owned()).await;
+            return self.take_out(id, cluster_disk, disk, "the disk is not responding".to_owned()).await;
         };
         let doubt = match checked {
             disk::DiskState::InService => None,
             disk::DiskState::Suspect { reason } => Some(reason),
-            disk::DiskState::Failed { reason } => return self.take_out(id, member, disk, reason).await,
+            disk::DiskState::Failed { reason } => return self.take_out(id, cluster_disk, disk, reason).await,
             disk::DiskState::Closed => return,
         };
         // If the disk cannot report its usage, the next check detects the failure.
@@ -177,33 +177,33 @@ impl Monitor {
             None => ObservedState::InService { full },
         };
         let reason = doubt.unwrap_or_default();
-        if member.state().observed() == observed && member.reason() == reason {
+        if cluster_disk.state().observed() == observed && cluster_disk.reason() == reason {
             return;
         }
         match observed {
             ObservedState::Suspect { .. } => tracing::warn!(disk = %id, reason, "disk is suspect"),
-            _ if full && !member.state().is_full() => {
+            _ if full && !cluster_disk.state().is_full() => {
                 tracing::warn!(disk = %id, "disk is full and accepts no new data")
             }
             _ => tracing::info!(disk = %id, "disk is healthy"),
         }
-        self.publisher.change_members(|members| {
-            if let Some(member) = members.get_mut(&id) {
-                member.see(observed, reason);
+        self.publisher.change_disks(|cluster_disks| {
+            if let Some(cluster_disk) = cluster_disks.get_mut(&id) {
+                cluster_disk.see(observed, reason);
             }
         });
     }
 
-    async fn take_out(&mut self, id: DiskId, member: &Member, disk: &Disk, reason: String) {
-        tracing::error!(disk = %id, path = %member.path.display(), reason, "disk is out of service");
+    async fn take_out(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Disk, reason: String) {
+        tracing::error!(disk = %id, path = %cluster_disk.path.display(), reason, "disk is out of service");
         Moment::DiskTakenOut.note();
-        self.pause(&member.path);
-        self.publisher.change_members(|members| {
-            if let Some(member) = members.get_mut(&id) {
-                member.take_out(reason);
+        self.pause(&cluster_disk.path);
+        self.publisher.change_disks(|cluster_disks| {
+            if let Some(cluster_disk) = cluster_disks.get_mut(&id) {
+                cluster_disk.take_out(reason);
             }
         });
-        self.consensus.engine().retire_mirror(&meta_directory(&member.path));
+        self.consensus.engine().retire_mirror(&meta_directory(&cluster_disk.path));
         match answer(&self.env, disk.close()).await {
             Some(Ok(())) => {}
             Some(Err(error)) => tracing::debug!(disk = %id, %error, "failed disk did not close cleanly"),
@@ -214,17 +214,17 @@ impl Monitor {
     /// Publishes the desired states of the local disks.
     fn note_desired_states(&self, nodes: &Nodes) {
         let topology = self.publisher.current();
-        let own = topology.members().iter().filter(|(_, member)| member.node == self.disks.node());
+        let own = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node == self.disks.node());
         let desired = |id| nodes.desired_state(self.disks.node(), self.disks.desired_state(id));
-        let changed = own.filter(|(id, member)| member.state().desired() != desired(**id));
+        let changed = own.filter(|(id, cluster_disk)| cluster_disk.state().desired() != desired(**id));
         let changed: Vec<DiskId> = changed.map(|(id, _)| *id).collect();
         if changed.is_empty() {
             return;
         }
-        self.publisher.change_members(|members| {
+        self.publisher.change_disks(|cluster_disks| {
             for id in &changed {
-                if let Some(member) = members.get_mut(id) {
-                    member.want(desired(*id));
+                if let Some(cluster_disk) = cluster_disks.get_mut(id) {
+                    cluster_disk.want(desired(*id));
                 }
             }
         });
@@ -233,24 +233,28 @@ impl Monitor {
     /// Drops removed disks from the topology. Their copies of the metadata become stale.
     fn forget_removed(&self) {
         let topology = self.publisher.current();
-        let own = topology.members().iter().filter(|(_, member)| member.node == self.disks.node());
+        let own = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node == self.disks.node());
         let removed: Vec<DiskId> =
             own.map(|(id, _)| *id).filter(|id| self.disks.desired_state(*id) == DesiredState::Removed).collect();
         if !removed.is_empty() {
-            self.publisher.change_members(|members| members.retain(|id, _| !removed.contains(id)));
+            self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|id, _| !removed.contains(id)));
         }
     }
 
     /// Reopens disks that have returned, and admits replacements for lost disks.
     async fn welcome(&mut self) -> Result<()> {
-        let members = self.publisher.current().members().clone();
+        let cluster_disks = self.publisher.current().disks().clone();
         let mut sites = Vec::new();
         for path in self.directories.clone() {
-            sites.push(self.site(path, &members).await);
+            sites.push(self.site(path, &cluster_disks).await);
         }
         for step in reconcile(self.disks.roster(), &sites) {
             let path = match &step {
-                Step::Keep { disk, .. } if members.get(disk).is_some_and(|member| member.disk().is_some()) => continue,
+                Step::Keep { disk, .. }
+                    if cluster_disks.get(disk).is_some_and(|cluster_disk| cluster_disk.disk().is_some()) =>
+                {
+                    continue;
+                }
                 Step::Keep { disk, .. } if self.disks.desired_state(*disk).is_offline() => {
                     self.miss(*disk, OFFLINE);
                     continue;
@@ -273,14 +277,14 @@ impl Monitor {
             // reopened.
             let mut open = match &step {
                 Step::Admit { formatted: Some(disk), .. } => {
-                    let local = members.get(disk).and_then(Member::local);
+                    let local = cluster_disks.get(disk).and_then(ClusterDisk::local);
                     local.map(|local| (*disk, local.clone())).into_iter().collect()
                 }
                 _ => BTreeMap::new(),
             };
             match self.disks.perform(step, &mut open).await {
                 // A failure is logged, and a later round tries again.
-                Ok((id, member)) => drop(self.take_in(id, member).await),
+                Ok((id, cluster_disk)) => drop(self.take_in(id, cluster_disk).await),
                 Err(Error::Disk(error)) => {
                     tracing::warn!(path = %path.display(), %error, "cannot put the disk into service");
                     self.pause(&path);
@@ -291,8 +295,9 @@ impl Monitor {
         Ok(())
     }
 
-    async fn site(&mut self, path: PathBuf, members: &BTreeMap<DiskId, Member>) -> Site {
-        let here = members.iter().find(|(_, member)| member.path == path && member.local().is_some());
+    async fn site(&mut self, path: PathBuf, cluster_disks: &BTreeMap<DiskId, ClusterDisk>) -> Site {
+        let here =
+            cluster_disks.iter().find(|(_, cluster_disk)| cluster_disk.path == path && cluster_disk.local().is_some());
         if let Some((id, _)) = here {
             let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: id.0 };
             return Site { path, found: Found::Disk(identity), is_mount_point: false };
@@ -327,45 +332,51 @@ impl Monitor {
         }
     }
 
-    pub(crate) async fn take_in(&mut self, id: DiskId, member: Member) -> Result<()> {
-        let path = member.path.clone();
-        tracing::info!(disk = %id, path = %member.path.display(), "disk is in service");
-        if let Err(error) = self.disks.mark(member.path.clone()).await {
+    pub(crate) async fn take_in(&mut self, id: DiskId, cluster_disk: ClusterDisk) -> Result<()> {
+        let path = cluster_disk.path.clone();
+        tracing::info!(disk = %id, path = %cluster_disk.path.display(), "disk is in service");
+        if let Err(error) = self.disks.mark(cluster_disk.path.clone()).await {
             tracing::warn!(disk = %id, %error, "cannot mark the disk as joined");
         }
         let (node, roster) = (self.disks.node(), self.disks.roster());
-        self.publisher.change_members(|members| {
-            members.insert(id, member.clone());
-            leave_replaced(members, roster, node);
+        self.publisher.change_disks(|cluster_disks| {
+            cluster_disks.insert(id, cluster_disk.clone());
+            leave_replaced(cluster_disks, roster, node);
         });
         let topology = self.publisher.current();
         let others = topology.local_disks().map(|disk| disk.path().to_path_buf());
         let others = others.filter(|other| *other != path).collect();
         copy_node_file(&self.env, others, path).await;
-        self.run_disk_hook(id, &member).await
+        self.run_disk_hook(id, &cluster_disk).await
     }
 
-    async fn run_disk_hook(&mut self, id: DiskId, member: &Member) -> Result<()> {
+    async fn run_disk_hook(&mut self, id: DiskId, cluster_disk: &ClusterDisk) -> Result<()> {
         let hook = self.disk_hook.lock().clone();
-        let (Some(hook), Some(disk), path) = (hook, member.local(), member.path.clone()) else { return Ok(()) };
-        let reason = match self.probes.run(&member.path, move || hook(&path)).await {
+        let (Some(hook), Some(disk), path) = (hook, cluster_disk.local(), cluster_disk.path.clone()) else {
+            return Ok(());
+        };
+        let reason = match self.probes.run(&cluster_disk.path, move || hook(&path)).await {
             Some(Ok(())) => return Ok(()),
             Some(Err(error)) => error.to_string(),
             None => "the disk is not responding".to_owned(),
         };
-        self.take_out(id, member, disk, reason.clone()).await;
-        Err(disk::Error::Failed { path: member.path.clone(), reason }.into())
+        self.take_out(id, cluster_disk, disk, reason.clone()).await;
+        Err(disk::Error::Failed { path: cluster_disk.path.clone(), reason }.into())
     }
 
     fn miss(&mut self, id: DiskId, reason: &str) {
         let topology = self.publisher.current();
-        if topology.members().get(&id).is_some_and(|member| member.disk().is_none() && member.reason() == reason) {
+        if topology
+            .disks()
+            .get(&id)
+            .is_some_and(|cluster_disk| cluster_disk.disk().is_none() && cluster_disk.reason() == reason)
+        {
             return;
         }
         tracing::warn!(disk = %id, reason, "disk is still missing");
-        self.publisher.change_members(|members| {
-            if let Some(member) = members.get_mut(&id) {
-                member.take_out(reason.to_owned());
+        self.publisher.change_disks(|cluster_disks| {
+            if let Some(cluster_disk) = cluster_disks.get_mut(&id) {
+                cluster_disk.take_out(reason.to_owned());
             }
         });
     }
@@ -408,8 +419,8 @@ impl Monitor {
 
 /// Drops the disks of `node` that are no longer in the roster because they were replaced. Using the roster also covers
 /// replacements that were committed after their proposer had timed out.
-fn leave_replaced(members: &mut BTreeMap<DiskId, Member>, roster: &Roster, node: NodeId) {
-    members.retain(|disk, member| member.node != node || roster.disks.contains_key(disk));
+fn leave_replaced(cluster_disks: &mut BTreeMap<DiskId, ClusterDisk>, roster: &Roster, node: NodeId) {
+    cluster_disks.retain(|disk, cluster_disk| cluster_disk.node != node || roster.disks.contains_key(disk));
 }
 
 /// Returns whether the disk should get no new shards. The disk's own `full` flag stays set until its next write, so
@@ -434,11 +445,11 @@ mod tests {
 
     #[test]
     fn disks_that_left_the_roster_are_let_go_of_and_those_of_other_nodes_are_theirs_to_judge() {
-        let absent = |node, disk| (DiskId(disk), Member::absent(NodeId(node), "/disk".into(), "gone".to_owned()));
-        let mut members = BTreeMap::from([absent(1, 1), absent(1, 2), absent(2, 3)]);
+        let absent = |node, disk| (DiskId(disk), ClusterDisk::absent(NodeId(node), "/disk".into(), "gone".to_owned()));
+        let mut cluster_disks = BTreeMap::from([absent(1, 1), absent(1, 2), absent(2, 3)]);
         let mut roster = Roster::default();
         roster.disks.insert(DiskId(2), Entry::default());
-        leave_replaced(&mut members, &roster, NodeId(1));
-        assert_eq!(members.into_keys().collect::<Vec<_>>(), [DiskId(2), DiskId(3)]);
+        leave_replaced(&mut cluster_disks, &roster, NodeId(1));
+        assert_eq!(cluster_disks.into_keys().collect::<Vec<_>>(), [DiskId(2), DiskId(3)]);
     }
 }

@@ -13,7 +13,7 @@ use super::marker;
 use super::open::{admit, open_known, weight};
 use super::reconcile::Step;
 use super::roster::{Entry, Roster, RosterKeeper};
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::{DesiredState, DiskState, ObservedState};
 use crate::error::Result;
 
@@ -62,7 +62,7 @@ impl DiskSet {
         &mut self,
         step: Step,
         open: &mut BTreeMap<DiskId, Arc<Disk>>,
-    ) -> Result<(DiskId, Member)> {
+    ) -> Result<(DiskId, ClusterDisk)> {
         match step {
             Step::Keep { disk, path } => {
                 let handle = match open.remove(&disk) {
@@ -70,7 +70,7 @@ impl DiskSet {
                     None => self.open(path.clone()).await?,
                 };
                 self.moved(disk, path).await?;
-                Ok((disk, Member::open(self.node, handle)))
+                Ok((disk, ClusterDisk::open(self.node, handle)))
             }
             Step::Admit { path, formatted, replaces } => {
                 let handle = match formatted.and_then(|disk| open.remove(&disk)) {
@@ -79,12 +79,12 @@ impl DiskSet {
                 };
                 let disk = DiskId(handle.identity().disk_id);
                 self.joined(disk, &handle, replaces, Origin::Named).await?;
-                Ok((disk, Member::open(self.node, handle)))
+                Ok((disk, ClusterDisk::open(self.node, handle)))
             }
             Step::Miss { disk, reason } => {
                 let path = self.roster().disks.get(&disk).map(|entry| entry.path.clone()).unwrap_or_default();
                 tracing::error!(%disk, path = %path.display(), reason, "disk is missing");
-                Ok((disk, Member::absent(self.node, path, reason)))
+                Ok((disk, ClusterDisk::absent(self.node, path, reason)))
             }
         }
     }
@@ -99,11 +99,11 @@ impl DiskSet {
         path: PathBuf,
         formatted: Option<DiskId>,
         replaces: Option<DiskId>,
-    ) -> Result<(DiskId, Member)> {
+    ) -> Result<(DiskId, ClusterDisk)> {
         let handle = self.admit(path, formatted).await?;
         let disk = DiskId(handle.identity().disk_id);
         self.joined(disk, &handle, replaces, Origin::Added).await?;
-        Ok((disk, Member::open(self.node, handle)))
+        Ok((disk, ClusterDisk::open(self.node, handle)))
     }
 
     /// Returns the reason why an open disk must be taken out of service, if there is one.
@@ -134,13 +134,14 @@ impl DiskSet {
     /// # Errors
     ///
     /// The metadata's errors.
-    pub(crate) async fn note_states(&mut self, members: &BTreeMap<DiskId, Member>) -> Result<()> {
-        let own = members.iter().filter(|(_, member)| member.node == self.node);
-        let observed = |member: &Member| match member.disk() {
-            Some(_) => ObservedState::InService { full: member.state().is_full() },
+    pub(crate) async fn note_states(&mut self, cluster_disks: &BTreeMap<DiskId, ClusterDisk>) -> Result<()> {
+        let own = cluster_disks.iter().filter(|(_, cluster_disk)| cluster_disk.node == self.node);
+        let observed = |cluster_disk: &ClusterDisk| match cluster_disk.disk() {
+            Some(_) => ObservedState::InService { full: cluster_disk.state().is_full() },
             None => ObservedState::Absent,
         };
-        let states: Vec<(DiskId, ObservedState)> = own.map(|(id, member)| (*id, observed(member))).collect();
+        let states: Vec<(DiskId, ObservedState)> =
+            own.map(|(id, cluster_disk)| (*id, observed(cluster_disk))).collect();
         let change = |roster: &mut Roster| {
             for (id, observed) in &states {
                 if let Some(entry) = roster.disks.get_mut(id) {

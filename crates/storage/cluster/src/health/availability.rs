@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use placement::{DiskId, NodeId, RackId};
 use tokio::sync::watch;
 
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::monitor::answer;
 use crate::health::capacity::DiskCapacities;
 use crate::rpc::Peers;
@@ -51,7 +51,7 @@ impl AvailabilityTracker {
 
     /// Records which disks are unavailable.
     pub(crate) fn see_disks(&self, now: Duration, topology: &Topology) {
-        let silent = topology.members().iter().filter(|(_, member)| !member.answers());
+        let silent = topology.disks().iter().filter(|(_, cluster_disk)| !cluster_disk.answers());
         keep_since(&mut self.0.lock().silent, now, silent.map(|(disk, _)| *disk));
     }
 
@@ -62,9 +62,10 @@ impl AvailabilityTracker {
 
     fn is_complete(&self, topology: &Topology) -> bool {
         let availability = self.0.lock();
-        let is_known =
-            |(disk, member): (&DiskId, &Member)| !member.answers() || availability.file_systems.contains_key(disk);
-        topology.members().iter().all(is_known)
+        let is_known = |(disk, cluster_disk): (&DiskId, &ClusterDisk)| {
+            !cluster_disk.answers() || availability.file_systems.contains_key(disk)
+        };
+        topology.disks().iter().all(is_known)
     }
 }
 

@@ -116,7 +116,7 @@ impl Cluster {
     pub async fn shard_capacity(&self) -> Capacity {
         let capacities = self.capacities().await;
         let topology = self.topology();
-        let open = topology.members().iter().filter(|(_, member)| member.state().is_open());
+        let open = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.state().is_open());
         capacities.capacity(&open.map(|(disk, _)| *disk).collect(), topology.table().profile())
     }
 

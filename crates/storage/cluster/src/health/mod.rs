@@ -14,7 +14,7 @@ use env::UnixMillis;
 use meta_engine::MirrorHealth;
 use placement::{DiskId, NodeId, Profile};
 
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::DiskState;
 use crate::raft::RaftConsensus;
 use crate::topology::Topology;
@@ -56,16 +56,16 @@ pub struct Health {
 impl Health {
     /// Returns the health of `node`. It should have `mirror_count` metadata mirrors, or one per disk if that is fewer.
     pub(crate) fn of(node: NodeId, topology: &Topology, consensus: &RaftConsensus, mirror_count: usize) -> Self {
-        let own_disks = topology.members().values().filter(|member| member.node == node).count();
+        let own_disks = topology.disks().values().filter(|cluster_disk| cluster_disk.node == node).count();
         let mirrors_wanted = mirror_count.min(own_disks);
         let table = topology.table();
-        let disk = |(&id, member): (&DiskId, &Member)| DiskHealth {
+        let disk = |(&id, cluster_disk): (&DiskId, &ClusterDisk)| DiskHealth {
             id,
-            node: member.node,
-            path: member.path.clone(),
-            state: member.state(),
+            node: cluster_disk.node,
+            path: cluster_disk.path.clone(),
+            state: cluster_disk.state(),
         };
-        let disks: Vec<DiskHealth> = topology.members().iter().map(disk).collect();
+        let disks: Vec<DiskHealth> = topology.disks().iter().map(disk).collect();
         let slots = || table.groups().flat_map(|(_, row)| &row.slots);
         Self {
             disks,

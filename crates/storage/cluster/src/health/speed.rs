@@ -83,9 +83,11 @@ impl SpeedMeter {
     async fn disk(&self, disk: DiskId) -> Measured<DiskSpeed> {
         let turn = self.turn.clone().try_acquire_owned().map_err(|_| BUSY)?;
         let topology = self.publisher.current();
-        let member = topology.members().get(&disk).filter(|member| member.local().is_some());
-        let member = member.filter(|member| member.state().is_in_service()).ok_or("the disk is not in service")?;
-        let (env, path) = (self.env.clone(), member.path.clone());
+        let cluster_disk = topology.disks().get(&disk).filter(|cluster_disk| cluster_disk.local().is_some());
+        let cluster_disk = cluster_disk
+            .filter(|cluster_disk| cluster_disk.state().is_in_service())
+            .ok_or("the disk is not in service")?;
+        let (env, path) = (self.env.clone(), cluster_disk.path.clone());
         // The permit is held until the work ends, even if the caller gives up. A hung disk thus occupies only one
         // thread.
         let (measured, _turn) = self.env.blocking(move || (measure_disk(&env, &path), turn)).await;

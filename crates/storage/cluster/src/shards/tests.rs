@@ -11,8 +11,8 @@ use placement::{DiskId, Epoch, GroupId, NodeId, Plan, Profile, Slot, Table};
 
 use super::message::{Append, Lookup, Outcome, Read, ShardName};
 use super::*;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::handle::{Destination, DiskHandle, ShardError};
-use crate::disks::member::Member;
 use crate::rpc::{Call, Method, Peers};
 use crate::testing::{CLUSTER, Door, Listening};
 use crate::topology::Publisher;
@@ -49,8 +49,8 @@ impl Pair {
         Disk::format(&env, Path::new("/disk"), identity).unwrap();
         let (disk, _) = Disk::open(&env, Path::new("/disk"), &DiskConfig::new(CLUSTER)).unwrap();
         let disk = Arc::new(disk);
-        let members = [(DISK, Member::open(OWNER, disk.clone()))].into();
-        let publisher = Arc::new(Publisher::new(Arc::new(table()), members));
+        let cluster_disks = [(DISK, ClusterDisk::open(OWNER, disk.clone()))].into();
+        let publisher = Arc::new(Publisher::new(Arc::new(table()), cluster_disks));
 
         let door = Door::open(env.clone());
         let listening = Listening::start(&door, OWNER).await;

@@ -13,7 +13,7 @@ use crate::machines::wait_until;
 use crate::world::{World, config, config_of, create_bucket, disk_at, has_bucket, path, slots};
 
 fn is_absent(topology: &Topology, disk: DiskId) -> bool {
-    topology.members()[&disk].state().observed() == ObservedState::Absent
+    topology.disks()[&disk].state().observed() == ObservedState::Absent
 }
 
 fn is_rebuilding(topology: &Topology) -> bool {
@@ -38,7 +38,7 @@ async fn replacement_may_be_interrupted_anywhere() {
         let world = world.after_power_cut(crash_at);
         let node = world.try_open(&config(3)).await;
         let node = node.unwrap_or_else(|error| panic!("no start after a power cut at call {crash_at}: {error}"));
-        assert_eq!(node.topology().members().len(), 3, "after a power cut at call {crash_at}");
+        assert_eq!(node.topology().disks().len(), 3, "after a power cut at call {crash_at}");
         assert_eq!(slots(&node.topology(), |slot| matches!(slot, Slot::Rebuilding(_))), 256);
         node.close().await.unwrap();
         crash_at += option_env!("STONECROP_TEST_CASES").map_or(13, |_| 1);
@@ -54,16 +54,18 @@ async fn full_disks_take_no_new_stripes_until_space_returns() {
     let node = world.open(3).await;
     let stripe = StripeId { write_id: 7, number: 0 };
     assert!(node.topology().choose(stripe).is_ok());
-    for member in node.topology().members().values() {
+    for cluster_disk in node.topology().disks().values() {
         // With a capacity of zero, the disk stays full even if the metadata frees space.
-        world.files.set_capacity(&member.path, 0);
-        let disk = member.local().unwrap();
+        world.files.set_capacity(&cluster_disk.path, 0);
+        let disk = cluster_disk.local().unwrap();
         let identity = ShardIdentity { write_id: 7, stripe: 0, index: 0 };
         let framed = FramedShard::new(identity, vec![1; 2 << 20].into());
         let error = disk.append(Shard { framed, group: 0, epoch: 1, intent_epoch: 0 }).await.unwrap_err();
         assert!(matches!(error, disk::Error::Full { .. }), "{error:?}");
     }
-    world.wait_for(&node, |topology| topology.members().values().all(|member| member.state().is_full())).await;
+    world
+        .wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.state().is_full()))
+        .await;
     assert_eq!(node.topology().choose(stripe).err(), Some(NoGroup::DisksFull));
     for number in 1..=3 {
         world.files.set_capacity(&path(number), 64 << 20);
@@ -97,7 +99,7 @@ async fn vanished_disk_is_replaced_by_an_empty_directory() {
     let topology = node.topology();
     let new = disk_at(&topology, 3);
     assert_ne!(new, lost);
-    assert!(!topology.members().contains_key(&lost));
+    assert!(!topology.disks().contains_key(&lost));
     assert_eq!(slots(&topology, |slot| *slot == Slot::Rebuilding(new)), 256);
 
     let before_the_loss: Vec<SlotSeen> =
@@ -124,7 +126,9 @@ async fn metadata_survives_the_loss_of_every_pair_of_disks_one_after_the_other()
         world.wait_for(&node, |topology| lost.iter().all(|&disk| is_absent(topology, disk))).await;
         create_bucket(&node, &format!("bucket-{round}")).await.unwrap().unwrap();
         pair.iter().for_each(|&number| world.make_directory(number));
-        world.wait_for(&node, |topology| topology.members().values().all(|member| member.disk().is_some())).await;
+        world
+            .wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.disk().is_some()))
+            .await;
         while !node.health().is_mirrored() {
             world.let_rounds_pass().await;
         }

@@ -172,7 +172,7 @@ async fn unmounted_disk_is_kept_out_and_works_again_once_mounted() {
     assert!(reason.contains("mount the disk"), "{reason}");
     assert!(world.files.list(&path(2)).unwrap().is_empty(), "nothing is written below a mount point");
     world.files.remount(&path(2));
-    world.wait_for(&node, |topology| topology.members().values().all(|member| member.disk().is_some())).await;
+    world.wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.disk().is_some())).await;
     assert!(node.health().is_whole());
     node.close().await.unwrap();
 }
@@ -180,9 +180,9 @@ async fn unmounted_disk_is_kept_out_and_works_again_once_mounted() {
 /// Returns the reason why the disk in directory `number` is absent.
 fn absence(node: &Cluster, number: usize) -> String {
     let topology = node.topology();
-    let member = &topology.members()[&disk_at(&topology, number)];
-    assert_eq!(member.state().observed(), ObservedState::Absent);
-    member.reason().to_owned()
+    let cluster_disk = &topology.disks()[&disk_at(&topology, number)];
+    assert_eq!(cluster_disk.state().observed(), ObservedState::Absent);
+    cluster_disk.reason().to_owned()
 }
 
 /// Copies all files of a disk to another machine, as `cp -a` does.
@@ -248,7 +248,7 @@ async fn old_copy_below_a_mount_point_is_kept_out() {
     let reason = absence(&node, 1);
     assert!(reason.contains("older copy") && has_bucket(&node, "photos").await, "{reason}");
     world.files.remount(&path(1));
-    world.wait_for(&node, |topology| topology.members().values().all(|member| member.disk().is_some())).await;
+    world.wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.disk().is_some())).await;
     node.close().await.unwrap();
 }
 
@@ -300,7 +300,7 @@ async fn missing_directories_leave_the_node_degraded() {
         let node = world.later().open(6).await;
         let topology = node.topology();
         for number in pair {
-            let state = topology.members()[&disk_at(&topology, number)].state();
+            let state = topology.disks()[&disk_at(&topology, number)].state();
             assert_eq!(state.observed(), ObservedState::Absent);
         }
         let health_status = node.health_status();
@@ -309,7 +309,9 @@ async fn missing_directories_leave_the_node_degraded() {
         create_bucket(&node, "more").await.unwrap().unwrap();
 
         pair.iter().for_each(|&number| world.files.reattach(&path(number)));
-        world.wait_for(&node, |topology| topology.members().values().all(|member| member.disk().is_some())).await;
+        world
+            .wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.disk().is_some()))
+            .await;
         assert_eq!(slots(&node.topology(), |slot| !slot.is_stable()), 0);
         assert!(has_bucket(&node, "more").await);
         node.close().await.unwrap();
@@ -323,10 +325,10 @@ async fn disk_that_cannot_be_read_leaves_the_node_degraded() {
     world.files.fail_path(&path(1), env::Failure::Io);
     let node = world.later().open(6).await;
     let topology = node.topology();
-    assert_eq!(topology.members()[&disk_at(&topology, 1)].state().observed(), ObservedState::Absent);
+    assert_eq!(topology.disks()[&disk_at(&topology, 1)].state().observed(), ObservedState::Absent);
     create_bucket(&node, "photos").await.unwrap().unwrap();
     world.files.heal_path(&path(1));
-    world.wait_for(&node, |topology| topology.members().values().all(|member| member.disk().is_some())).await;
+    world.wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.disk().is_some())).await;
     node.close().await.unwrap();
 }
 
@@ -367,7 +369,7 @@ async fn inspection_changes_nothing() {
     let node = world.later().try_open(&inspect((1..=6).collect())).await.unwrap();
     let topology = node.topology();
     assert_eq!(topology.table(), before.table());
-    assert_eq!(topology.members()[&disk_at(&before, 4)].state().observed(), ObservedState::Absent);
+    assert_eq!(topology.disks()[&disk_at(&before, 4)].state().observed(), ObservedState::Absent);
     node.close().await.unwrap();
     assert!(world.files.list(&path(4)).unwrap().is_empty());
     let error = world.later().try_open(&inspect((1..=7).collect())).await.err().unwrap();
@@ -421,7 +423,7 @@ async fn node_with_an_address_takes_empty_directories_as_a_lone_one_does() {
     let node = world.later().try_open(&addressed(7, Entry::Member { seeds: Vec::new() })).await.unwrap();
     let after = node.topology();
     assert_ne!(disk_at(&before, 4), disk_at(&after, 4));
-    assert_eq!(after.members().values().filter(|member| member.disk().is_some()).count(), 7);
+    assert_eq!(after.disks().values().filter(|cluster_disk| cluster_disk.disk().is_some()).count(), 7);
     node.close().await.unwrap();
     let strangers = (1..=7).filter(|number| !world.files.exists(&path(*number).join("node")).unwrap());
     assert_eq!(strangers.collect::<Vec<_>>(), [], "disks that do not know which node they belong to");

@@ -199,7 +199,7 @@ pub(crate) fn config_of(numbers: Vec<usize>) -> ClusterConfig {
 
 /// Returns the ID of the disk in directory `number`.
 pub(crate) fn disk_at(topology: &Topology, number: usize) -> DiskId {
-    let here = topology.members().iter().find(|(_, member)| member.path == path(number));
+    let here = topology.disks().iter().find(|(_, cluster_disk)| cluster_disk.path == path(number));
     *here.unwrap_or_else(|| panic!("no disk at {:?}", path(number))).0
 }
 

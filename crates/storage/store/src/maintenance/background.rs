@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::Member;
+use cluster::ClusterDisk;
 use disk::Disk;
 use env::Task;
 use futures_util::stream::FuturesUnordered;
@@ -125,10 +125,13 @@ async fn repair(maintenance: Maintenance) {
 fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>, BTreeSet<DiskId>) {
     let topology = maintenance.shared.store.cluster().topology();
     let leads = maintenance.shared.store.cluster().is_leader();
-    let counted =
-        |member: &Member| member.node == maintenance.shared.store.cluster().node() || (leads && !member.answers());
-    let members = topology.members().iter().filter(|(_, member)| counted(member));
-    let disks = members.map(|(id, member)| (*id, member.local().map(|disk| Arc::as_ptr(disk).addr()))).collect();
+    let counted = |cluster_disk: &ClusterDisk| {
+        cluster_disk.node == maintenance.shared.store.cluster().node() || (leads && !cluster_disk.answers())
+    };
+    let cluster_disks = topology.disks().iter().filter(|(_, cluster_disk)| counted(cluster_disk));
+    let disks = cluster_disks
+        .map(|(id, cluster_disk)| (*id, cluster_disk.local().map(|disk| Arc::as_ptr(disk).addr())))
+        .collect();
     (disks, topology.emptied())
 }
 

@@ -270,8 +270,9 @@ impl Maintenance {
     pub async fn judge_stop(&self, node: u64) -> cluster::Result<Safety> {
         let mut safety = self.shared.store.cluster().judge_stop(node).await?;
         let topology = self.shared.store.cluster().topology();
-        let members = topology.members().iter().filter(|(_, member)| member.node.0 != node && member.answers());
-        let others: BTreeSet<_> = members.map(|(disk, _)| *disk).collect();
+        let cluster_disks =
+            topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node.0 != node && cluster_disk.answers());
+        let others: BTreeSet<_> = cluster_disks.map(|(disk, _)| *disk).collect();
         let table = topology.table().clone();
         let endangered = move |view: &dyn View| {
             let mut count = 0_u64;

@@ -173,7 +173,8 @@ impl Fsck {
         let topology = self.store.cluster().topology();
         let absent = self.store.cluster().absent_disks(&topology).await.map_err(|error| Error::metadata(&error))?;
         // The check of a stopped node cannot search the disks of other nodes.
-        self.has_all_disks = absent.is_empty() && topology.members().values().all(|member| member.local().is_some());
+        self.has_all_disks =
+            absent.is_empty() && topology.disks().values().all(|cluster_disk| cluster_disk.local().is_some());
         self.check_objects().await?;
         self.check_names().await?;
         self.check_shards().await?;

@@ -234,7 +234,7 @@ impl GarbageCollector {
     async fn delete_writes(&self, writes: &[WriteId]) {
         let writes: Vec<u128> = writes.iter().map(|write_id| write_id.0).collect();
         let topology = self.store.cluster().topology();
-        let disks = topology.members().values().filter_map(|member| member.disk());
+        let disks = topology.disks().values().filter_map(|cluster_disk| cluster_disk.disk());
         let deletions = disks.map(|disk| async {
             if let Err(error) = disk.delete_writes(&writes).await {
                 tracing::debug!(%error, "cannot delete shards");

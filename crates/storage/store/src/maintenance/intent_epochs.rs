@@ -77,7 +77,8 @@ impl IntentEpochs {
                 _ if pin.holder == self.process_id => !self.store.metadata().writes().contains(write_id),
                 node if node == self.store.cluster().node() => true,
                 node => {
-                    self.store.cluster().is_leader() && topology.members().values().all(|member| member.node != node)
+                    self.store.cluster().is_leader()
+                        && topology.disks().values().all(|cluster_disk| cluster_disk.node != node)
                 }
             };
             if is_void {

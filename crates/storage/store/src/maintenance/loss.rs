@@ -93,9 +93,10 @@ async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet<ShardIdent
     let shards: Arc<[ShardIdentity]> =
         stripes.iter().flat_map(|stripe| stripe.indices().map(move |index| stripe.identity(index))).collect();
     let mut lookups = Vec::new();
-    for member in topology.members().values() {
-        let Some(disk) = member.disk().cloned() else { continue };
-        let (name, shards) = (format!("disk {} of node {}", member.path.display(), member.node.0), shards.clone());
+    for cluster_disk in topology.disks().values() {
+        let Some(disk) = cluster_disk.disk().cloned() else { continue };
+        let (name, shards) =
+            (format!("disk {} of node {}", cluster_disk.path.display(), cluster_disk.node.0), shards.clone());
         lookups.push(async move { (name, disk.lookup(&shards).await) }.boxed());
     }
     let (mut found, mut silent) = (BTreeSet::new(), Vec::new());

@@ -48,7 +48,7 @@ impl Maintenance {
         let disks_in_service = self.shared.store.disks_in_service();
         Status {
             disks_in_service,
-            disks_out_of_service: topology.members().len() - disks_in_service,
+            disks_out_of_service: topology.disks().len() - disks_in_service,
             memory_used: self.shared.store.bodies().budget.used(),
             writes: self.shared.store.metadata().writes().count(),
             repaired_shards: self.shared.progress.placed_shards(),

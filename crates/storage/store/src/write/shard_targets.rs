@@ -83,16 +83,17 @@ impl Substitutes {
         let slots = topology.table().group(group).map_or(&[][..], |row: &Group| &row.slots);
         // The old disk of a moving slot does not count as a member of the group for new stripes.
         let in_group: BTreeSet<DiskId> = slots.iter().filter_map(|slot| slot.write_target()).collect();
-        let outside = topology.members().iter().filter(|(disk, _)| !in_group.contains(disk));
+        let outside = topology.disks().iter().filter(|(disk, _)| !in_group.contains(disk));
         // A disk without a slot may be removed before the write is committed.
         let writable = outside.filter(|(disk, _)| topology.is_writable(**disk) && topology.has_slot(**disk));
-        let mut candidates: Vec<(DiskId, NodeId)> = writable.map(|(disk, member)| (*disk, member.node)).collect();
+        let mut candidates: Vec<(DiskId, NodeId)> =
+            writable.map(|(disk, cluster_disk)| (*disk, cluster_disk.node)).collect();
         if !candidates.is_empty() {
             let turn = stripe.hash() % candidates.len() as u64;
             candidates.rotate_left(usize::try_from(turn).expect("the remainder is less than a usize length"));
             // Draining disks come last, because their shards would have to move again.
             candidates.sort_by_key(|(disk, _)| {
-                topology.members().get(disk).is_some_and(|member| member.state().is_draining())
+                topology.disks().get(disk).is_some_and(|cluster_disk| cluster_disk.state().is_draining())
             });
         }
         let mut given = BTreeMap::new();
@@ -121,7 +122,7 @@ impl Substitutes {
 }
 
 fn node_of(topology: &Topology, disk: DiskId) -> Option<NodeId> {
-    Some(topology.members().get(&disk)?.node)
+    Some(topology.disks().get(&disk)?.node)
 }
 
 #[cfg(test)]

@@ -51,7 +51,7 @@ async fn a_shard_that_is_being_deleted_where_it_was_is_not_counted_there_again()
         node.put(&format!("key-{number}"), bytes(number, 100_000)).await.unwrap();
     }
     let topology = node.cluster.topology();
-    let (&drained, member) = topology.members().iter().next().unwrap();
+    let (&drained, member) = topology.disks().iter().next().unwrap();
     let disk = member.local().unwrap().clone();
     let name = drained.to_string();
     node.cluster.command_disk(&name, DiskCommand::Drain).await.unwrap();

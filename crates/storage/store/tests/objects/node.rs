@@ -119,7 +119,7 @@ impl Node {
         let mut topologies = self.cluster.subscribe();
         let settled = topologies.wait_for(|topology| {
             (0..self.disk_count).map(disk_path).all(|path| {
-                let open = topology.members().values().any(|member| member.path == path && member.disk().is_some());
+                let open = topology.disks().values().any(|member| member.path == path && member.disk().is_some());
                 open != expected.contains(&path)
             })
         });
@@ -130,7 +130,7 @@ impl Node {
     pub async fn wait_until_writable(&self) {
         let mut topologies = self.cluster.subscribe();
         let writable =
-            topologies.wait_for(|topology| topology.members().values().all(|member| !member.state().is_full()));
+            topologies.wait_for(|topology| topology.disks().values().all(|member| !member.state().is_full()));
         writable.await.unwrap();
     }
 

@@ -43,7 +43,7 @@ struct History {
 }
 
 fn disk_at(node: &Node, number: usize) -> DiskId {
-    *node.cluster.topology().members().iter().find(|(_, member)| member.path == disk_path(number)).unwrap().0
+    *node.cluster.topology().disks().iter().find(|(_, member)| member.path == disk_path(number)).unwrap().0
 }
 
 fn has_slot(topology: &Topology, wish: impl Fn(&Slot) -> bool) -> bool {

@@ -29,7 +29,7 @@ impl Reply {
     fn table<const N: usize>(list: &str, titles: [&'static str; N], rows: &[[String; N]]) -> Self {
         let mut table = Table::new(titles.map(Column::Left));
         rows.iter().for_each(|row| table.row(row.iter().map(|cell| (plain(cell), Tone::Plain))));
-        let object = |row: &[String; N]| titles.map(member_name).into_iter().zip(row.clone()).collect::<Value>();
+        let object = |row: &[String; N]| titles.map(field_name).into_iter().zip(row.clone()).collect::<Value>();
         let text = if rows.is_empty() { format!("There are no {list}.\n") } else { table.text() };
         Self { json: json!({ list: rows.iter().map(object).collect::<Value>() }), text }
     }
@@ -38,12 +38,12 @@ impl Reply {
         let line = |(title, names): &(&str, Vec<String>)| {
             format!("{title:<16} {}\n", if names.is_empty() { "-".to_owned() } else { plain(&names.join(", ")) })
         };
-        let json = lists.iter().map(|(title, names)| (member_name(title), names.clone())).collect();
+        let json = lists.iter().map(|(title, names)| (field_name(title), names.clone())).collect();
         Self { json, text: lists.iter().map(line).collect() }
     }
 }
 
-fn member_name(title: &str) -> String {
+fn field_name(title: &str) -> String {
     title.to_lowercase().replace(' ', "_")
 }
 

@@ -100,8 +100,8 @@ pub(crate) fn plain_answer(answer: &Value) -> Value {
     match answer {
         Value::String(text) => Value::String(plain(text)),
         Value::Array(list) => list.iter().map(plain_answer).collect(),
-        Value::Object(members) => {
-            Value::Object(members.iter().map(|(name, member)| (name.clone(), plain_answer(member))).collect())
+        Value::Object(fields) => {
+            Value::Object(fields.iter().map(|(name, field)| (name.clone(), plain_answer(field))).collect())
         }
         other => other.clone(),
     }

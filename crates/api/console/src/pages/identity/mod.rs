@@ -87,13 +87,13 @@ impl Holder {
         }
     }
 
-    /// Calls the action `remove` for each `member` that the action `list` returns, until none remain.
-    async fn clear(self, visit: &Visit, [list, member, remove]: [&str; 3]) -> Result<()> {
+    /// Calls the action `remove` for each `field` that the action `list` returns, until none remain.
+    async fn clear(self, visit: &Visit, [list, field, remove]: [&str; 3]) -> Result<()> {
         loop {
             let listed = self.call(visit, list, &[]).await?;
             for entry in listed.all("*/*/member") {
-                let name = if entry.at(member).is_empty() { entry.text() } else { entry.at(member) };
-                self.call(visit, remove, &[(member, name)]).await?;
+                let name = if entry.at(field).is_empty() { entry.text() } else { entry.at(field) };
+                self.call(visit, remove, &[(field, name)]).await?;
             }
             if listed.at("*/IsTruncated") != "true" {
                 return Ok(());

@@ -40,7 +40,7 @@ pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
     let file = Struct::read(&mut &footer[..]).ok_or_else(|| damaged("the footer"))?;
     let _lease = scan.session.memory.lease(file.list(SCHEMA).count().saturating_mul(ELEMENT_SIZE))?;
     let is_needed = |name: &str| {
-        let reads = |path: &Vec<Step>| !matches!(path.first(), Some(Step::Member(first)) if !first.matches(name));
+        let reads = |path: &Vec<Step>| !matches!(path.first(), Some(Step::Field(first)) if !first.matches(name));
         // The schema and the statement's columns may both be long, so check for cancellation.
         !scan.session.host.is_abandoned() && scan.statement.columns.iter().any(reads)
     };

@@ -8,7 +8,7 @@ use placement::{DiskId, FaultTolerance, LiveDisk, LiveVoter, NodeId, RackId, Slo
 
 use super::words::{BEING_REBUILT, NAMED_MAX, count, since};
 use crate::cluster::Cluster;
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::health::availability::Availability;
 use crate::health::status::HealthStatus;
 use crate::topology::Topology;
@@ -66,18 +66,18 @@ impl Evidence {
 
     /// Returns the available disks. A disk whose file system is unknown is assumed to have its own.
     fn live_disks(&self) -> BTreeMap<DiskId, LiveDisk> {
-        let answers = |(id, member): &(&DiskId, &Member)| {
-            member.answers() && !self.is_down(member.node) && !self.without_disks.contains(id)
+        let answers = |(id, cluster_disk): &(&DiskId, &ClusterDisk)| {
+            cluster_disk.answers() && !self.is_down(cluster_disk.node) && !self.without_disks.contains(id)
         };
-        let is_placed = self.topology.members().keys().any(|id| self.topology.has_slot(*id));
+        let is_placed = self.topology.disks().keys().any(|id| self.topology.has_slot(*id));
         let mut devices: BTreeMap<(NodeId, Result<u64, DiskId>), u64> = BTreeMap::new();
-        let live = self.topology.members().iter().filter(answers).map(|(&id, member)| {
+        let live = self.topology.disks().iter().filter(answers).map(|(&id, cluster_disk)| {
             let file_system = self.availability.file_systems.get(&id).copied().ok_or(id);
             let next = devices.len() as u64;
-            let device = *devices.entry((member.node, file_system)).or_insert(next);
+            let device = *devices.entry((cluster_disk.node, file_system)).or_insert(next);
             // Writers skip a disk without a slot. Before the first placement, every disk is about to get slots.
             let is_skipped = is_placed && !self.topology.has_slot(id);
-            let (node, takes_shards) = (member.node, member.state().takes_shards() && !is_skipped);
+            let (node, takes_shards) = (cluster_disk.node, cluster_disk.state().takes_shards() && !is_skipped);
             (id, LiveDisk { node, rack: self.rack(node), device, takes_shards })
         });
         live.collect()
@@ -100,10 +100,10 @@ impl Evidence {
     pub(super) fn missing(&self) -> Vec<String> {
         let mut missing = self.missing_nodes();
         missing.extend(self.missing_disks());
-        let full = self.topology.members().values().filter(|member| member.state().is_full()).count();
+        let full = self.topology.disks().values().filter(|cluster_disk| cluster_disk.state().is_full()).count();
         missing.extend((0 < full).then(|| format!("{} full", are(full, "disk"))));
         let slots = || self.topology.table().groups().flat_map(|(_, group)| &group.slots);
-        let (known, shards) = (self.topology.members().len(), self.topology.table().profile().shards());
+        let (known, shards) = (self.topology.disks().len(), self.topology.table().profile().shards());
         let vacant = slots().filter(|slot| matches!(slot, Slot::Vacant)).count();
         let rebuilt = slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count();
         if known < shards {
@@ -128,17 +128,22 @@ impl Evidence {
 
     /// Describes the unavailable disks, except those of nodes that are down.
     fn missing_disks(&self) -> Vec<String> {
-        let is_missing = |(_, member): &(&DiskId, &Member)| !member.answers() && !self.is_down(member.node);
-        let mut missing: Vec<(&DiskId, &Member)> = self.topology.members().iter().filter(is_missing).collect();
-        missing.sort_unstable_by_key(|(_, member)| (member.node, &member.path));
+        let is_missing =
+            |(_, cluster_disk): &(&DiskId, &ClusterDisk)| !cluster_disk.answers() && !self.is_down(cluster_disk.node);
+        let mut missing: Vec<(&DiskId, &ClusterDisk)> = self.topology.disks().iter().filter(is_missing).collect();
+        missing.sort_unstable_by_key(|(_, cluster_disk)| (cluster_disk.node, &cluster_disk.path));
         if NAMED_MAX < missing.len() {
             return vec![format!("{} absent", are(missing.len(), "disk"))];
         }
-        let phrase = |(id, member): (&DiskId, &Member)| {
-            let place = if self.node_count() < 2 { String::new() } else { format!(" of node {}", member.node.0) };
-            let state = if member.state().is_wanted() { "absent" } else { "offline" };
+        let phrase = |(id, cluster_disk): (&DiskId, &ClusterDisk)| {
+            let place = if self.node_count() < 2 { String::new() } else { format!(" of node {}", cluster_disk.node.0) };
+            let state = if cluster_disk.state().is_wanted() { "absent" } else { "offline" };
             let at = self.availability.silent.get(id).copied().unwrap_or(self.now);
-            format!("disk {}{place} has been {state} {}", member.path.display(), since(self.now.saturating_sub(at)))
+            format!(
+                "disk {}{place} has been {state} {}",
+                cluster_disk.path.display(),
+                since(self.now.saturating_sub(at))
+            )
         };
         missing.into_iter().map(phrase).collect()
     }
@@ -172,7 +177,7 @@ impl Evidence {
 
     /// Returns whether the cluster has fewer disks in total than the write quorum.
     pub(super) fn is_incomplete(&self) -> bool {
-        self.topology.members().len() < self.topology.table().profile().write_quorum()
+        self.topology.disks().len() < self.topology.table().profile().write_quorum()
     }
 
     /// Returns remarks on the configuration that are not faults.

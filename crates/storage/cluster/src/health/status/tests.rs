@@ -8,7 +8,7 @@ use std::time::Duration;
 use placement::{DiskId, NodeId, RackId};
 
 use super::*;
-use crate::disks::member::Member;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::{DiskState, ObservedState};
 use crate::health::availability::Availability;
 use crate::testing::placed_table_on;
@@ -37,7 +37,7 @@ impl Scene {
     }
 
     fn evidence(&self) -> Evidence {
-        let member = |disk: u64| {
+        let cluster_disk = |disk: u64| {
             let state =
                 match (self.absent.contains(&disk), self.down.iter().any(|(node, _)| *node == self.node(disk).0)) {
                     (true, _) => ObservedState::Absent,
@@ -45,7 +45,7 @@ impl Scene {
                     (false, false) => ObservedState::InService { full: false },
                 };
             let path = PathBuf::from(format!("/disk{disk}"));
-            (DiskId(disk.into()), Member::remote(self.node(disk), path, DiskState::default().seen(state), None))
+            (DiskId(disk.into()), ClusterDisk::remote(self.node(disk), path, DiskState::default().seen(state), None))
         };
         let table = placed_table_on(self.profile, self.disks, self.per_node);
         let nodes: BTreeSet<NodeId> = (0..self.disks).map(|disk| self.node(disk)).collect();
@@ -56,9 +56,9 @@ impl Scene {
             silent: self.absent.iter().map(|disk| (DiskId((*disk).into()), long_ago(180))).collect(),
             file_systems: (0..self.disks).map(|disk| (DiskId(disk.into()), disk / self.per_file_system)).collect(),
         };
-        let members: BTreeMap<DiskId, Member> = (0..self.disks).map(member).collect();
+        let cluster_disks: BTreeMap<DiskId, ClusterDisk> = (0..self.disks).map(cluster_disk).collect();
         Evidence {
-            topology: Publisher::new(Arc::new(table), members).current(),
+            topology: Publisher::new(Arc::new(table), cluster_disks).current(),
             availability,
             now: NOW,
             voters: nodes.iter().copied().take(if nodes.len() < 3 { 1 } else { 3 }).collect(),
@@ -78,8 +78,8 @@ impl Scene {
 fn a_disk_without_a_slot_does_not_count_for_writes() {
     let mut evidence = Scene { absent: vec![0, 1], ..Scene::new((4, 2), 7, 7) }.evidence();
     assert!(evidence.tolerance().writes.is_some());
-    let members = evidence.topology.members().clone();
-    evidence.topology = Publisher::new(Arc::new(placed_table_on((4, 2), 6, 7)), members).current();
+    let cluster_disks = evidence.topology.disks().clone();
+    evidence.topology = Publisher::new(Arc::new(placed_table_on((4, 2), 6, 7)), cluster_disks).current();
     assert_eq!(HealthStatus::of(&evidence).state, HealthState::Unwritable);
 }
 

@@ -53,7 +53,7 @@ impl Cluster {
     pub async fn absent_disks(&self, topology: &Topology) -> Result<BTreeMap<DiskId, String>> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         let is_absent = |(_, id, entry): &(NodeId, DiskId, &Entry)| {
-            let answers = topology.members().get(id).is_some_and(|member| member.answers());
+            let answers = topology.disks().get(id).is_some_and(|cluster_disk| cluster_disk.answers());
             !answers && !entry.state.is_removed()
         };
         let describe = |(node, id, entry): (NodeId, DiskId, &Entry)| {

@@ -210,9 +210,9 @@ pub(crate) fn sorted(value: Value) -> Value {
             elements.sort_by_cached_key(Value::to_string);
             elements.into()
         }
-        Value::Object(mut members) => {
-            members.sort_keys();
-            members.into_iter().map(|(name, member)| (name, sorted(member))).collect()
+        Value::Object(mut fields) => {
+            fields.sort_keys();
+            fields.into_iter().map(|(name, field)| (name, sorted(field))).collect()
         }
         value => value,
     }

@@ -1,4 +1,4 @@
-//! [`Member`]: this node's view of one disk of the cluster.
+//! [`ClusterDisk`]: this node's view of one disk of the cluster.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::disks::state::{DesiredState, DiskState, ObservedState};
 
 /// A disk of the cluster.
 #[derive(Clone)]
-pub struct Member {
+pub struct ClusterDisk {
     /// The node that it belongs to.
     pub node: NodeId,
     /// Its storage directory on that node.
@@ -21,7 +21,7 @@ pub struct Member {
     disk: Option<DiskHandle>,
 }
 
-impl Member {
+impl ClusterDisk {
     /// Creates the member for a local disk that was just opened. `node` is this node.
     pub(crate) fn open(node: NodeId, disk: Arc<Disk>) -> Self {
         let path = disk.path().to_path_buf();
