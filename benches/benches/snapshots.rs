@@ -18,7 +18,7 @@ use env::{Env, OpenMode};
 use futures_util::stream::{self, StreamExt};
 use meta::Command;
 use meta::command::{Precondition, PutObject};
-use meta::level::{HIGHEST, LASTING_ADDRESSES, Level};
+use meta::level::{FeatureLevel, HIGHEST, LASTING_ADDRESSES};
 use meta::record::{Body, Etag, IntentEpoch, ObjectRecord, WriteId};
 use rustix::time::{ClockId, clock_gettime};
 use store::bucket::{Bucket, NewBucket};
@@ -46,7 +46,7 @@ struct Node {
 }
 
 impl Node {
-    async fn open(object_count: u64, level: Level) -> Self {
+    async fn open(object_count: u64, level: FeatureLevel) -> Self {
         let (env, directory) = (Env::real(), tempfile::tempdir().unwrap());
         let mut config = ClusterConfig::new(vec![directory.path().join("disk")]);
         config.meta.highest_level = level;
@@ -222,7 +222,7 @@ async fn put() -> Node {
 }
 
 /// Simulates a year. Each hour has 100 scattered changes, a snapshot and a flush. Retention is `hourly:24 daily:30`.
-async fn year(level: Level) -> Node {
+async fn year(level: FeatureLevel) -> Node {
     let node = Node::open(100_000, level).await;
     let (mut hourly, mut daily) = (VecDeque::new(), VecDeque::new());
     let (mut packs_max, written, cpu) = (0, own_figure("io", "wchar:"), cpu_time());

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use meta::level::Level;
+use meta::level::FeatureLevel;
 
 use crate::error::{Error, Result};
 use crate::managed;
@@ -13,7 +13,7 @@ use crate::session::Subject;
 use crate::transaction::Transaction;
 
 /// The feature level required for session tokens of external users.
-const LEVEL: Level = 4;
+const LEVEL: FeatureLevel = 4;
 /// Maximum number of policies per session. The token must fit into an HTTP header.
 const POLICIES_MAX: usize = 20;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use env::UnixMillis;
 use iam::{Credential, Policy, PolicyLimit};
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use serde::{Deserialize, Serialize};
 
 use crate::access_key;
@@ -25,7 +25,7 @@ use crate::tags;
 const POLICY_ARNS_MAX: usize = 10;
 
 /// The feature level required for tokens whose subject is a policy.
-const POLICY_LEVEL: Level = 2;
+const POLICY_LEVEL: FeatureLevel = 2;
 
 /// The plaintext of a session token.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use meta::command::{DocumentState, SetDocument, SetDocuments};
-use meta::level::{self, Level};
+use meta::level::{self, FeatureLevel};
 use meta::{View, query};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -60,7 +60,7 @@ impl<'a> Transaction<'a> {
     }
 
     /// Fails if the cluster's feature level is below `level`, because older releases may still be running.
-    pub(crate) fn require_level(&self, level: Level) -> Result<()> {
+    pub(crate) fn require_level(&self, level: FeatureLevel) -> Result<()> {
         Ok(level::require(self.view, level)?)
     }
 

@@ -5,7 +5,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use meta::level::{FIRST, HIGHEST, Level};
+use meta::level::{FIRST, FeatureLevel, HIGHEST};
 
 use crate::dice::Dice;
 
@@ -13,7 +13,7 @@ use crate::dice::Dice;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Release {
     /// The highest feature level that it supports.
-    pub(super) highest: Level,
+    pub(super) highest: FeatureLevel,
     /// Whether this is the older release, reinstalled while the upgrade was being finished. The operator may have to
     /// replace it again.
     is_late: bool,
@@ -28,7 +28,7 @@ impl Release {
 pub(super) struct Upgrading {
     dice: Dice,
     /// The highest feature level of the initial release.
-    first: Level,
+    first: FeatureLevel,
     /// Whether the operator has requested to finish the upgrade.
     is_finishing: AtomicBool,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use golden::Samples;
-use meta::level::{self, Level};
+use meta::level::{self, FeatureLevel};
 use placement::DiskId;
 
 use crate::admin::DiskCommand;
@@ -71,7 +71,7 @@ fn golden_documents() {
 }
 
 /// Returns the feature level of the first release that supported `method`.
-fn release_of(method: Method) -> Level {
+fn release_of(method: Method) -> FeatureLevel {
     match method {
         Method::Addresses | Method::ReadClock => 2,
         Method::Introduce | Method::Measure => 3,

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use env::{Env, Listener, Task};
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::watch;
@@ -12,13 +12,13 @@ use tokio::sync::watch;
 use crate::error::{Error, Result};
 use crate::membership::addresses::{Directory, announce};
 use crate::membership::discovery::Introduction;
-use crate::rpc::{Levels, Method, Peers, Server, Tls};
+use crate::rpc::{FeatureLevels, Method, Peers, Server, Tls};
 use crate::security::{ClusterSecret, NodeCredentials};
 
 /// The RPC client, and the RPC server once the node has a certificate.
 pub(crate) struct Links {
     env: Env,
-    pub(crate) levels: Arc<Levels>,
+    pub(crate) levels: Arc<FeatureLevels>,
     /// The configured addresses at which other nodes may be found.
     seeds: Vec<String>,
     secret: Option<ClusterSecret>,
@@ -61,8 +61,8 @@ pub(crate) async fn listen(env: &Env, address: &str) -> Result<Box<dyn Listener>
 impl Links {
     /// Creates unconnected links for a release that supports feature level `highest`. `seeds` are addresses of other
     /// nodes. Machines that know `secret` may join.
-    pub(crate) fn new(env: &Env, highest: Level, seeds: Vec<String>, secret: Option<ClusterSecret>) -> Self {
-        let levels = Arc::new(Levels::new(highest));
+    pub(crate) fn new(env: &Env, highest: FeatureLevel, seeds: Vec<String>, secret: Option<ClusterSecret>) -> Self {
+        let levels = Arc::new(FeatureLevels::new(highest));
         let peers = Arc::new(Peers::new(env.clone(), levels.clone()));
         let stopping = watch::Sender::new(false);
         let (bound, open) = Default::default();

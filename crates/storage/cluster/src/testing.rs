@@ -7,7 +7,7 @@ use meta::level;
 use placement::{DiskId, DiskSpec, DiskState, NodeId, Profile, RackId, Table};
 use tokio::sync::watch;
 
-use crate::rpc::{Levels, Peers, Server, Tls};
+use crate::rpc::{FeatureLevels, Peers, Server, Tls};
 use crate::security::{CertificateAuthority, NodeCredentials, NodeKey};
 
 pub(crate) const CLUSTER: u128 = 77;
@@ -43,11 +43,16 @@ impl Door {
 
     /// Returns the RPC client of `node`, with `addresses` as its peers.
     pub(crate) fn peers(&self, node: NodeId, addresses: &[(NodeId, &str)]) -> Arc<Peers> {
-        self.peers_with(node, addresses, Arc::new(Levels::new(level::HIGHEST)))
+        self.peers_with(node, addresses, Arc::new(FeatureLevels::new(level::HIGHEST)))
     }
 
     /// As [`Door::peers`], with the given feature levels.
-    pub(crate) fn peers_with(&self, node: NodeId, addresses: &[(NodeId, &str)], levels: Arc<Levels>) -> Arc<Peers> {
+    pub(crate) fn peers_with(
+        &self,
+        node: NodeId,
+        addresses: &[(NodeId, &str)],
+        levels: Arc<FeatureLevels>,
+    ) -> Arc<Peers> {
         let peers = Peers::new(self.env.clone(), levels);
         peers.use_tls(self.tls(node));
         peers.set_addresses(addresses.iter().map(|(node, address)| (*node, (*address).to_owned())).collect());
@@ -66,11 +71,11 @@ pub(crate) struct Listening {
 impl Listening {
     /// Starts a server for `node`. The test registers the handlers.
     pub(crate) async fn start(door: &Door, node: NodeId) -> Self {
-        Self::start_with(door, node, Arc::new(Levels::new(level::HIGHEST))).await
+        Self::start_with(door, node, Arc::new(FeatureLevels::new(level::HIGHEST))).await
     }
 
     /// Starts a server for `node` with the given feature levels.
-    pub(crate) async fn start_with(door: &Door, node: NodeId, levels: Arc<Levels>) -> Self {
+    pub(crate) async fn start_with(door: &Door, node: NodeId, levels: Arc<FeatureLevels>) -> Self {
         let listener = door.env.net.listen("127.0.0.1:0".to_owned()).await.unwrap();
         let address = listener.local_address().unwrap().to_string();
         let server = Server::new(door.env.clone(), levels, door.tls(node));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use env::{Bug, Env, Moment};
 use futures_util::future::join_all;
 use meta::command::RaiseLevel;
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use meta::{Command, Consensus};
 use placement::NodeId;
 use serde::Serialize;
@@ -35,9 +35,9 @@ const PATIENCE: Duration = Duration::from_secs(3 * 24 * 3600);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Upgrade {
     /// The cluster's current feature level.
-    pub level: Level,
+    pub level: FeatureLevel,
     /// The highest feature level that the responding node supports.
-    pub highest: Level,
+    pub highest: FeatureLevel,
     /// All members, ordered by ID.
     pub nodes: Vec<NodeReach>,
 }
@@ -48,12 +48,12 @@ pub struct NodeReach {
     /// The node.
     pub node: u64,
     /// Its highest supported feature level, or `None` if it does not respond.
-    pub highest: Option<Level>,
+    pub highest: Option<FeatureLevel>,
 }
 
 impl Upgrade {
     /// Returns the highest feature level that all responding members support.
-    fn common(&self) -> Level {
+    fn common(&self) -> FeatureLevel {
         self.nodes.iter().filter_map(|node| node.highest).min().unwrap_or(self.highest)
     }
 
@@ -77,12 +77,12 @@ impl Upgrade {
 #[derive(Default)]
 struct GracePeriod {
     /// The start of the period on the monotonic clock, and the highest level that all responses since then supported.
-    held: Option<(Duration, Level)>,
+    held: Option<(Duration, FeatureLevel)>,
 }
 
 impl GracePeriod {
     /// Records the members' responses at `now`. Returns the feature level to propose, if the grace period is over.
-    fn note(&mut self, now: Duration, upgrade: &Upgrade) -> Option<Level> {
+    fn note(&mut self, now: Duration, upgrade: &Upgrade) -> Option<FeatureLevel> {
         let common = upgrade.common();
         if common <= upgrade.level {
             self.held = None;
@@ -149,7 +149,7 @@ impl Upgrader {
         Ok(Upgrade { level: view.level(), highest: own, nodes: join_all(nodes.ids().map(reach)).await })
     }
 
-    async fn raise(&self, to: Level) -> Result<()> {
+    async fn raise(&self, to: FeatureLevel) -> Result<()> {
         let raised = self.consensus.propose(Command::RaiseLevel(RaiseLevel { to })).await?;
         raised.map_err(|refusal| Error::Refused { what: "feature level", refusal })?;
         Moment::LevelRaised.note();
@@ -215,7 +215,7 @@ impl Cluster {
 mod tests {
     use super::*;
 
-    fn upgrade(level: Level, nodes: &[Option<Level>]) -> Upgrade {
+    fn upgrade(level: FeatureLevel, nodes: &[Option<FeatureLevel>]) -> Upgrade {
         let nodes = (1..).zip(nodes).map(|(node, highest)| NodeReach { node, highest: *highest }).collect();
         Upgrade { level, highest: 3, nodes }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use meta::level::{self, Level, refuse_unreached};
+use meta::level::{self, FeatureLevel, refuse_unreached};
 use prolly::{FrameRef, Location, PackId, RootRef};
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub(crate) type PackList = BTreeMap<PackId, ListedPack>;
 pub(crate) struct RootRecord {
     pub(crate) number: u64,
     /// The feature level of the state, which is also the file's format version.
-    pub(crate) level: Level,
+    pub(crate) level: FeatureLevel,
     pub(crate) forest: RootRef,
     pub(crate) state_hash: [u8; 32],
     pub(crate) effects_hash: [u8; 32],
@@ -108,7 +108,7 @@ impl RootRecord {
     }
 
     /// Decodes a root record, rejecting feature levels above `highest`. Returns `None` if it is torn or damaged.
-    fn decode(bytes: &[u8], lineage_id: u128, highest: Level, path: &Path) -> Result<Option<Self>> {
+    fn decode(bytes: &[u8], lineage_id: u128, highest: FeatureLevel, path: &Path) -> Result<Option<Self>> {
         let Some((header, rest)) = bytes.split_first_chunk::<HEADER_SIZE>() else { return Ok(None) };
         let length = u32::from_le_bytes(std::array::from_fn(|i| header[12 + i]));
         let Some((body, hash)) = usize::try_from(length).ok().and_then(|length| rest.split_at_checked(length)) else {
@@ -119,7 +119,7 @@ impl RootRecord {
             return Ok(None);
         }
         let unsupported = || Error::Unsupported { what: "root record", path: path.to_path_buf() };
-        let level = Level::from_le_bytes([header[8], header[9]]);
+        let level = FeatureLevel::from_le_bytes([header[8], header[9]]);
         if level < level::FIRST {
             return Err(unsupported());
         }
@@ -155,7 +155,7 @@ impl RootRecord {
 /// # Errors
 ///
 /// [`meta::Error::Unreached`], [`Error::Unsupported`], [`Error::ForeignMirror`], [`Error::Io`].
-pub(crate) fn read_records(mirror: &Mirror, lineage_id: u128, highest: Level) -> Result<Vec<RootRecord>> {
+pub(crate) fn read_records(mirror: &Mirror, lineage_id: u128, highest: FeatureLevel) -> Result<Vec<RootRecord>> {
     let mut records = Vec::new();
     for slot in 0..2 {
         let path = path(mirror, slot);

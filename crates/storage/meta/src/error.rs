@@ -1,6 +1,6 @@
 //! The errors of metadata operations.
 
-use crate::level::Level;
+use crate::level::FeatureLevel;
 use crate::view::TreeId;
 
 /// Result with the metadata's [`Error`].
@@ -50,9 +50,9 @@ pub enum Error {
     )]
     Unreached {
         /// The feature level of the data.
-        level: Level,
+        level: FeatureLevel,
         /// The highest feature level that this release supports.
-        highest: Level,
+        highest: FeatureLevel,
     },
     /// The operation needs a feature level that the cluster does not have yet. Nothing was changed.
     #[error("finish the upgrade first: `stonecrop admin upgrade finish`")]

@@ -33,42 +33,42 @@ use crate::record::StateRecord;
 use crate::view::{TreeId, View, decode};
 
 /// A feature level.
-pub type Level = u16;
+pub type FeatureLevel = u16;
 
 /// The feature level of data that records none, and of release 0.1, which predates levels.
-pub const FIRST: Level = 1;
+pub const FIRST: FeatureLevel = 1;
 
 /// The highest feature level that this release supports.
-pub const HIGHEST: Level = 6;
+pub const HIGHEST: FeatureLevel = 6;
 
 /// From this level on, a manifest belongs to its write and is stored in the write index. Any number of records may
 /// reference it, in trees that are copies of each other. The manifest inside such a record shows the state at commit
 /// time and is not updated.
-pub const OWN_MANIFESTS: Level = 3;
+pub const OWN_MANIFESTS: FeatureLevel = 3;
 
 /// From this level on, pages may keep their addresses when their pack is compacted.
-pub const LASTING_ADDRESSES: Level = 4;
+pub const LASTING_ADDRESSES: FeatureLevel = 4;
 
 /// From this level on, snapshots outlive their bucket, and a bucket can opt out of the default schedule.
-pub const LASTING_SNAPSHOTS: Level = 4;
+pub const LASTING_SNAPSHOTS: FeatureLevel = 4;
 
 /// From this level on, a part of an upload may reference the write of an object.
-pub const SHARED_PARTS: Level = 4;
+pub const SHARED_PARTS: FeatureLevel = 4;
 
 /// From this level on there are replicas of versions, and shadows.
-pub const REPLICAS: Level = 4;
+pub const REPLICAS: FeatureLevel = 4;
 
 /// From this level on there are notifications and change feeds.
-pub const EVENTS: Level = 5;
+pub const EVENTS: FeatureLevel = 5;
 
 /// From this level on, buckets can have inventory configurations.
-pub const INVENTORIES: Level = 5;
+pub const INVENTORIES: FeatureLevel = 5;
 
 /// From this level on there are sites, and buckets that are bound to a source.
-pub const SITES: Level = 5;
+pub const SITES: FeatureLevel = 5;
 
 /// From this level on there are paired buckets.
-pub const PAIRS: Level = 6;
+pub const PAIRS: FeatureLevel = 6;
 
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
@@ -78,7 +78,7 @@ pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 /// # Errors
 ///
 /// [`Error::Record`].
-pub fn recorded(record: Option<&Bytes>) -> Result<Level> {
+pub fn recorded(record: Option<&Bytes>) -> Result<FeatureLevel> {
     let Some(record) = record else { return Ok(FIRST) };
     let state: StateRecord = decode(PLACE.0, PLACE.1, record)?;
     Ok(state.level)
@@ -89,7 +89,7 @@ pub fn recorded(record: Option<&Bytes>) -> Result<Level> {
 /// # Errors
 ///
 /// [`Error::UpgradeUnfinished`].
-pub fn require(view: &dyn View, level: Level) -> Result<()> {
+pub fn require(view: &dyn View, level: FeatureLevel) -> Result<()> {
     if level <= view.level() { Ok(()) } else { Err(Error::UpgradeUnfinished) }
 }
 
@@ -98,6 +98,6 @@ pub fn require(view: &dyn View, level: Level) -> Result<()> {
 /// # Errors
 ///
 /// [`Error::Unreached`].
-pub fn refuse_unreached(level: Level, highest: Level) -> Result<()> {
+pub fn refuse_unreached(level: FeatureLevel, highest: FeatureLevel) -> Result<()> {
     if level <= highest { Ok(()) } else { Err(Error::Unreached { level, highest }) }
 }

@@ -11,7 +11,7 @@ use placement::{Epoch, GroupId};
 use crate::apply::apply;
 use crate::command::{Command, LogStamp, SetTable};
 use crate::error::Result;
-use crate::level::{self, Level};
+use crate::level::{self, FeatureLevel};
 use crate::outcome::Outcome;
 use crate::record::GroupFence;
 use crate::summary::{Summary, summarize};
@@ -101,7 +101,7 @@ impl View for MemoryView {
         Ok(summaries.fold(Summary::EMPTY, |sum, summary| sum.plus(&summary)))
     }
 
-    fn level(&self) -> Level {
+    fn level(&self) -> FeatureLevel {
         let (tree, key) = level::PLACE;
         let state = self.get(tree, key).expect("memory can be read");
         level::recorded(state.as_ref()).expect("the state record can be read")
@@ -158,7 +158,7 @@ impl View for CountingView {
         self.view.summary(tree, range)
     }
 
-    fn level(&self) -> Level {
+    fn level(&self) -> FeatureLevel {
         self.view.level()
     }
 }

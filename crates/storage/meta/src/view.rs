@@ -7,7 +7,7 @@ pub use prolly::diff::Change as Difference;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
-use crate::level::{self, Level};
+use crate::level::{self, FeatureLevel};
 use crate::record::Record;
 use crate::summary::Summary;
 
@@ -123,7 +123,7 @@ pub trait View: Send + Sync {
     }
 
     /// Returns the feature level: see [`level`](crate::level). Never blocks.
-    fn level(&self) -> Level;
+    fn level(&self) -> FeatureLevel;
 }
 
 /// The results of [`View::diff`], in key order. Items after an error are meaningless.
@@ -150,7 +150,7 @@ impl View for InMemory<'_> {
         Err(Error::NotInMemory)
     }
 
-    fn level(&self) -> Level {
+    fn level(&self) -> FeatureLevel {
         self.0.level()
     }
 }
@@ -215,7 +215,7 @@ impl Edit {
     /// # Errors
     ///
     /// [`crate::Error::Record`].
-    pub fn level(&self) -> Result<Option<Level>> {
+    pub fn level(&self) -> Result<Option<FeatureLevel>> {
         match self {
             Self::Put { tree, key, value } if (*tree, &key[..]) == level::PLACE => {
                 level::recorded(Some(value)).map(Some)

@@ -196,7 +196,7 @@ impl Store {
     /// # Errors
     ///
     /// `UpgradeUnfinished`.
-    pub fn require_level(&self, level: level::Level) -> Result<()> {
+    pub fn require_level(&self, level: level::FeatureLevel) -> Result<()> {
         Ok(level::require(self.cluster().consensus().newest().view.as_ref(), level)?)
     }
 

@@ -27,7 +27,7 @@ use crate::disks::{Found, Site};
 use crate::error::Result;
 use crate::links::{Links, listen};
 use crate::membership::bootstrap::refuse_unreadable;
-use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Levels, Method, Server, Tls, ask_stranger};
+use crate::rpc::{Answer, Call, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Server, Tls, ask_stranger};
 use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
 
 /// Timeout for a machine's response, and for a DNS lookup.
@@ -176,7 +176,7 @@ pub(crate) async fn find_entry(env: &Env, config: &mut ClusterConfig, links: &Li
     Ok(())
 }
 
-async fn discover(env: &Env, levels: &Arc<Levels>, address: &str, discovery: &Discovery) -> Result<Entry> {
+async fn discover(env: &Env, levels: &Arc<FeatureLevels>, address: &str, discovery: &Discovery) -> Result<Entry> {
     let own = env.random_u128();
     let credentials = passing_credentials(env)?;
     let introduction = Arc::new(Introduction {
@@ -197,7 +197,13 @@ async fn discover(env: &Env, levels: &Arc<Levels>, address: &str, discovery: &Di
 }
 
 /// Runs discovery rounds until the machine can create or join a cluster.
-async fn agree(env: &Env, levels: &Levels, discovery: &Discovery, own: u128, introduction: &Introduction) -> Entry {
+async fn agree(
+    env: &Env,
+    levels: &FeatureLevels,
+    discovery: &Discovery,
+    own: u128,
+    introduction: &Introduction,
+) -> Entry {
     let mut before = Vec::new();
     for round in 0_u32.. {
         let names = resolve(env, &discovery.listed).await;
@@ -231,7 +237,7 @@ async fn agree(env: &Env, levels: &Levels, discovery: &Discovery, own: u128, int
 }
 
 /// Queries the machine at `address`. Returns `None` unless it responds and proves knowledge of the secret.
-async fn ask(env: &Env, levels: &Levels, secret: &ClusterSecret, address: String) -> Option<Met> {
+async fn ask(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address: String) -> Option<Met> {
     let mut nonce = [0; 32];
     env.entropy.fill(&mut nonce);
     let call = Call::new(Method::Introduce, &Question { nonce, proof: secret.ask(&nonce) }, DEADLINE);

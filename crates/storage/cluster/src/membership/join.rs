@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use env::{Env, UnixMillis};
 use meta::Consensus;
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,9 @@ use crate::documents::{self, Document};
 use crate::error::{Error, Result};
 use crate::membership::discovery::resolve;
 use crate::membership::nodes::{AUTHORITY, CaDocument, NODES, NodeRecord, Nodes, TOKENS, Tokens};
-use crate::rpc::{Answer, Call, CallError, DoorFault, Handler, HandlerFuture, Levels, Method, Peers, ask_stranger};
+use crate::rpc::{
+    Answer, Call, CallError, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Peers, ask_stranger,
+};
 use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeFile, NodeKey, PublicKey};
 
 /// Timeout for a member to respond to a join request.
@@ -71,7 +73,7 @@ impl JoinClient<'_> {
     /// # Errors
     ///
     /// [`Error::NotAdmitted`] when the node is refused, all seeds belong to another cluster, or the retries time out.
-    pub(crate) async fn join(&self, env: &Env, levels: &Levels) -> Result<NodeFile> {
+    pub(crate) async fn join(&self, env: &Env, levels: &FeatureLevels) -> Result<NodeFile> {
         let begun = env.clock.monotonic();
         let public_key = self.key.public_key()?;
         loop {
@@ -106,7 +108,7 @@ impl JoinClient<'_> {
     async fn ask(
         &self,
         env: &Env,
-        levels: &Levels,
+        levels: &FeatureLevels,
         seed: &str,
         public_key: PublicKey,
     ) -> std::result::Result<Reply, DoorFault> {
@@ -144,7 +146,7 @@ pub(crate) struct JoinHandler {
 
 impl JoinHandler {
     /// Handles the join request of a node whose release supports feature level `highest`.
-    async fn reply(&self, request: Request, highest: Level) -> Result<Reply> {
+    async fn reply(&self, request: Request, highest: FeatureLevel) -> Result<Reply> {
         let reading = self.consensus.read().await?;
         let level = reading.view.level();
         if highest < level {

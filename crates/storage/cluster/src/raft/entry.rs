@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use env::UnixMillis;
 use meta::command::RaiseLevel;
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use meta::{Command, LogStamp, Outcome};
 use meta_engine::{FetchedSnapshot, LogEntry, SnapshotHeader};
 use openraft::{BasicNode, CommittedLeaderId, EntryPayload, Membership, StoredMembership};
@@ -94,7 +94,7 @@ impl Batch {
     }
 
     /// Returns whether a release that supports feature level `highest` can read the batch.
-    fn is_reached(&self, highest: Level) -> bool {
+    fn is_reached(&self, highest: FeatureLevel) -> bool {
         self.content.commands.iter().all(|command| command.level() <= highest)
     }
 
@@ -161,7 +161,7 @@ pub(crate) fn encode(entry: &Entry) -> Result<LogEntry, postcard::Error> {
 }
 
 /// Returns whether a release that supports feature level `highest` can apply every command in `entry` and continue.
-pub(crate) fn is_reached(entry: &Entry, highest: Level) -> bool {
+pub(crate) fn is_reached(entry: &Entry, highest: FeatureLevel) -> bool {
     match &entry.payload {
         EntryPayload::Normal(batch) => batch.is_reached(highest),
         EntryPayload::Blank | EntryPayload::Membership(_) => true,
@@ -170,7 +170,7 @@ pub(crate) fn is_reached(entry: &Entry, highest: Level) -> bool {
 
 /// Returns the feature level that `entry` raises the data to, if it is above `highest`. Also works on entries that
 /// cannot be fully decoded, because later commands in the batch may be unknown.
-pub(crate) fn unreached_level(entry: &LogEntry, highest: Level) -> Option<Level> {
+pub(crate) fn unreached_level(entry: &LogEntry, highest: FeatureLevel) -> Option<FeatureLevel> {
     if entry.kind != KIND_BATCH {
         return None;
     }
@@ -189,7 +189,7 @@ pub(crate) fn unreached_level(entry: &LogEntry, highest: Level) -> Option<Level>
 
 /// The inverse of [`encode`], for a release that supports feature level `highest`. Returns `None` for an entry that
 /// needs a later release.
-pub(crate) fn decode(entry: LogEntry, highest: Level) -> Result<Option<Entry>, postcard::Error> {
+pub(crate) fn decode(entry: LogEntry, highest: FeatureLevel) -> Result<Option<Entry>, postcard::Error> {
     let payload = match entry.kind {
         KIND_BLANK => EntryPayload::Blank,
         KIND_BATCH => match Batch::decode(entry.payload)? {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Bug, Env};
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use meta_engine::{Durable, MetaEngine, MetaLog};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{
@@ -42,7 +42,7 @@ pub(crate) struct LogStore {
     /// The log position up to which the state is durable without the log.
     durable: watch::Receiver<Durable>,
     /// The highest feature level that this release supports.
-    highest: Level,
+    highest: FeatureLevel,
     heartbeats: Arc<Heartbeats>,
 }
 
@@ -246,7 +246,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
-fn decode(stored: meta_engine::LogEntry, highest: Level) -> StorageResult<Entry> {
+fn decode(stored: meta_engine::LogEntry, highest: FeatureLevel) -> StorageResult<Entry> {
     let subject = ErrorSubject::LogIndex(stored.id.index);
     let kind = stored.kind;
     let decoded = entry::decode(stored.clone(), highest);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use meta_engine::{MetaLog, Opened};
 use openraft::{BasicNode, EntryPayload, Membership, Vote};
 use tokio::sync::oneshot;
@@ -18,7 +18,7 @@ const STEP: u64 = 256;
 /// # Errors
 ///
 /// [`meta::Error::Unreached`]; as [`MetaLog::read`].
-pub(crate) fn refuse_unreached(log: &MetaLog, highest: Level) -> Result<()> {
+pub(crate) fn refuse_unreached(log: &MetaLog, highest: FeatureLevel) -> Result<()> {
     let Range { mut start, end } = indexes(log);
     while start < end {
         let next = end.min(start + STEP);

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::Bytes;
-use meta::level::{self, Level};
+use meta::level::{self, FeatureLevel};
 use placement::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -135,13 +135,13 @@ impl Method {
 
     /// Returns the request path for a caller at feature level `level`. Methods that need no certificate always use the
     /// first level, because their callers have no state yet.
-    pub(crate) fn path(self, level: Level) -> String {
+    pub(crate) fn path(self, level: FeatureLevel) -> String {
         let level = if self.is_open() { level::FIRST } else { level };
         format!("/{level}/{}", self.name())
     }
 
     /// Parses a request path into the caller's feature level and the method. Returns `None` for an unknown path.
-    pub(crate) fn of_path(path: &str) -> Option<(Level, Self)> {
+    pub(crate) fn of_path(path: &str) -> Option<(FeatureLevel, Self)> {
         let (level, name) = path.strip_prefix('/')?.split_once('/')?;
         let method = Self::ALL.into_iter().find(|method| method.name() == name)?;
         Some((level.parse().ok()?, method))
@@ -174,7 +174,7 @@ pub(crate) struct Call {
     /// The timeout, which limits both the caller's wait and the callee's work.
     pub(crate) deadline: Duration,
     /// The highest feature level that the caller supports. The receiver fills it in.
-    pub(crate) reaches: Level,
+    pub(crate) reaches: FeatureLevel,
 }
 
 /// An RPC response. Errors that are specific to the method are encoded in its head.
@@ -225,7 +225,7 @@ pub(crate) enum CallError {
         /// The node.
         node: NodeId,
         /// The highest feature level that it supports.
-        highest: Level,
+        highest: FeatureLevel,
     },
     /// Too many calls to the node are in flight, or the node refused the call. It had no effect. Retry later.
     #[error("node {} is overloaded", node.0)]

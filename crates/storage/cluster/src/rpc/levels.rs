@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use http::{HeaderMap, HeaderName};
-use meta::level::{self, Level};
+use meta::level::{self, FeatureLevel};
 use meta_engine::MetaEngine;
 
 /// The header with the sender's highest supported feature level. All requests and responses have it, including
@@ -11,15 +11,15 @@ use meta_engine::MetaEngine;
 pub(super) const HIGHEST: HeaderName = HeaderName::from_static("x-highest-level");
 
 /// The current and the highest supported feature level of this node.
-pub(crate) struct Levels {
-    highest: Level,
+pub(crate) struct FeatureLevels {
+    highest: FeatureLevel,
     /// Unset until the metadata is open.
     engine: OnceLock<Arc<MetaEngine>>,
 }
 
-impl Levels {
+impl FeatureLevels {
     /// Creates the levels for a release that supports feature level `highest`.
-    pub(crate) fn new(highest: Level) -> Self {
+    pub(crate) fn new(highest: FeatureLevel) -> Self {
         Self { highest, engine: OnceLock::new() }
     }
 
@@ -29,18 +29,18 @@ impl Levels {
     }
 
     /// Returns the highest feature level that this release supports.
-    pub(crate) fn highest(&self) -> Level {
+    pub(crate) fn highest(&self) -> FeatureLevel {
         self.highest
     }
 
     /// Returns the feature level of the state that this node has applied.
-    pub(crate) fn own(&self) -> Level {
+    pub(crate) fn own(&self) -> FeatureLevel {
         self.engine.get().map_or(level::FIRST, |engine| engine.view().level())
     }
 }
 
 /// Returns the highest feature level that the sender of a message supports.
-pub(super) fn highest_of(headers: &HeaderMap) -> Level {
+pub(super) fn highest_of(headers: &HeaderMap) -> FeatureLevel {
     let told = headers.get(HIGHEST).and_then(|value| value.to_str().ok()?.parse().ok());
     told.unwrap_or(level::FIRST)
 }

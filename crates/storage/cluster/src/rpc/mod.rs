@@ -4,7 +4,7 @@
 //! have a head (a small postcard value) and a body (shard or page bytes, which have their own checksum). Connections
 //! are pooled by peer and by [`Class`], so that a heartbeat never waits behind shard transfers.
 //!
-//! Messages carry the sender's feature levels ([`Levels`]). A call between incompatible nodes is refused.
+//! Messages carry the sender's feature levels ([`FeatureLevels`]). A call between incompatible nodes is refused.
 //!
 //! Invariants: Every call has a timeout, which is sent with it. A caller without a certificate of the cluster can use
 //! only discovery and the join request. The memory held for calls is bounded. The handlers define what the methods
@@ -23,7 +23,7 @@ mod tls;
 mod wire;
 
 pub(crate) use call::{Answer, Call, CallError, Handler, HandlerFuture, Method};
-pub(crate) use levels::Levels;
+pub(crate) use levels::FeatureLevels;
 pub(crate) use peers::{DoorFault, Peers, ask_stranger};
 pub(crate) use server::Server;
 pub(crate) use tls::Tls;

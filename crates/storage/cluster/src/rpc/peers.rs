@@ -11,13 +11,13 @@ use futures_util::{Stream, StreamExt};
 use http::StatusCode;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::Semaphore;
 
 use super::call::{Answer, Call, CallError, Class, Method};
-use super::levels::{self, Levels};
+use super::levels::{self, FeatureLevels};
 use super::resolver::Resolver;
 use super::tls::{Tls, connect_as_stranger, is_of_another_cluster};
 use super::wire::{self, Pieces};
@@ -40,7 +40,7 @@ pub(crate) type Addresses = BTreeMap<NodeId, String>;
 /// Connections to the other nodes, pooled by node and class.
 pub(crate) struct Peers {
     env: Env,
-    levels: Arc<Levels>,
+    levels: Arc<FeatureLevels>,
     /// Unset until the node has a certificate. No call can be made before.
     tls: OnceLock<Arc<Tls>>,
     /// The addresses from the list of nodes.
@@ -75,7 +75,7 @@ struct Connection {
 struct Progress {
     sent: bool,
     /// The highest feature level that the node supports, once any response has arrived.
-    highest: Option<Level>,
+    highest: Option<FeatureLevel>,
 }
 
 impl Class {
@@ -91,7 +91,7 @@ impl Class {
 
 impl Peers {
     /// Creates a client that reaches no node until it has a certificate and addresses.
-    pub(crate) fn new(env: Env, levels: Arc<Levels>) -> Self {
+    pub(crate) fn new(env: Env, levels: Arc<FeatureLevels>) -> Self {
         Self {
             env,
             levels,
@@ -106,7 +106,7 @@ impl Peers {
     }
 
     /// Returns the feature levels that are sent with every call.
-    pub(crate) fn levels(&self) -> &Levels {
+    pub(crate) fn levels(&self) -> &FeatureLevels {
         &self.levels
     }
 
@@ -180,7 +180,7 @@ impl Peers {
     }
 
     /// Queries the highest feature level that `node` supports. Returns `None` if it does not respond within `deadline`.
-    pub(crate) async fn highest_level_of(&self, node: NodeId, deadline: Duration) -> Option<Level> {
+    pub(crate) async fn highest_level_of(&self, node: NodeId, deadline: Duration) -> Option<FeatureLevel> {
         let mut progress = Progress::default();
         // Every release supports this call. Any response reveals the level, even a refusal.
         let _ = self.follow(node, Call::new(Method::OldestReader, &(), deadline), &mut progress).await;
@@ -287,7 +287,7 @@ pub(crate) enum DoorFault {
 /// [`DoorFault`].
 pub(crate) async fn ask_stranger(
     env: &Env,
-    levels: &Levels,
+    levels: &FeatureLevels,
     address: &str,
     expected: Option<[u8; 32]>,
     call: Call,
@@ -332,7 +332,7 @@ impl Tls {
     pub(crate) async fn ask_member(
         &self,
         env: &Env,
-        levels: &Levels,
+        levels: &FeatureLevels,
         address: &str,
         call: Call,
     ) -> Result<Answer, DoorFault> {
@@ -359,7 +359,7 @@ async fn exchange<S: env::Stream>(
     env: &Env,
     stream: S,
     address: &str,
-    levels: &Levels,
+    levels: &FeatureLevels,
     call: Call,
 ) -> Result<Answer, DoorFault> {
     let failed = |error: hyper::Error| DoorFault::Failed(error.to_string());

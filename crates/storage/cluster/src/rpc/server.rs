@@ -17,7 +17,7 @@ use placement::NodeId;
 use tokio::sync::{Semaphore, watch};
 
 use super::call::{Call, Class, Handler, Method};
-use super::levels::{self, Levels};
+use super::levels::{self, FeatureLevels};
 use super::tls::Tls;
 use super::wire::{self, Pieces};
 
@@ -75,7 +75,7 @@ impl Drop for CallUnderWay {
 /// Authorizes incoming calls and dispatches them to their handlers.
 pub(crate) struct Server {
     env: Env,
-    levels: Arc<Levels>,
+    levels: Arc<FeatureLevels>,
     tls: Arc<Tls>,
     handlers: RwLock<BTreeMap<Method, Arc<dyn Handler>>>,
     /// The nodes that were removed from the cluster.
@@ -87,7 +87,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) fn new(env: Env, levels: Arc<Levels>, tls: Arc<Tls>) -> Arc<Self> {
+    pub(crate) fn new(env: Env, levels: Arc<FeatureLevels>, tls: Arc<Tls>) -> Arc<Self> {
         Arc::new(Self {
             env,
             levels,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use env::{Env, Listener, Net, NetFuture, SimFiles, Stream, UnixMillis};
 use meta::Command;
 use meta::command::RaiseLevel;
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use meta_engine::{LogId, MetaConfig, MetaEngine};
 use placement::NodeId;
 
@@ -149,7 +149,7 @@ async fn whoever_has_no_certificate_can_only_ask_to_join() {
     let ask = |fingerprint, method| {
         let (env, address) = (door.env.clone(), running.address.clone());
         let call = Call::new(method, &"question", DEADLINE);
-        async move { ask_stranger(&env, &Levels::new(1), &address, fingerprint, call).await }
+        async move { ask_stranger(&env, &FeatureLevels::new(1), &address, fingerprint, call).await }
     };
     assert_eq!(ask(Some(right), Method::Join).await.unwrap().1, right);
     assert_eq!(ask(None, Method::Join).await.unwrap().1, right);
@@ -183,7 +183,7 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
     let door = Door::open(Env::real());
     let running = start(&door).await;
     let tls = door.tls(NodeId(1));
-    let peers = Peers::new(door.env.clone(), Arc::new(Levels::new(1)));
+    let peers = Peers::new(door.env.clone(), Arc::new(FeatureLevels::new(1)));
     peers.use_tls(tls.clone());
     peers.set_addresses([(NodeId(2), running.address.clone())].into());
     tls.renew(&door.credentials(NodeId(5))).unwrap();
@@ -194,7 +194,7 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
 }
 
 /// Returns the levels of a node whose data is at feature level `own`.
-async fn levels(env: &Env, own: Level, highest: Level) -> Arc<Levels> {
+async fn levels(env: &Env, own: FeatureLevel, highest: FeatureLevel) -> Arc<FeatureLevels> {
     let files = SimFiles::new(1);
     files.mount(Path::new("/disk"));
     let env = Env { files: Arc::new(files), ..env.clone() };
@@ -202,7 +202,7 @@ async fn levels(env: &Env, own: Level, highest: Level) -> Arc<Levels> {
     let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
     let raise = Command::RaiseLevel(RaiseLevel { to: own });
     opened.engine.apply(LogId { term: 1, node: 1, index: 1 }, UnixMillis(1), &[raise]).unwrap();
-    let levels = Arc::new(Levels::new(highest));
+    let levels = Arc::new(FeatureLevels::new(highest));
     assert_eq!(levels.own(), 1, "before there is a state");
     levels.follow(opened.engine);
     levels
@@ -212,7 +212,7 @@ async fn levels(env: &Env, own: Level, highest: Level) -> Arc<Levels> {
 async fn nodes_answer_each_other_as_far_as_their_programs_reach() {
     let door = Door::open(Env::real());
     type Expected = fn(&Result<Answer, CallError>) -> bool;
-    type Case = (&'static str, (Level, Level), (Level, Level), Expected);
+    type Case = (&'static str, (FeatureLevel, FeatureLevel), (FeatureLevel, FeatureLevel), Expected);
     let answered: Expected = |answer| answer.is_ok();
     let cases: [Case; 6] = [
         ("of one release", (1, 1), (1, 1), answered),

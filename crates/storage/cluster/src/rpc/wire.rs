@@ -21,7 +21,7 @@ use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::assembly::Assembly;
 use super::call::{Answer, Call, Method};
-use super::levels::{self, Levels};
+use super::levels::{self, FeatureLevels};
 
 const HEAD: HeaderName = HeaderName::from_static("x-head");
 const DEADLINE: HeaderName = HeaderName::from_static("x-deadline");
@@ -104,7 +104,7 @@ impl Body for Pieces {
 }
 
 /// Builds the HTTP request for `call` to `host`. Also returns a handle for its progress.
-pub(crate) fn request(host: &str, levels: &Levels, call: Call) -> (Request<Pieces>, Sending) {
+pub(crate) fn request(host: &str, levels: &FeatureLevels, call: Call) -> (Request<Pieces>, Sending) {
     let deadline = u64::try_from(call.deadline.as_millis()).unwrap_or(u64::MAX);
     let head_size = call.head.len();
     let pieces = Pieces::new(call.head, call.body);

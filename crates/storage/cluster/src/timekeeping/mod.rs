@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::{Bug, Clock, UnixMillis};
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,7 @@ pub(crate) use others::{ClockHandler, ClockReader};
 pub(crate) const ERROR_MILLIS: u64 = 60_000;
 
 /// The feature level from which log entries carry the confirmed time and nodes query each other's clocks.
-pub(crate) const PROVEN_FROM: Level = 2;
+pub(crate) const PROVEN_FROM: FeatureLevel = 2;
 
 /// The two timestamps of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,24 +3,24 @@
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Error, Purpose, StoppedNode};
-use meta::level::{FIRST, HIGHEST, Level};
+use meta::level::{FIRST, FeatureLevel, HIGHEST};
 
 use crate::machines::{MEMBER, Machines, wait_for_voters, wait_until};
 use crate::world::{World, config, create_bucket, has_bucket, path};
 
 /// A release that does not exist yet.
-const NEXT: Level = HIGHEST + 1;
+const NEXT: FeatureLevel = HIGHEST + 1;
 
 /// How long the test waits to confirm that a node does not become ready.
 const GRACE: Duration = Duration::from_secs(3);
 
-fn reaching(highest: Level, disks: usize) -> ClusterConfig {
+fn reaching(highest: FeatureLevel, disks: usize) -> ClusterConfig {
     let mut config = config(disks);
     config.meta.highest_level = highest;
     config
 }
 
-fn assert_unreached(refused: cluster::Result<Cluster>, data: Level, program: Level) {
+fn assert_unreached(refused: cluster::Result<Cluster>, data: FeatureLevel, program: FeatureLevel) {
     let error = refused.err().expect("the program does not reach the level of the data");
     let expected = format!(
         "the data has feature level {data}, but this release supports only up to level {program}: start a later release"

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Entry, NodeConfig};
 use env::{Clock, Env, RealClock, UnixMillis};
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use placement::Profile;
 use tempfile::TempDir;
 
@@ -75,7 +75,7 @@ impl Machines {
     }
 
     /// Starts a machine on its own disk, as a release that supports feature level `highest`.
-    pub(crate) async fn start(&self, machine: usize, highest: Level, entry: Entry) -> cluster::Result<Cluster> {
+    pub(crate) async fn start(&self, machine: usize, highest: FeatureLevel, entry: Entry) -> cluster::Result<Cluster> {
         self.start_on(self.disk(machine), machine, highest, entry).await
     }
 
@@ -83,7 +83,7 @@ impl Machines {
         &self,
         disk: PathBuf,
         machine: usize,
-        highest: Level,
+        highest: FeatureLevel,
         entry: Entry,
     ) -> cluster::Result<Cluster> {
         let mut config = ClusterConfig::new(vec![disk]);
@@ -98,16 +98,16 @@ impl Machines {
         Cluster::open(&env, config).await
     }
 
-    pub(crate) async fn found(&self, highest: Level) -> Cluster {
+    pub(crate) async fn found(&self, highest: FeatureLevel) -> Cluster {
         self.start(0, highest, Entry::Init).await.unwrap()
     }
 
-    pub(crate) async fn join(&self, door: &Cluster, machine: usize, highest: Level) -> cluster::Result<Cluster> {
+    pub(crate) async fn join(&self, door: &Cluster, machine: usize, highest: FeatureLevel) -> cluster::Result<Cluster> {
         let token = door.create_join_token(PATIENCE).await.unwrap();
         self.start(machine, highest, Entry::Join { seeds: vec![self.addresses[0].clone()], token }).await
     }
 
-    pub(crate) async fn restart(&self, node: Cluster, machine: usize, highest: Level) -> Cluster {
+    pub(crate) async fn restart(&self, node: Cluster, machine: usize, highest: FeatureLevel) -> Cluster {
         node.close().await.unwrap();
         self.start(machine, highest, MEMBER).await.unwrap()
     }

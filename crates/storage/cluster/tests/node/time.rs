@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cluster::Cluster;
 use env::{Clock, Env, UnixMillis};
 use meta::command::{CreateBucket, DeleteVersion, Precondition, PutObject};
-use meta::level::{FIRST, HIGHEST, Level};
+use meta::level::{FIRST, FeatureLevel, HIGHEST};
 use meta::record::{Body, Etag, Governance, ObjectRecord, Retention, RetentionMode, VersionLock, VersionName, WriteId};
 use meta::{BucketId, Command, Outcome, Refusal, Reply, query};
 
@@ -46,7 +46,7 @@ impl Clock for Boot {
 }
 
 /// Boots the machine with its clock `days_ahead`, as a release that supports feature level `highest`.
-async fn start(world: &World, number: u128, days_ahead: u64, highest: Level) -> Cluster {
+async fn start(world: &World, number: u128, days_ahead: u64, highest: FeatureLevel) -> Cluster {
     let clock = Boot { right: world.clock.clone(), number, ahead: days_ahead * DAY };
     let env = Env { clock: Arc::new(clock), ..world.later().env() };
     let mut config = config(2);

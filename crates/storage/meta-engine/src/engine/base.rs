@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use meta::TreeId;
-use meta::level::{self, Level};
+use meta::level::{self, FeatureLevel};
 use parking_lot::RwLock;
 use prolly::{Packs, PageStore, RootRef, Schema, Tree};
 
@@ -110,7 +110,7 @@ impl Base {
 
 impl Base {
     /// Returns the feature level stored in the state record.
-    pub(super) fn level(&self) -> Result<Level> {
+    pub(super) fn level(&self) -> Result<FeatureLevel> {
         let (tree, key) = level::PLACE;
         Ok(level::recorded(self.tree(tree)?.get(key)?.as_ref())?)
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use env::{SimFiles, UnixMillis};
 use meta::command::{CreateBucket, DropReason, DropSnapshot, Precondition, PutObject, RaiseLevel, TakeSnapshot};
-use meta::level::{LASTING_ADDRESSES, Level};
+use meta::level::{FeatureLevel, LASTING_ADDRESSES};
 use meta::record::{Body, Etag, IntentEpoch, ObjectRecord, WriteId};
 use meta::testing::MemoryView;
 use meta::{BucketId, Command, LogStamp, Reply, TreeId, View};
@@ -32,7 +32,7 @@ fn open(files: &SimFiles, seed: u64) -> Opened {
 }
 
 impl Replica {
-    fn new(level: Level) -> Self {
+    fn new(level: FeatureLevel) -> Self {
         let files = new_files(1, 1);
         let mut replica =
             Self { opened: open(&files, 0), files, model: MemoryView::new(), index: 0, snapshots: [].into() };

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use env::Bug;
-use meta::level::Level;
+use meta::level::FeatureLevel;
 use meta::{Cursor, Differences, Edit, RecordSummaries, Summary, TreeId, View};
 use prolly::{Summarize, Tree};
 
@@ -25,7 +25,7 @@ pub(super) struct Marks {
     pub(super) membership: Option<Bytes>,
     pub(super) effects: EffectsHash,
     /// The feature level, cached from the state record.
-    pub(super) level: Level,
+    pub(super) level: FeatureLevel,
 }
 
 /// An immutable overlay, and the marks at the time it was frozen.
@@ -210,7 +210,7 @@ impl View for Layers {
         Ok(Box::new(std::iter::from_fn(move || diff.next().map_err(meta::Error::from).transpose())))
     }
 
-    fn level(&self) -> Level {
+    fn level(&self) -> FeatureLevel {
         self.marks.level
     }
 }

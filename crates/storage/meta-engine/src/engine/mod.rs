@@ -54,7 +54,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use env::{Env, Moment, UnixMillis, Worker};
-use meta::level::{self, Level};
+use meta::level::{self, FeatureLevel};
 use meta::{Command, Edits, LogStamp, Outcome, View, apply};
 use parking_lot::Mutex;
 use prolly::PackId;
@@ -85,7 +85,7 @@ pub struct MetaConfig {
     /// use, so that [`MetaEngine::restore_from_peer`] can run.
     pub may_restore_from_peer: bool,
     /// The highest supported feature level: that of this release, or a lower one to emulate an earlier release.
-    pub highest_level: Level,
+    pub highest_level: FeatureLevel,
     /// How many of the candidate directories hold copies.
     pub mirror_count: usize,
     /// Lower bound of the active overlay's memory limit, in bytes. A frozen overlay may use as much again.
@@ -215,7 +215,7 @@ impl MetaEngine {
     }
 
     /// Returns the highest feature level that this program supports.
-    pub fn highest_level(&self) -> Level {
+    pub fn highest_level(&self) -> FeatureLevel {
         self.core.config.highest_level
     }
 

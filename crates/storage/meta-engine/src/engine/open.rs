@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use env::{Bug, Clock, Env};
 use meta::RecordSummaries;
-use meta::level::{self, Level};
+use meta::level::{self, FeatureLevel};
 use prolly::{PackId, Packs, PacksConfig, Params, Schema, SealedPack, TreeKey};
 
 use super::base::{Base, Ground};
@@ -110,7 +110,7 @@ fn log_config(config: &MetaConfig) -> LogConfig {
     }
 }
 
-fn read_all(mirrors: &Mirrors, highest: Level) -> Result<Vec<MirrorRecords>> {
+fn read_all(mirrors: &Mirrors, highest: FeatureLevel) -> Result<Vec<MirrorRecords>> {
     let mut found = Vec::new();
     for mirror in mirrors.in_service() {
         match read_records(&mirror, mirrors.lineage_id(), highest) {

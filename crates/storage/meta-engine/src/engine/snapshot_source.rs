@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Clock;
 use meta::TreeId;
-use meta::level::{Level, OWN_MANIFESTS};
+use meta::level::{FeatureLevel, OWN_MANIFESTS};
 use meta::query::nearest_relatives;
 use parking_lot::Mutex;
 use prolly::RootRef;
@@ -102,7 +102,7 @@ impl SnapshotHeader {
     }
 
     /// Returns the snapshot's marks. The caller reads the feature level, `level`, from the snapshot's records.
-    pub(super) fn marks(&self, level: Level) -> Marks {
+    pub(super) fn marks(&self, level: FeatureLevel) -> Marks {
         Marks {
             applied: Some(self.applied),
             membership: self.membership.clone().map(Bytes::from),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use placement::DiskId;
 use serde::{Deserialize, Serialize};
 
-use crate::level::Level;
+use crate::level::FeatureLevel;
 use crate::record::{GroupFence, IntentEpoch, RetiredId, WriteId};
 
 /// Protects the shards of a long-running write from garbage collection until its commit.
@@ -112,5 +112,5 @@ pub struct FreeRetired {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RaiseLevel {
     /// The new feature level.
-    pub to: Level,
+    pub to: FeatureLevel,
 }

@@ -4,14 +4,14 @@
 //! replayed: the columns that apply reads (quota, bound, event and shadow) must never change for a released command.
 
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
-use crate::level::{EVENTS, FIRST, Level, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES};
+use crate::level::{EVENTS, FIRST, FeatureLevel, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES};
 use crate::record::{EventKind, WriteId};
 use crate::view::BucketId;
 
 /// One row of the table in [`properties`].
 struct Properties<'a> {
     /// The feature level that introduced the command.
-    level: Level,
+    level: FeatureLevel,
     replay: ReplayRule,
     space: SpaceRule,
     quota: QuotaRule,
@@ -260,7 +260,7 @@ fn properties(command: &Command) -> Properties<'_> {
 impl Command {
     /// Returns the feature level that introduced this command. A release that does not support that level cannot decode
     /// it.
-    pub fn level(&self) -> Level {
+    pub fn level(&self) -> FeatureLevel {
         properties(self).level
     }
 

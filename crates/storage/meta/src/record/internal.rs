@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Hlc, Record, Segment, UnknownFields, WriteId};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::CodecError;
-use crate::level::{self, Level};
+use crate::level::{self, FeatureLevel};
 use crate::view::TreeId;
 
 /// The number of the period in which a write started. It advances by a command in the log, not by a clock.
@@ -32,7 +32,7 @@ pub struct StateRecord {
     /// Total number of results of completed uploads ever remembered for replays.
     pub upload_results: u64,
     /// The feature level: which commands, rules and formats are in use; see [`level`].
-    pub level: Level,
+    pub level: FeatureLevel,
     /// The time of the last command that may have left a write unreferenced without retiring it; `None` once a garbage
     /// collection scan has covered that command.
     pub unreferenced_since: Option<Hlc>,
@@ -195,7 +195,7 @@ impl Record for StateRecord {
         let level = match fields.option::<u64>(6)? {
             None => level::FIRST,
             Some(0 | 1) => return Err(CodecError::NotCanonical("level")),
-            Some(level) => Level::try_from(level).map_err(|_| CodecError::Invalid("level"))?,
+            Some(level) => FeatureLevel::try_from(level).map_err(|_| CodecError::Invalid("level"))?,
         };
         let unreferenced_since = fields.option(7)?;
         let ungathered = fields.option(8)?;

@@ -12,7 +12,7 @@ use crate::command::{
     NewAnnotation, Precondition, PutObject, PutPart, RaiseLevel,
 };
 use crate::keys;
-use crate::level::{self, Level};
+use crate::level::{self, FeatureLevel};
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::query;
 use crate::record::{
@@ -46,7 +46,7 @@ impl Fixture {
     }
 
     /// Creates the same state at this feature level.
-    pub(super) fn at(level: Level) -> Self {
+    pub(super) fn at(level: FeatureLevel) -> Self {
         let mut view = MemoryView::new();
         let stamp = LogStamp { index: 1, time: UnixMillis(0), proven: None };
         view.apply(&Command::RaiseLevel(RaiseLevel { to: level }), stamp).unwrap().unwrap();

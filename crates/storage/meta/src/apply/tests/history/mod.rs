@@ -24,7 +24,7 @@ use crate::command::{
     Lifecycle, ObjectDetail, PutObject, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle,
     SetObjectDetail, SnapshotTerm, StepLifecycle,
 };
-use crate::level::{self, Level};
+use crate::level::{self, FeatureLevel};
 use crate::lifecycle::{self, LifecycleRule, LifecycleRules};
 use crate::outcome::{ObjectDeleted, Outcome, Refusal, Reply};
 use crate::query::{self, DueEntry, LifecycleState, ListedVersion, VersionEntry};
@@ -201,7 +201,7 @@ struct History {
 }
 
 impl History {
-    fn at(level: Level) -> Self {
+    fn at(level: FeatureLevel) -> Self {
         Self {
             fixture: Fixture::at(level),
             buckets: Default::default(),
