@@ -159,11 +159,11 @@ fn node_work(work: store::NodeWork) -> NodeWork {
         rebuild: shard_work(report.rebuild),
         moves: shard_work(report.moves),
         waiting_stripes: report.waiting_stripes,
-        census: report.census.map(|census| Census {
-            ended: census.ended,
-            shards: census.shards,
-            lost: census.lost,
-            unknown: census.unknown,
+        census: report.audit.map(|audit| Census {
+            ended: audit.ended,
+            shards: audit.shards,
+            lost: audit.lost,
+            unknown: audit.unknown,
         }),
         scrubs: report.scrubs.into_iter().map(disk_scrub).collect(),
     });

@@ -104,7 +104,7 @@ impl Buckets<'_> {
 
     /// Returns the next bucket ID, and whether all buckets with an ID of at least `begun` still exist. If they do, no
     /// bucket has been created and deleted again since then.
-    async fn census(&self, begun: Option<u64>) -> Result<(u64, bool)> {
+    async fn count_buckets(&self, begun: Option<u64>) -> Result<(u64, bool)> {
         let reading = self.consensus.read().await?;
         let count = move || {
             let (tree, key) = level::PLACE;
@@ -120,7 +120,7 @@ impl Buckets<'_> {
 
     async fn find_bucket(&self, name: &str, begun: Option<&Begun>) -> Result<Found> {
         let begun = begun.and_then(|begun| begun.stamp.parse().ok());
-        let (made, is_untouched) = self.census(begun).await?;
+        let (made, is_untouched) = self.count_buckets(begun).await?;
         let value = self.bucket(name).await?.map(|_| THERE.to_owned());
         Ok(Found { has_owner: true, value, stamp: made.to_string(), is_untouched })
     }

@@ -222,8 +222,8 @@ impl Machine {
             && status.waiting_stripes == 0
             && status.open_slots == 0
             && status.disks_out_of_service == 0;
-        let counted = status.census.is_some_and(|(at, census)| {
-            self.clock.moment_of(at).is_some_and(|at| moment < at) && census.lost == 0 && census.unknown == 0
+        let counted = status.audit.is_some_and(|(at, audit)| {
+            self.clock.moment_of(at).is_some_and(|at| moment < at) && audit.lost == 0 && audit.unknown == 0
         });
         has_all && counted
     }
@@ -326,7 +326,7 @@ fn meta_config() -> MetaConfig {
 fn store_config() -> StoreConfig {
     StoreConfig {
         epoch_period: Duration::from_millis(500),
-        census_period: Duration::from_secs(2),
+        audit_period: Duration::from_secs(2),
         scrub_period: Duration::from_secs(6),
         // Many stripes per object.
         shard_unit: 64 << 10,

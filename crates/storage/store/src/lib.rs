@@ -8,7 +8,7 @@
 //! The read path is in `read`. A GET (`read::get`) reads the manifest at a read index. `read::stripe_reader` fetches
 //! only the blocks in the range, verifies each, and reconstructs missing shards from parity. `read::decrypt` follows.
 //!
-//! Background work is in `maintenance`: repair, rebuild, shard audit (`census`), scrubbing, garbage collection and
+//! Background work is in `maintenance`: repair, rebuild, shard audit (`shard_audit`), scrubbing, garbage collection and
 //! lifecycle expiration. The offline check (`fsck`) is there too.
 //!
 //! [`Store`] has the object operations, and returns a handle for each other area:
@@ -73,9 +73,9 @@ pub use error::{Error, Result};
 pub use etag::Etag;
 pub use keys::{ObjectEncryption, ObjectKeys};
 pub use maintenance::{
-    Background, BackupAges, Census, CensusReport, FsckReport, HealReport, LostVersion, Maintenance, NodeWork, Problem,
-    Queues, RebalanceReport, RepairProgress, ScrubProgress, ScrubReport, ShardWork, Status, Tally, VersionCursor,
-    Waiting, WorkReport,
+    Background, BackupAges, FsckReport, HealReport, LostVersion, Maintenance, NodeWork, Problem, Queues,
+    RebalanceReport, RepairProgress, ScrubProgress, ScrubReport, ShardAudit, ShardAuditReport, ShardWork, Status,
+    Tally, VersionCursor, Waiting, WorkReport,
 };
 pub use object::{Attributes, Object, PartSummary};
 pub use read::get::{ByteRange, GetRequest, ObjectReader, Selection};

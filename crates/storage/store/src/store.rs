@@ -57,7 +57,7 @@ pub struct StoreConfig {
     /// Interval between scrub passes over a disk, and the target duration of a pass.
     pub scrub_period: Duration,
     /// Interval between routine shard audits, which compare all manifests with the disk indexes.
-    pub census_period: Duration,
+    pub audit_period: Duration,
     /// Length of a day in lifecycle rules. Their indexes are checked at least ten times per such day.
     pub lifecycle_day: Duration,
     /// How far a version id from another cluster or a backup may be ahead of this cluster's clock.
@@ -87,7 +87,7 @@ impl Default for StoreConfig {
             etag_threads: 1,
             epoch_period: Duration::from_secs(600),
             scrub_period: 14 * DAY,
-            census_period: DAY,
+            audit_period: DAY,
             lifecycle_day: DAY,
             version_id_lead_max: Duration::from_secs(3600),
             repair_rate: 200 << 20,

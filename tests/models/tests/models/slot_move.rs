@@ -7,7 +7,7 @@
 //! | [`Action::Begin`] | `store::shards::Shards::row`: a coordinator takes a row of any age; [`Action::Append`] sends its shard |
 //! | [`Action::Commit`] | `meta::apply::manifest::check_segment`, which checks the fence |
 //! | [`Action::Fill`] | `store::rebuild`: a node rebuilds a shard of one of its slots; [`Action::Repaired`] is `meta::apply::repair_done` |
-//! | [`Action::CensusBegin`], [`Action::CensusStep`] | the shard audit in `store::rebuild::complete_slots`, which checks each stripe in the node's newest state |
+//! | [`Action::AuditBegin`], [`Action::AuditStep`] | the shard audit in `store::rebuild::complete_slots`, which checks each stripe in the node's newest state |
 //! | [`Action::Settle`] | `cluster::Cluster::settle` |
 //! | [`Action::StrayLook`], [`Action::StrayDelete`] | `store::garbage::strays`, and the deletion that follows |
 //!
@@ -83,7 +83,7 @@ enum Writer {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Census {
+struct Audit {
     row: Row,
     /// The number of stripes audited so far.
     next: usize,
@@ -97,7 +97,7 @@ struct State {
     /// Stripes whose shard each disk has.
     held: [Vec<bool>; DISKS],
     writers: Vec<Writer>,
-    census: [Option<Census>; DISKS],
+    audit: [Option<Audit>; DISKS],
     /// A stray shard that a node is about to delete, and the row that the node saw.
     stray: Option<(Disk, usize, Row)>,
 }
@@ -144,8 +144,8 @@ enum Action {
     Commit(usize),
     Fill(Disk, usize),
     Repaired(Disk, usize),
-    CensusBegin(Disk),
-    CensusStep(Disk),
+    AuditBegin(Disk),
+    AuditStep(Disk),
     Settle(Disk),
     StrayLook(Disk, usize),
     StrayDelete,
@@ -162,7 +162,7 @@ enum Mutation {
     /// The fence begins one epoch too early.
     FenceOffByOne,
     /// A slot settles without a complete shard audit.
-    SettleWithoutCensus,
+    SettleWithoutAudit,
     /// A shard audit stays valid if the slot changes and then returns to the same value.
     SettleByValue,
     /// A stray shard is deleted even if the table has changed since the check.
@@ -204,10 +204,10 @@ impl SlotMove {
     }
 
     /// Returns whether the shard audit is complete and still valid for the slot's current state.
-    fn may_settle(&self, census: &Census, now: &Row, stripes: usize) -> bool {
-        let is_counted = census.next == stripes || self.mutation == Mutation::SettleWithoutCensus;
-        let is_same = census.row.slot == now.slot;
-        let is_current = now.accepted_from <= census.row.epoch || self.mutation == Mutation::SettleByValue;
+    fn may_settle(&self, audit: &Audit, now: &Row, stripes: usize) -> bool {
+        let is_counted = audit.next == stripes || self.mutation == Mutation::SettleWithoutAudit;
+        let is_same = audit.row.slot == now.slot;
+        let is_current = now.accepted_from <= audit.row.epoch || self.mutation == Mutation::SettleByValue;
         is_counted && is_same && is_current
     }
 
@@ -232,14 +232,14 @@ impl SlotMove {
                 actions.push(Action::StrayLook(disk, stripe));
             }
         }
-        match &state.census[disk] {
-            None if is_target && is_open => actions.push(Action::CensusBegin(disk)),
+        match &state.audit[disk] {
+            None if is_target && is_open => actions.push(Action::AuditBegin(disk)),
             None => {}
-            Some(census) => {
-                if census.next < state.writers.len() {
-                    actions.push(Action::CensusStep(disk));
+            Some(audit) => {
+                if audit.next < state.writers.len() {
+                    actions.push(Action::AuditStep(disk));
                 }
-                if self.may_settle(census, &state.now().row, state.writers.len()) && state.now().row.epoch < self.epochs
+                if self.may_settle(audit, &state.now().row, state.writers.len()) && state.now().row.epoch < self.epochs
                 {
                     actions.push(Action::Settle(disk));
                 }
@@ -260,7 +260,7 @@ impl Model for SlotMove {
             applied: [1; DISKS],
             held,
             writers: vec![Writer::Idle; self.writers],
-            census: [None; DISKS],
+            audit: [None; DISKS],
             stray: None,
         }]
     }
@@ -307,17 +307,17 @@ impl Model for SlotMove {
             }
             Action::Fill(disk, stripe) => next.held[disk][stripe] = true,
             Action::Repaired(_, stripe) => next.log.push(Entry::Repaired { stripe }),
-            Action::CensusBegin(disk) => {
-                next.census[disk] = Some(Census { row: state.view(state.applied[disk]).row, next: 0 });
+            Action::AuditBegin(disk) => {
+                next.audit[disk] = Some(Audit { row: state.view(state.applied[disk]).row, next: 0 });
             }
-            Action::CensusStep(disk) => {
-                let census = state.census[disk]?;
-                let is_named = state.view(state.applied[disk]).stripes[census.next].is_some();
-                let is_lacking = is_named && !state.held[disk][census.next];
-                next.census[disk] = (!is_lacking).then_some(Census { next: census.next + 1, ..census });
+            Action::AuditStep(disk) => {
+                let audit = state.audit[disk]?;
+                let is_named = state.view(state.applied[disk]).stripes[audit.next].is_some();
+                let is_lacking = is_named && !state.held[disk][audit.next];
+                next.audit[disk] = (!is_lacking).then_some(Audit { next: audit.next + 1, ..audit });
             }
             Action::Settle(disk) => {
-                next.census[disk] = None;
+                next.audit[disk] = None;
                 self.set_table(&mut next, Slot::Stable(disk));
             }
             Action::StrayLook(disk, stripe) => next.stray = Some((disk, stripe, state.view(state.applied[disk]).row)),
@@ -384,7 +384,7 @@ fn every_rule_of_a_move_is_needed() {
         (Mutation::SkipFence, FENCED),
         (Mutation::KeepFence, FENCED),
         (Mutation::FenceOffByOne, FENCED),
-        (Mutation::SettleWithoutCensus, LOST),
+        (Mutation::SettleWithoutAudit, LOST),
         (Mutation::SettleByValue, LOST),
         (Mutation::DeleteByOldTable, LOST),
     ] {

@@ -31,7 +31,7 @@ pub(super) fn set_cluster(seen: &Observation) {
         metrics::describe_gauge!(name, help);
         metrics::gauge!(name, "pool" => "0", "set" => "0").set(number(value));
     }
-    if let Some((ended, _)) = status.census {
+    if let Some((ended, _)) = status.audit {
         let since = Duration::try_from_secs_f64(seen.now - number(ended.0) / 1000.0).unwrap_or_default();
         let help = "Time since the last shard audit ended";
         set("minio_heal_time_last_activity_nano_seconds", help, nanoseconds(since));

@@ -56,7 +56,7 @@ impl Background {
         let tasks = vec![
             spawn("repair on read", Box::pin(repair_on_read(maintenance.clone(), faults))),
             spawn("repair", Box::pin(repair(maintenance.clone()))),
-            spawn("census", Box::pin(census(maintenance.clone()))),
+            spawn("census", Box::pin(audit(maintenance.clone()))),
             spawn("scrub", Box::pin(scrub(maintenance.clone()))),
             spawn("discard", Box::pin(discard(maintenance.clone(), discarded))),
             spawn("free", Box::pin(free(maintenance.clone()))),
@@ -98,18 +98,18 @@ async fn repair(maintenance: Maintenance) {
     loop {
         log_failure("repair", maintenance.repairer().run().await);
         log_failure("rebuild", maintenance.rebuilder().run().await);
-        if maintenance.census_taker().is_outdated() {
-            log_failure("census", maintenance.census_taker().run().await);
+        if maintenance.shard_auditor().is_outdated() {
+            log_failure("census", maintenance.shard_auditor().run().await);
         }
         tokio::select! {
             () = maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD) => {}
             Ok(()) = paused.changed() => {}
-            Ok(()) = orders.changed() => log_failure("census", maintenance.census_taker().run().await),
+            Ok(()) = orders.changed() => log_failure("census", maintenance.shard_auditor().run().await),
             Ok(()) = topologies.changed() => {
                 let now = disks_to_count(&maintenance);
                 if now != counted {
                     // A disk that has returned may have lost shards.
-                    log_failure("census", maintenance.census_taker().run().await);
+                    log_failure("census", maintenance.shard_auditor().run().await);
                     counted = now;
                 }
             }
@@ -135,10 +135,10 @@ fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>
     (disks, topology.emptied())
 }
 
-async fn census(maintenance: Maintenance) {
+async fn audit(maintenance: Maintenance) {
     loop {
-        log_failure("census", maintenance.census_taker().run().await);
-        maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().census_period).await;
+        log_failure("census", maintenance.shard_auditor().run().await);
+        maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().audit_period).await;
     }
 }
 

@@ -201,12 +201,12 @@ impl Maintenance {
         let (mut repair, rebuild) = (sum(&nodes, |report| report.repair), sum(&nodes, |report| report.rebuild));
         repair.left = (!queue.truncated).then(|| queue.missing(if objects.are_lost() { 0 } else { i16::MIN }));
         let slots = |is_counted: fn(&Slot) -> bool| self.count_slots(is_counted);
-        let censuses = || nodes.iter().filter_map(|node| node.report.as_ref()?.census);
-        let lost_shards = censuses().map(|census| census.lost).sum();
-        let unknown_shards = censuses().map(|census| census.unknown).sum();
+        let audits = || nodes.iter().filter_map(|node| node.report.as_ref()?.audit);
+        let lost_shards = audits().map(|audit| audit.lost).sum();
+        let unknown_shards = audits().map(|audit| audit.unknown).sum();
         let slots_rebuilding = slots(|slot| matches!(slot, Slot::Rebuilding(_)));
         let slots_vacant = slots(|slot| matches!(slot, Slot::Vacant));
-        let is_counted = censuses().count() == nodes.len();
+        let is_counted = audits().count() == nodes.len();
         let is_complete = queue.waiting.is_empty() && slots_rebuilding + slots_vacant == 0;
         let unreadable = queue.waiting.range(..0).map(|(_, waiting)| waiting.stripes);
         Ok(HealReport {

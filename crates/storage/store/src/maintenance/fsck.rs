@@ -16,8 +16,8 @@ use serde::Serialize;
 
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::census::SegmentScan;
 use crate::maintenance::lost_versions::{VersionCursor, describe_write, scan_page};
+use crate::maintenance::shard_audit::SegmentScan;
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 

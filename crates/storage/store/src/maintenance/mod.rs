@@ -4,7 +4,7 @@
 //!
 //! * [`background`] has the tasks and their schedules.
 //! * [`repair`] reconstructs missing shards from the rest of their stripe. [`rebuild`] fills a slot on its new disk.
-//! * [`census`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
+//! * [`shard_audit`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
 //!   [`scrub`] finds corruption by rereading the disks. [`throttle`] limits the rate of background I/O.
 //! * [`garbage`] deletes the shards that can no longer be needed. [`intent_epochs`] determines which writes can still
 //!   be committed. [`reclaim`] finds unreferenced writes. [`expiration`] enforces lifecycle rules. [`snapshots`] takes
@@ -23,8 +23,8 @@ mod queues;
 mod rebuild;
 mod repair;
 
-mod census;
 mod scrub;
+mod shard_audit;
 
 mod expiration;
 mod garbage;
@@ -51,7 +51,6 @@ use tokio::sync::watch;
 use crate::budget::MemoryBudget;
 use crate::error::Result;
 use crate::store::Store;
-use census::CensusTaker;
 use expiration::Expirer;
 use fsck::Fsck;
 use garbage::{GarbageCollector, StrayDeletion};
@@ -60,20 +59,21 @@ use rebuild::Rebuilder;
 use reclaim::Reclaimer;
 use repair::Repairer;
 use scrub::Scrubber;
+use shard_audit::ShardAuditor;
 use work_progress::WorkProgress;
 
 pub use background::Background;
 pub use backups::BackupAges;
-pub use census::Census;
 pub use cluster_status::{HealReport, NodeWork, RebalanceReport, Waiting};
 pub use fsck::{FsckReport, Problem};
 pub use lost_versions::{LostVersion, VersionCursor};
 pub use queues::Queues;
 pub use repair::RepairProgress;
 pub use scrub::ScrubProgress;
+pub use shard_audit::ShardAudit;
 pub use shard_work::{ShardWork, Tally};
 pub use status::Status;
-pub use work_report::{CensusReport, ScrubReport, WorkReport};
+pub use work_report::{ScrubReport, ShardAuditReport, WorkReport};
 
 /// Repairs have a separate memory budget: that for bodies divided by this number. A larger stripe is repaired alone.
 const REPAIR_MEMORY_SHARE: usize = 8;
@@ -92,7 +92,7 @@ struct Shared {
     heal_orders: watch::Sender<u64>,
     repairer: Repairer,
     rebuilder: Rebuilder,
-    census_taker: CensusTaker,
+    shard_auditor: ShardAuditor,
     scrubber: Scrubber,
     garbage_collector: GarbageCollector,
     intent_epochs: IntentEpochs,
@@ -120,7 +120,11 @@ impl Maintenance {
                 repairer: repairer.clone(),
                 stray_deletion: stray_deletion.clone(),
             },
-            census_taker: CensusTaker { store: store.clone(), progress: progress.clone(), repairer: repairer.clone() },
+            shard_auditor: ShardAuditor {
+                store: store.clone(),
+                progress: progress.clone(),
+                repairer: repairer.clone(),
+            },
             scrubber: Scrubber {
                 store: store.clone(),
                 progress: progress.clone(),
@@ -154,8 +158,8 @@ impl Maintenance {
     }
 
     /// Returns the worker that runs shard audits.
-    pub fn census_taker(&self) -> &CensusTaker {
-        &self.shared.census_taker
+    pub fn shard_auditor(&self) -> &ShardAuditor {
+        &self.shared.shard_auditor
     }
 
     /// Returns the worker that rereads the disks to detect corruption.

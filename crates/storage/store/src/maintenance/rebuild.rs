@@ -15,9 +15,9 @@ use placement::{GroupId, Slot};
 
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::census::SegmentScan;
 use crate::maintenance::garbage::StrayDeletion;
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer, repair_size};
+use crate::maintenance::shard_audit::SegmentScan;
 use crate::maintenance::shard_work::{Reason, Tally};
 use crate::maintenance::work_progress::{OpenSlot, RemainingWork, WorkProgress};
 use crate::presence::Presence;

@@ -6,8 +6,8 @@ use cluster::HealthStatus;
 use env::UnixMillis;
 
 use crate::maintenance::Maintenance;
-use crate::maintenance::census::Census;
 use crate::maintenance::scrub::ScrubProgress;
+use crate::maintenance::shard_audit::ShardAudit;
 
 /// The status of a store. Counters start at zero with each process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct Status {
     /// Slots of the placement table that still wait for shards.
     pub open_slots: usize,
     /// The end time and the result of this node's last complete shard audit.
-    pub census: Option<(UnixMillis, Census)>,
+    pub audit: Option<(UnixMillis, ShardAudit)>,
     /// The end time and the result of the last complete scrub of each local disk, by disk id.
     pub scrubs: BTreeMap<u128, (UnixMillis, ScrubProgress)>,
 }
@@ -55,7 +55,7 @@ impl Maintenance {
             waiting_stripes: self.shared.progress.waiting_stripes(),
             damaged_shards: self.shared.store.local_disks().iter().map(|disk| disk.damaged()).sum(),
             open_slots,
-            census: self.shared.progress.census(),
+            audit: self.shared.progress.audit(),
             scrubs: self.shared.progress.completed_scrubs(),
         }
     }

@@ -7,9 +7,9 @@ use env::UnixMillis;
 use parking_lot::Mutex;
 use placement::{GroupId, Slot};
 
-use crate::maintenance::census::{Census, LastCensus};
 use crate::maintenance::repair::RepairProgress;
 use crate::maintenance::scrub::{Bookmark, ScrubProgress};
+use crate::maintenance::shard_audit::{LastAudit, ShardAudit};
 use crate::maintenance::shard_work::{Meter, Reason, ShardWork, Tally};
 
 /// The progress counters that the maintenance workers share.
@@ -24,7 +24,7 @@ struct Entries {
     placed: BTreeMap<Reason, Meter>,
     /// The shards that open slots lack, as of the last count.
     left: RemainingWork,
-    census: Option<(UnixMillis, LastCensus)>,
+    audit: Option<(UnixMillis, LastAudit)>,
     /// Scrub bookmarks by disk id.
     scrubs: BTreeMap<u128, Bookmark>,
 }
@@ -88,20 +88,20 @@ impl WorkProgress {
         self.state.lock().waiting_stripes
     }
 
-    pub(crate) fn end_census(&self, now: UnixMillis, last: LastCensus) {
-        self.state.lock().census = Some((now, last));
-        metrics::gauge!("stonecrop_shards_lost").set(last.census.lost as f64);
-        metrics::gauge!("stonecrop_shards_unknown").set(last.census.unknown as f64);
+    pub(crate) fn end_audit(&self, now: UnixMillis, last: LastAudit) {
+        self.state.lock().audit = Some((now, last));
+        metrics::gauge!("stonecrop_shards_lost").set(last.audit.lost as f64);
+        metrics::gauge!("stonecrop_shards_unknown").set(last.audit.unknown as f64);
         metrics::gauge!("stonecrop_census_completed_seconds").set((now.0 / 1000) as f64);
     }
 
-    pub(crate) fn last_census(&self) -> Option<LastCensus> {
-        self.state.lock().census.map(|(_, last)| last)
+    pub(crate) fn last_audit(&self) -> Option<LastAudit> {
+        self.state.lock().audit.map(|(_, last)| last)
     }
 
     /// Returns the end time and the result of the last shard audit.
-    pub(crate) fn census(&self) -> Option<(UnixMillis, Census)> {
-        self.state.lock().census.map(|(ended, last)| (ended, last.census))
+    pub(crate) fn audit(&self) -> Option<(UnixMillis, ShardAudit)> {
+        self.state.lock().audit.map(|(ended, last)| (ended, last.audit))
     }
 
     /// Records the position of a disk's scrub.

@@ -29,14 +29,14 @@ pub struct WorkReport {
     /// Stripes that the last pass over the repair index could not repair.
     pub waiting_stripes: u64,
     /// The last complete audit of the shards that the node is responsible for.
-    pub census: Option<CensusReport>,
+    pub audit: Option<ShardAuditReport>,
     /// The scrub status of each of the node's disks.
     pub scrubs: Vec<ScrubReport>,
 }
 
 /// The result of a shard audit. Times are in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CensusReport {
+pub struct ShardAuditReport {
     /// When it ended.
     pub ended: u64,
     /// Shards that should exist.
@@ -72,11 +72,11 @@ impl Maintenance {
         let now = self.shared.store.env().clock.monotonic();
         let [repair, rebuild, moves] = [Reason::Repair, Reason::Rebuild, Reason::Move]
             .map(|reason| self.shared.progress.shard_work(reason, &self.rebuilder().open_for(reason), now));
-        let census = self.shared.progress.census().map(|(ended, census)| CensusReport {
+        let audit = self.shared.progress.audit().map(|(ended, audit)| ShardAuditReport {
             ended: ended.0,
-            shards: census.shards,
-            lost: census.lost,
-            unknown: census.unknown,
+            shards: audit.shards,
+            lost: audit.lost,
+            unknown: audit.unknown,
         });
         let mut scrubs = Vec::new();
         for disk in self.shared.store.local_disks() {
@@ -92,7 +92,7 @@ impl Maintenance {
                 damaged: disk.damaged(),
             });
         }
-        WorkReport { repair, rebuild, moves, waiting_stripes: self.shared.progress.waiting_stripes(), census, scrubs }
+        WorkReport { repair, rebuild, moves, waiting_stripes: self.shared.progress.waiting_stripes(), audit, scrubs }
     }
 }
 
@@ -127,7 +127,7 @@ mod tests {
             rebuild: shard_work(2),
             moves: ShardWork::default(),
             waiting_stripes: 310,
-            census: Some(CensusReport { ended: 311, shards: 312, lost: 313, unknown: 314 }),
+            audit: Some(ShardAuditReport { ended: 311, shards: 312, lost: 313, unknown: 314 }),
             scrubs: vec![scrub],
         };
         samples.add_postcard(1, "report", &Some(report));

@@ -116,7 +116,7 @@ async fn rot_on_two_disks_is_read_around_found_and_repaired() {
         }
         assert_all_readable(&node, &objects, "rotten bits").await;
         node.maintenance.scrubber().run().await.unwrap();
-        node.maintenance.census_taker().run().await.unwrap();
+        node.maintenance.shard_auditor().run().await.unwrap();
         let repaired = node.maintenance.repairer().run().await.unwrap();
         assert_eq!(repaired.waiting_stripes, 0, "round {round}: {repaired:?}");
         let report = node.maintenance.fsck().await.unwrap();
@@ -169,14 +169,14 @@ async fn an_upload_survives_that_its_groups_change_meanwhile() {
     let report = node.maintenance.fsck().await.unwrap();
     assert!(report.is_clean() && report.degraded_stripes == 0, "{report:?}");
     assert_eq!(node.maintenance.repairer().run().await.unwrap().repaired_shards, 0, "the repair index is empty");
-    assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 0);
+    assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paused_repair_counts_what_is_left_and_repairs_it_later() {
     let node = Node::start(6, "4+2").await;
     put_some(&node).await;
-    node.maintenance.census_taker().run().await.unwrap();
+    node.maintenance.shard_auditor().run().await.unwrap();
     let report = node.maintenance.heal_report().await.unwrap();
     assert!(report.complete && report.seconds_left == Some(0), "{report:?}");
 
@@ -195,7 +195,7 @@ async fn paused_repair_counts_what_is_left_and_repairs_it_later() {
     paused.wait_for(|paused| !paused.repair).await.unwrap();
     let rebuilt = node.maintenance.rebuilder().run().await.unwrap();
     assert_eq!((rebuilt.repaired_shards, rebuilt.waiting_stripes), (left.shards, 0));
-    node.maintenance.census_taker().run().await.unwrap();
+    node.maintenance.shard_auditor().run().await.unwrap();
     let report = node.maintenance.heal_report().await.unwrap();
     assert!(report.complete && report.rebuild.done == left && report.seconds_left == Some(0), "{report:?}");
     node.stop().await;
@@ -215,7 +215,7 @@ async fn shards_on_disks_that_nobody_expects_them_on_are_found_when_too_few_are_
     }
     let read = node.get("key").await;
     assert!(matches!(read, Err(Error::Unavailable { .. })), "three of six shards are where they belong");
-    assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 3);
+    assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 3);
     let repaired = node.maintenance.repairer().run().await.unwrap();
     assert_eq!((repaired.repaired_shards, repaired.waiting_stripes), (3, 0));
     assert!(node.get("key").await.unwrap() == body);

@@ -39,7 +39,7 @@ async fn shards_freed_just_before_a_crash_are_not_taken_for_lost() {
     node.store.delete_object(&node.bucket().await, Deletion::of("deleted")).await.unwrap();
     let report = node.maintenance.fsck().await.unwrap();
     assert!(report.is_clean(), "{report:?}");
-    assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 0);
+    assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 0);
     node.drain_queues().await;
     assert_eq!(node.maintenance.garbage_collector().run().await.unwrap().retired_segments, 2);
 }
@@ -77,7 +77,7 @@ async fn a_shard_that_is_being_deleted_where_it_was_is_not_counted_there_again()
     rebuilding.await.unwrap().unwrap();
     settle(&node, |holds| holds, drained).await;
     node.maintenance.garbage_collector().run().await.unwrap();
-    assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 0);
+    assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 0);
     assert!(node.maintenance.fsck().await.unwrap().is_clean());
 }
 

@@ -180,7 +180,7 @@ impl World {
     /// Runs a shard audit and repairs all missing shards.
     pub async fn repair(&mut self) {
         for member in &mut self.members {
-            member.maintenance.census_taker().run().await.unwrap();
+            member.maintenance.shard_auditor().run().await.unwrap();
             member.queues.drain(&member.maintenance).await.unwrap();
             member.maintenance.repairer().run().await.unwrap();
         }
@@ -195,8 +195,8 @@ impl World {
 
     pub async fn assert_whole(&self, what: &str) {
         for member in &self.members {
-            let census = member.maintenance.census_taker().run().await.unwrap();
-            assert!(census.lost == 0 && census.unknown == 0, "{what}: {census:?}");
+            let audit = member.maintenance.shard_auditor().run().await.unwrap();
+            assert!(audit.lost == 0 && audit.unknown == 0, "{what}: {audit:?}");
             let report = member.maintenance.fsck().await.unwrap();
             assert!(report.is_clean() && report.degraded_stripes == 0, "{what}: {report:?}");
         }

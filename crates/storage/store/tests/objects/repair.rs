@@ -33,8 +33,8 @@ async fn a_disk_is_filled_without_a_command_for_each_stripe() {
     put_objects(&node).await;
     node.replace(&[1]).await;
     let before = node.cluster.consensus().newest().index;
-    let census = node.maintenance.census_taker().run().await.unwrap();
-    assert_eq!(census.lost, OBJECTS);
+    let audit = node.maintenance.shard_auditor().run().await.unwrap();
+    assert_eq!(audit.lost, OBJECTS);
     assert_readable(&node, "with an empty disk").await;
     let report = node.maintenance.heal_report().await.unwrap();
     assert!(report.queue.is_empty() && 0 < report.slots_rebuilding && !report.complete, "{report:?}");
@@ -43,7 +43,7 @@ async fn a_disk_is_filled_without_a_command_for_each_stripe() {
     assert_eq!((rebuilt.repaired_shards, rebuilt.waiting_stripes), (OBJECTS, 0));
     let entries = node.cluster.consensus().newest().index - before;
     assert!(entries < OBJECTS / 2, "{entries} entries of the log");
-    assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 0);
+    assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 0);
     node.lose(&[0, 2]).await;
     assert_readable(&node, "after two other disks").await;
 }
@@ -62,7 +62,7 @@ async fn a_stripe_that_no_disk_can_be_filled_from_is_named_until_its_shards_retu
     node.replace(&[replaced]).await;
 
     assert!(0 < node.maintenance.rebuilder().run().await.unwrap().waiting_stripes);
-    assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 3);
+    assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 3);
     let report = node.maintenance.heal_report().await.unwrap();
     assert_eq!((report.unreadable_stripes, report.unreadable_objects), (1, vec!["bucket/key".to_owned()]));
     assert!(0 < node.maintenance.status().open_slots, "a slot that lacks a shard is not settled");
@@ -74,7 +74,7 @@ async fn a_stripe_that_no_disk_can_be_filled_from_is_named_until_its_shards_retu
     assert_eq!(node.maintenance.repairer().run().await.unwrap().waiting_stripes, 0);
     node.maintenance.rebuilder().run().await.unwrap();
     assert_eq!(node.maintenance.status().open_slots, 0);
-    assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 0);
+    assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 0);
     let report = node.maintenance.heal_report().await.unwrap();
     assert!(report.complete && report.queue.is_empty(), "{report:?}");
     assert!(node.get("key").await.unwrap() == body);
@@ -111,7 +111,7 @@ async fn power_lost_while_disks_are_filled_and_shards_repaired_loses_nothing() {
         let work = tokio::spawn({
             let maintenance = node.maintenance.clone();
             async move {
-                maintenance.census_taker().run().await?;
+                maintenance.shard_auditor().run().await?;
                 maintenance.repairer().run().await?;
                 maintenance.rebuilder().run().await
             }
@@ -127,11 +127,11 @@ async fn power_lost_while_disks_are_filled_and_shards_repaired_loses_nothing() {
 
         let node = Node::open(files, 6, "4+2").await;
         assert_readable(&node, &format!("after power was lost in round {round}")).await;
-        node.maintenance.census_taker().run().await.unwrap();
+        node.maintenance.shard_auditor().run().await.unwrap();
         node.maintenance.repairer().run().await.unwrap();
         node.maintenance.rebuilder().run().await.unwrap();
         assert_eq!(node.maintenance.status().open_slots, 0, "round {round}");
-        assert_eq!(node.maintenance.census_taker().run().await.unwrap().lost, 0, "round {round}");
+        assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, 0, "round {round}");
         let report = node.maintenance.fsck().await.unwrap();
         assert!(report.is_clean() && report.degraded_stripes == 0, "round {round}: {report:?}");
         node.lose(&[0, 2]).await;

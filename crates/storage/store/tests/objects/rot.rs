@@ -131,7 +131,7 @@ async fn assert_readable(node: &Node, objects: &[(String, Vec<u8>)], what: &str)
 /// Runs one pass of the background work, and asserts that everything is intact.
 async fn assert_heals(node: &mut Node, objects: &[(String, Vec<u8>)], what: &str) {
     node.maintenance.scrubber().run().await.unwrap();
-    node.maintenance.census_taker().run().await.unwrap();
+    node.maintenance.shard_auditor().run().await.unwrap();
     node.drain_queues().await;
     let repaired = node.maintenance.repairer().run().await.unwrap();
     assert_eq!(repaired.waiting_stripes, 0, "{what}: {repaired:?}");
@@ -147,8 +147,8 @@ async fn assert_whole(node: &mut Node, objects: &[(String, Vec<u8>)], what: &str
     let report = node.maintenance.fsck().await.unwrap();
     assert!(report.is_clean() && report.degraded_stripes == 0 && report.stray_shards == 0, "{what}: {report:?}");
     assert_eq!(rotten_places(node).await, [], "{what}: what is repaired is reported again");
-    let census = node.maintenance.census_taker().run().await.unwrap();
-    assert_eq!((census.lost, census.unknown), (0, 0), "{what}: {census:?}");
+    let audit = node.maintenance.shard_auditor().run().await.unwrap();
+    assert_eq!((audit.lost, audit.unknown), (0, 0), "{what}: {audit:?}");
     let repaired = node.maintenance.repairer().run().await.unwrap();
     assert_eq!((repaired.repaired_shards, repaired.waiting_stripes), (0, 0), "{what}: {repaired:?}");
     assert_readable(node, objects, what).await;

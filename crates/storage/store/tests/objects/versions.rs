@@ -57,8 +57,8 @@ async fn collect(node: &Node) {
 }
 
 async fn assert_whole(node: &Node, versions: &[Version]) {
-    let census = node.maintenance.census_taker().run().await.unwrap();
-    assert_eq!((census.lost, census.unknown), (0, 0), "{census:?}");
+    let audit = node.maintenance.shard_auditor().run().await.unwrap();
+    assert_eq!((audit.lost, audit.unknown), (0, 0), "{audit:?}");
     let report = node.maintenance.fsck().await.unwrap();
     assert!(report.is_clean() && report.degraded_stripes == 0, "{report:?}");
     assert_eq!(report.noncurrent_versions, versions.len() as u64);
@@ -147,7 +147,7 @@ async fn versions_survive_the_loss_of_disks() {
     let empty = node.shard_count();
     assert!(empty < expected);
     node.maintenance.rebuilder().run().await.unwrap();
-    node.maintenance.census_taker().run().await.unwrap();
+    node.maintenance.shard_auditor().run().await.unwrap();
     node.drain_queues().await;
     let repaired = node.maintenance.repairer().run().await.unwrap();
     assert_eq!(repaired.waiting_stripes, 0, "{repaired:?}");
@@ -168,7 +168,7 @@ async fn rot_in_versions_is_found_and_repaired() {
         }
         assert_readable(&node, &versions).await;
         node.maintenance.scrubber().run().await.unwrap();
-        node.maintenance.census_taker().run().await.unwrap();
+        node.maintenance.shard_auditor().run().await.unwrap();
         node.drain_queues().await;
         let repaired = node.maintenance.repairer().run().await.unwrap();
         assert_eq!(repaired.waiting_stripes, 0, "seed {seed}: {repaired:?}");

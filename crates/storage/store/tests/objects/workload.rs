@@ -81,7 +81,7 @@ async fn acknowledged_objects_survive_power_cuts() {
         node.maintenance.intent_epochs().advance().await.unwrap();
         node.maintenance.garbage_collector().run().await.unwrap();
     }
-    node.maintenance.census_taker().run().await.unwrap();
+    node.maintenance.shard_auditor().run().await.unwrap();
     node.maintenance.repairer().run().await.unwrap();
     let report = node.maintenance.fsck().await.unwrap();
     assert!(report.is_clean() && report.orphaned_shards == 0, "{report:?}");
@@ -123,7 +123,7 @@ async fn act(node: &mut Node, model: &mut Model, dice: &Dice) {
         }
         8 => {
             node.drain_queues().await;
-            node.maintenance.census_taker().run().await.unwrap();
+            node.maintenance.shard_auditor().run().await.unwrap();
             node.maintenance.repairer().run().await.unwrap();
         }
         _ => {

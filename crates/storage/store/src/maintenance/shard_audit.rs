@@ -1,4 +1,4 @@
-//! The shard audit ("census"): compares the manifests with the disk indexes, without reading shard data.
+//! The shard audit: compares the manifests with the disk indexes, without reading shard data.
 //!
 //! Each node audits the shards that belong on its disks. The sum over all nodes covers the whole cluster.
 
@@ -60,7 +60,7 @@ impl<'a> SegmentScan<'a> {
 /// The result of a shard audit. It counts the shards that belong on this node's disks, and the stripes whose first
 /// shard does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Census {
+pub struct ShardAudit {
     /// Stripes that the manifests reference.
     pub stripes: u64,
     /// Shards that should exist.
@@ -75,7 +75,7 @@ pub struct Census {
 
 /// The conditions at the start of an audit. While they are unchanged, another audit would give the same result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct CensusBasis {
+struct AuditBasis {
     /// Number of corrupt blocks that the local disks had detected.
     damage_noticed: u64,
     /// Shards that this node had placed.
@@ -88,14 +88,14 @@ struct CensusBasis {
 
 /// The last completed audit. Times are on the monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LastCensus {
-    pub(crate) census: Census,
-    basis: CensusBasis,
+pub(crate) struct LastAudit {
+    pub(crate) audit: ShardAudit,
+    basis: AuditBasis,
     ended: Duration,
     took: Duration,
 }
 
-impl Census {
+impl ShardAudit {
     fn add(&mut self, other: Self) {
         self.stripes += other.stripes;
         self.shards += other.shards;
@@ -107,13 +107,13 @@ impl Census {
 
 /// Audits the shards that belong on this node's disks, and reports lost ones for repair. Clones share their state.
 #[derive(Clone)]
-pub struct CensusTaker {
+pub struct ShardAuditor {
     pub(crate) store: Store,
     pub(crate) progress: Arc<WorkProgress>,
     pub(crate) repairer: Repairer,
 }
 
-impl CensusTaker {
+impl ShardAuditor {
     /// Compares all manifests with the disk indexes, and reports every lost shard for repair.
     ///
     /// Lost shards of slots that are being rebuilt are only counted, because the rebuild finds them itself. Shards on
@@ -122,9 +122,9 @@ impl CensusTaker {
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read.
-    pub async fn run(&self) -> Result<Census> {
+    pub async fn run(&self) -> Result<ShardAudit> {
         let throttle = Arc::new(Throttle::new(self.store.env().clock.clone(), self.store.config().repair_rate));
-        let mut census = Census::default();
+        let mut audit = ShardAudit::default();
         let (basis, begun) = (self.basis(), self.store.env().clock.monotonic());
         let mut scan = SegmentScan::new(&self.store);
         loop {
@@ -132,17 +132,17 @@ impl CensusTaker {
             if page.is_empty() {
                 let ended = self.store.env().clock.monotonic();
                 let took = ended.saturating_sub(begun);
-                self.progress.end_census(self.store.env().clock.now(), LastCensus { census, basis, ended, took });
-                return Ok(census);
+                self.progress.end_audit(self.store.env().clock.now(), LastAudit { audit, basis, ended, took });
+                return Ok(audit);
             }
             let counts = self.count_page(&page).await;
-            let doubtful = page.iter().zip(&counts).filter(|(_, counted)| 0 < counted.census.lost);
+            let doubtful = page.iter().zip(&counts).filter(|(_, counted)| 0 < counted.audit.lost);
             let live = self.live_among(doubtful.map(|(segment, _)| segment.write_id).collect()).await?;
             let (mut reports, mut astray) = (Vec::new(), Vec::new());
             for (segment, counted) in page.into_iter().zip(counts) {
                 // A write that is no longer live was freed during the audit, so its shards are not lost.
-                if counted.census.lost == 0 || live.contains(&segment.write_id) {
-                    census.add(counted.census);
+                if counted.audit.lost == 0 || live.contains(&segment.write_id) {
+                    audit.add(counted.audit);
                     if !counted.lost.is_empty() {
                         reports.push(self.repairer.report_missing(segment.write_id, counted.lost));
                     }
@@ -197,7 +197,7 @@ impl CensusTaker {
     /// Returns whether the audit should be repeated: a disk has detected corruption since the last one (whether or not
     /// that was reported), or its lost or misplaced shards may have been repaired.
     pub(crate) fn is_outdated(&self) -> bool {
-        let Some(last) = self.progress.last_census() else { return false };
+        let Some(last) = self.progress.last_audit() else { return false };
         let basis = self.basis();
         if basis.damage_noticed != last.basis.damage_noticed {
             return true;
@@ -206,14 +206,14 @@ impl CensusTaker {
         let is_old = RECOUNT_PAUSE_MIN.max(last.took * RECOUNT_PAUSE_FACTOR) <= age;
         // Objects with lost shards may have been deleted, and misplaced shards may have left their disks.
         let may_differ = basis != last.basis || is_old;
-        let is_recounted = 0 < last.census.lost && self.progress.waiting_stripes() == 0;
-        let has_strays = 0 < last.census.astray && !self.store.cluster().topology().emptied().is_empty();
+        let is_recounted = 0 < last.audit.lost && self.progress.waiting_stripes() == 0;
+        let has_strays = 0 < last.audit.astray && !self.store.cluster().topology().emptied().is_empty();
         (is_recounted && may_differ) || (has_strays && is_old)
     }
 
     /// Returns the current conditions that determine an audit's result.
-    fn basis(&self) -> CensusBasis {
-        CensusBasis {
+    fn basis(&self) -> AuditBasis {
+        AuditBasis {
             damage_noticed: self.store.local_disks().iter().map(|disk| disk.stats().corrupt_blocks).sum(),
             placed_shards: self.progress.placed_shards(),
             table: self.store.cluster().topology().table().version(),
@@ -239,7 +239,7 @@ impl CensusTaker {
             for index in stripe.indices() {
                 let target = stripe.target(topology.table(), index);
                 if self.store.shards().cares_for(&topology, target) {
-                    counts[*position].census.stripes += u64::from(index == 0);
+                    counts[*position].audit.stripes += u64::from(index == 0);
                     asked.push((stripe, index));
                     positions.push(*position);
                 }
@@ -249,7 +249,7 @@ impl CensusTaker {
         for (((stripe, index), presence), position) in asked.into_iter().zip(presences).zip(positions) {
             counts[position].add(&topology, stripe, index, presence);
             if stripe.is_elsewhere(index) && self.store.shards().can_write_at_slot(stripe, index) {
-                counts[position].census.astray += 1;
+                counts[position].audit.astray += 1;
                 counts[position].astray.entry(stripe.number).or_default().insert(index);
             }
         }
@@ -263,7 +263,7 @@ type StripeShards = BTreeMap<u32, BTreeSet<u8>>;
 /// The audit result for one manifest.
 #[derive(Default)]
 struct Counted {
-    census: Census,
+    audit: ShardAudit,
     /// Lost shards that are neither in the repair index nor in a slot that is being rebuilt.
     lost: StripeShards,
     /// Shards on handoff disks that can be moved to their slots.
@@ -272,12 +272,12 @@ struct Counted {
 
 impl Counted {
     fn add(&mut self, topology: &Topology, stripe: &Stripe, index: u8, presence: Presence) {
-        self.census.shards += 1;
+        self.audit.shards += 1;
         match presence {
             Presence::Present => {}
-            Presence::Unknown => self.census.unknown += 1,
+            Presence::Unknown => self.audit.unknown += 1,
             Presence::Lost => {
-                self.census.lost += 1;
+                self.audit.lost += 1;
                 if !stripe.is_missing(index) && !stripe.is_being_rebuilt(topology.table(), index) {
                     self.lost.entry(stripe.number).or_default().insert(index);
                 }
