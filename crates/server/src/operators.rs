@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use identity::Directory;
 use replication::Sites;
 use s3::Frontend;
-use shadow::OldStores;
+use shadow::MigrationSources;
 
 use crate::certificates::{self, KeptCertificates};
 use crate::config::Config;
@@ -25,7 +25,7 @@ pub(crate) struct Services<'a> {
     pub(crate) frontend: Arc<Frontend>,
     pub(crate) sites: Arc<Sites>,
     pub(crate) directory: Arc<Directory>,
-    pub(crate) old_stores: Arc<OldStores>,
+    pub(crate) migration_sources: Arc<MigrationSources>,
     pub(crate) notifier: Arc<notify::Notifier>,
     pub(crate) rotate_root: RootRotator,
     pub(crate) missing_keys: MissingKeys,
@@ -35,8 +35,17 @@ pub(crate) struct Services<'a> {
 
 /// Returns the state of the admin API of a node that serves S3 at `s3_address`.
 pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_address: SocketAddr) -> AdminState {
-    let Services { frontend, sites, directory, old_stores, notifier, rotate_root, missing_keys, metrics, certificates } =
-        services;
+    let Services {
+        frontend,
+        sites,
+        directory,
+        migration_sources,
+        notifier,
+        rotate_root,
+        missing_keys,
+        metrics,
+        certificates,
+    } = services;
     let (cluster, store, maintenance) = (stack.cluster.clone(), stack.store.clone(), stack.maintenance.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
     let warnings = Warnings {
@@ -54,7 +63,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
     AdminState {
         cluster,
         store,
-        old_stores,
+        migration_sources,
         notifier,
         maintenance,
         directory,

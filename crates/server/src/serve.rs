@@ -25,7 +25,7 @@ use identity::Directory;
 use provision::Plan;
 use replication::Sites;
 use s3::{Frontend, Limits, Peer};
-use shadow::OldStores;
+use shadow::MigrationSources;
 use store::{Maintenance, StoreConfig};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -184,7 +184,8 @@ async fn run_node(
     let observers =
         observers::start(&env, flushing, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
-    let old_stores = OldStores::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
+    let migration_sources =
+        MigrationSources::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
     let sites =
         Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, s3::check_replicated_record);
     let sites = Arc::new(sites);
@@ -203,7 +204,7 @@ async fn run_node(
         frontend: frontend.clone(),
         sites: sites.clone(),
         directory: directory.clone(),
-        old_stores,
+        migration_sources,
         notifier,
         rotate_root: keyring::rotator(flushing, keyring, directory.clone(), origin),
         metrics: metrics.clone(),

@@ -201,7 +201,7 @@ impl From<store::Error> for Error {
             error @ Store::TooFewDisks { .. } => {
                 Self::with_message(ErrorCode::ServiceUnavailable, format!("Please try again later: {error}."))
             }
-            Store::OldStore(reason) => {
+            Store::MigrationSource(reason) => {
                 tracing::warn!(reason, "request to the migration source failed");
                 Self::with_message(
                     ErrorCode::ServiceUnavailable,

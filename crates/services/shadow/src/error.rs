@@ -35,5 +35,5 @@ pub(crate) fn failure(error: s3_client::Error) -> store::Error {
         (None, s3_client::Error::Connect { source, .. }) => format!("{error}: {source}"),
         (None, _) => error.to_string(),
     };
-    store::Error::OldStore(reason.chars().take(LENGTH_MAX).collect())
+    store::Error::MigrationSource(reason.chars().take(LENGTH_MAX).collect())
 }

@@ -12,7 +12,7 @@ use s3_client::{Details, Download, Histories, KeyRange, Object, ObjectName, Serv
 use store::list::{ListPage, ListRequest, ListedObject};
 use store::object::{LegalHold, Retention, RetentionMode, VersionLock};
 use store::read::get::ObjectBody;
-use store::shadow::{History, HistoryPage, OldBucket, OldVersion};
+use store::shadow::{History, HistoryPage, SourceBucket, SourceVersion};
 use store::{Error, Etag, PutRequest, Result};
 
 use crate::error::failure;
@@ -34,12 +34,12 @@ pub(crate) struct RemoteBucket {
     pub(crate) protection: Option<Protection>,
 }
 
-impl OldBucket for RemoteBucket {
+impl SourceBucket for RemoteBucket {
     fn list<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<ListPage>> {
         Box::pin(async move {
             let HistoryPage { histories, common_prefixes, next } = self.page(range(request), request.limit).await?;
             let listed = |History { key, mut versions }| {
-                let OldVersion { size, modified, etag, .. } = versions.pop()?;
+                let SourceVersion { size, modified, etag, .. } = versions.pop()?;
                 Some(ListedObject { key, size, modified, etag: etag?, checksum: None, storage_class: None })
             };
             Ok(ListPage { objects: histories.into_iter().filter_map(listed).collect(), common_prefixes, next })
@@ -53,7 +53,7 @@ impl OldBucket for RemoteBucket {
     fn read<'a>(
         &'a self,
         key: &'a str,
-        version: &'a OldVersion,
+        version: &'a SourceVersion,
         range: Range<u64>,
     ) -> BoxFuture<'a, Result<(PutRequest, ObjectBody)>> {
         Box::pin(async move {
@@ -64,7 +64,7 @@ impl OldBucket for RemoteBucket {
             let get = self.service.get(name, (!is_whole).then_some(asked.clone()), etag.as_deref());
             let (found, download) = in_time(&self.env, get).await?;
             if found.size != asked.end - asked.start || Some(&found.etag) != etag.as_ref() {
-                return Err(Error::OldStore("an object's size or ETag differs from the listing".to_owned()));
+                return Err(Error::MigrationSource("an object's size or ETag differs from the listing".to_owned()));
             }
             let details = in_time(&self.env, self.service.details(name, &found)).await?;
             let mut request = self.put_request(&details);
@@ -89,7 +89,7 @@ impl RemoteBucket {
         {
             page.next = Some(key.clone());
             count += versions.len();
-            match versions.iter().map(old_version).collect::<Result<Vec<_>>>()? {
+            match versions.iter().map(source_version).collect::<Result<Vec<_>>>()? {
                 versions if versions.is_empty() => page.common_prefixes.push(key),
                 versions => page.histories.push(History { key, versions }),
             }
@@ -138,7 +138,7 @@ impl Verified {
             verifier.add(&piece);
         }
         if self.verifier.take_if(|_| self.left == 0).is_some_and(|verifier| !verifier.matches()) {
-            return Err(Error::OldStore(MISMATCH.to_owned()));
+            return Err(Error::MigrationSource(MISMATCH.to_owned()));
         }
         Ok(Some((piece, self)))
     }
@@ -158,8 +158,9 @@ fn range(request: &ListRequest) -> KeyRange {
     KeyRange { prefix, delimiter, after, with_versions: false, expected: Some(limit) }
 }
 
-fn old_version(object: &Object) -> Result<OldVersion> {
-    let parse = || Etag::parse(&object.etag).ok_or_else(|| Error::OldStore("an object has no valid ETag".to_owned()));
+fn source_version(object: &Object) -> Result<SourceVersion> {
+    let parse =
+        || Etag::parse(&object.etag).ok_or_else(|| Error::MigrationSource("an object has no valid ETag".to_owned()));
     let (id, etag) = (object.version_id().map(str::to_owned), (!object.is_marker()).then(parse).transpose()?);
-    Ok(OldVersion { id, modified: object.modified, size: object.size, etag })
+    Ok(SourceVersion { id, modified: object.modified, size: object.size, etag })
 }

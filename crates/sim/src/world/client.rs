@@ -118,7 +118,7 @@ impl Client {
 
     /// Picks a key whose history has space for more operations.
     fn key(&self) -> String {
-        let has_shadow = self.machines[0].old_store.get().is_some();
+        let has_shadow = self.machines[0].migration_source.get().is_some();
         let number = self.dice.below(KEYS) + if has_shadow { shadow::first_key(turmoil::elapsed()) } else { 0 };
         let history = self.history.lock();
         let generations = (0_u32..).map(|generation| key_name(number, generation));

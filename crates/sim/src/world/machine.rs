@@ -16,7 +16,7 @@ use super::clock::SimClock;
 use super::door::{Door, Node};
 use super::net::SimNet;
 use super::release::Release;
-use super::shadow::OldStore;
+use super::shadow::MigrationSource;
 use super::sites::Front;
 use crate::dice::Dice;
 
@@ -47,7 +47,7 @@ pub(super) struct Machine {
     pub(super) name: String,
     pub(super) door: Door,
     /// The migration source, in runs with a shadow.
-    pub(super) old_store: OnceLock<OldStore>,
+    pub(super) migration_source: OnceLock<MigrationSource>,
     /// The S3 endpoint for other sites, in runs with replication.
     pub(super) front: OnceLock<Arc<Front>>,
     pub(super) clock: Arc<SimClock>,
@@ -86,7 +86,7 @@ impl Machine {
         Self {
             name: format!("node-{number}"),
             door: Door::default(),
-            old_store: OnceLock::new(),
+            migration_source: OnceLock::new(),
             front: OnceLock::new(),
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
@@ -262,7 +262,7 @@ impl Machine {
             Err(error) => return error.into(),
         };
         let _background = Background::start(&maintenance, queues);
-        if let Some(old) = self.old_store.get() {
+        if let Some(old) = self.migration_source.get() {
             old.serve(&env, store.clone());
         }
         let node = Node { cluster, store, maintenance };

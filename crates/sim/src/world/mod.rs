@@ -51,7 +51,7 @@ use self::machine::Machine;
 use self::nemesis::Nemesis;
 use self::operator::{Operator, Upgrader};
 use self::release::{Release, Upgrading};
-use self::shadow::OldStore;
+use self::shadow::MigrationSource;
 use self::snapshots::Historian;
 use crate::dice::Dice;
 use crate::entropy;
@@ -160,10 +160,10 @@ impl World {
         // The upgrade has its own RNG, so that it does not affect the other random choices.
         let upgrading = Arc::new(if self.has_shadow { Upgrading::finished() } else { Upgrading::new(!self.seed) });
         let machines = self.new_machines(&dice, &upgrading);
-        let old = self.has_shadow.then(|| OldStore::new(&mut history.lock(), self.seed.rotate_left(16)));
+        let old = self.has_shadow.then(|| MigrationSource::new(&mut history.lock(), self.seed.rotate_left(16)));
         for machine in machines.iter() {
             if let Some(old) = &old {
-                machine.old_store.get_or_init(|| old.clone());
+                machine.migration_source.get_or_init(|| old.clone());
             }
             let serving = machine.clone();
             sim.host(machine.name.as_str(), move || serving.clone().serve());

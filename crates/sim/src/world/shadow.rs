@@ -18,7 +18,7 @@ use meta::query;
 use store::bucket::{Bucket, Versioning};
 use store::list::{ListPage, ListRequest, ListedObject};
 use store::read::get::ObjectBody;
-use store::shadow::{self, Connector, HistoryPage, OldBucket, OldVersion, Source};
+use store::shadow::{self, Connector, HistoryPage, Source, SourceBucket, SourceVersion};
 use store::{Error, Etag, PutRequest, Result, Store};
 
 use super::client::{BUCKET, SIZES, key_name, sleep};
@@ -41,17 +41,17 @@ const FAILING_SPAN: Duration = Duration::from_secs(6);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A version and its bytes.
-type Stored = (OldVersion, Bytes);
+type Stored = (SourceVersion, Bytes);
 
 /// The migration source. It is immutable, and clones share all state.
 #[derive(Clone)]
-pub(super) struct OldStore {
+pub(super) struct MigrationSource {
     keys: Arc<BTreeMap<String, Vec<Stored>>>,
     is_versioned: bool,
     dice: Arc<Dice>,
 }
 
-impl OldStore {
+impl MigrationSource {
     pub(super) fn new(history: &mut History, seed: u64) -> Self {
         let dice = Arc::new(Dice::new(seed));
         let (is_versioned, mut keys) = (dice.below(3) == 0, BTreeMap::<_, Vec<_>>::new());
@@ -72,7 +72,7 @@ impl OldStore {
                 history.end(&begun, effect);
                 // Some versions have the same timestamp.
                 let (id, modified) = (Some(rank.to_string()), UnixMillis(1000 + rank / 2));
-                let version = OldVersion { id, modified, size: content.len() as u64, etag };
+                let version = SourceVersion { id, modified, size: content.len() as u64, etag };
                 keys.entry(key.clone()).or_default().push((version, content));
             }
         }
@@ -88,7 +88,7 @@ impl OldStore {
     async fn answer(&self, millis_max: u64) -> Result<()> {
         sleep(self.dice.millis(1, millis_max)).await;
         if self.dice.below(60) == 0 && turmoil::sim_elapsed().is_some_and(|elapsed| elapsed < FAILING_SPAN) {
-            Err(Error::OldStore("simulated outage".to_owned()))
+            Err(Error::MigrationSource("simulated outage".to_owned()))
         } else {
             Ok(())
         }
@@ -108,16 +108,21 @@ impl OldStore {
     }
 }
 
-impl Connector for OldStore {
-    fn connect<'a>(&'a self, _: &'a Store, _: &'a Bucket, _: &'a Source) -> BoxFuture<'a, Result<Arc<dyn OldBucket>>> {
-        Box::pin(async { Ok(Arc::new(self.clone()) as Arc<dyn OldBucket>) })
+impl Connector for MigrationSource {
+    fn connect<'a>(
+        &'a self,
+        _: &'a Store,
+        _: &'a Bucket,
+        _: &'a Source,
+    ) -> BoxFuture<'a, Result<Arc<dyn SourceBucket>>> {
+        Box::pin(async { Ok(Arc::new(self.clone()) as Arc<dyn SourceBucket>) })
     }
 }
 
-impl OldBucket for OldStore {
+impl SourceBucket for MigrationSource {
     fn list<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<ListPage>> {
         let (objects, next) = self.page(request, PAGE_SIZES.0, |key, versions| {
-            let OldVersion { size, modified, etag, .. } = versions.last()?.0.clone();
+            let SourceVersion { size, modified, etag, .. } = versions.last()?.0.clone();
             Some(ListedObject { key, size, modified, etag: etag?, checksum: None, storage_class: None })
         });
         Box::pin(async { self.answer(30).await.map(|()| ListPage { objects, next, ..ListPage::default() }) })
@@ -133,7 +138,7 @@ impl OldBucket for OldStore {
     fn read<'a>(
         &'a self,
         key: &'a str,
-        version: &'a OldVersion,
+        version: &'a SourceVersion,
         range: Range<u64>,
     ) -> BoxFuture<'a, Result<(PutRequest, ObjectBody)>> {
         let (_, content) = self.keys[key].iter().find(|(own, _)| own.id == version.id).expect("it was listed");
@@ -151,7 +156,7 @@ pub(super) fn first_key(elapsed: Duration) -> u64 {
 
 /// Configures the shadow, in runs that have a migration source.
 pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
-    let Some(&OldStore { is_versioned, .. }) = machines[0].old_store.get() else { return };
+    let Some(&MigrationSource { is_versioned, .. }) = machines[0].migration_source.get() else { return };
     let set = move |store: Store| async move {
         let bucket = store.buckets().find(BUCKET).await?;
         if is_versioned {
@@ -166,7 +171,7 @@ pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
 
 /// Waits until the shadow is complete and removed.
 pub(super) async fn end(machines: Arc<Vec<Arc<Machine>>>, deadline: Duration) -> Result<(), Violation> {
-    while machines[0].old_store.get().is_some() {
+    while machines[0].migration_source.get().is_some() {
         let left = machines[0].door.visit(async |node| query::shadows(&*node.cluster.consensus().read().await?.view));
         if matches!(left.await, Ok(Ok(left)) if left.is_empty()) {
             break;

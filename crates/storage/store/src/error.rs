@@ -170,7 +170,7 @@ pub enum Error {
     Superseded,
     /// The migration source failed or sent an invalid response: `ServiceUnavailable`.
     #[error("migration source error: {0}")]
-    OldStore(String),
+    MigrationSource(String),
     /// Too many requests at once: `SlowDown`, try again later.
     #[error("overloaded")]
     SlowDown,

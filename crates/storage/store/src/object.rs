@@ -117,7 +117,7 @@ impl Store {
     pub async fn head_object(&self, bucket: &Bucket, key: &str, version: Option<VersionName>) -> Result<Object> {
         let request = GetRequest { version, ..GetRequest::default() };
         match self.shadows().route(bucket, key, &request).await? {
-            Route::Old(old) => Ok(old.selection.object),
+            Route::Source(old) => Ok(old.selection.object),
             Route::Here(bucket) => Object::of(&self.object_without_body(&bucket, key, version).await?),
         }
     }

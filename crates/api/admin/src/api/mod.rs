@@ -47,7 +47,7 @@ pub struct AdminState {
     /// Buckets.
     pub store: Store,
     /// The migration sources, used to start shadows.
-    pub old_stores: Arc<shadow::OldStores>,
+    pub migration_sources: Arc<shadow::MigrationSources>,
     /// Notification targets.
     pub notifier: Arc<notify::Notifier>,
     /// Background work.

@@ -49,10 +49,10 @@ pub(crate) async fn begin_shadow(
     Path(name): Path<String>,
     Sent(new): Sent<NewShadow>,
 ) -> Answer<Shadow> {
-    state.old_stores.begin(&state.store, &name, source(new)?).await.map_err(|error| match error {
+    state.migration_sources.begin(&state.store, &name, source(new)?).await.map_err(|error| match error {
         shadow::Error::Store(store::Error::BucketNotEmpty) => conflict("a shadow requires an empty bucket"),
         shadow::Error::OtherSource { .. } => conflict(&error.to_string()),
-        shadow::Error::Store(store::Error::OldStore(_)) | shadow::Error::BucketName { .. } => {
+        shadow::Error::Store(store::Error::MigrationSource(_)) | shadow::Error::BucketName { .. } => {
             Refused::invalid(error.to_string())
         }
         shadow::Error::Store(error) => error.into(),

@@ -82,7 +82,7 @@ impl Store {
     /// conditions' `PreconditionFailed` and `NotModified`, `SlowDown`, `Unavailable`.
     pub async fn get_object(&self, bucket: &Bucket, key: &str, request: GetRequest) -> Result<ObjectReader> {
         let bucket = &match self.shadows().route(bucket, key, &request).await? {
-            Route::Old(old) => return Box::pin(old.open()).await,
+            Route::Source(old) => return Box::pin(old.open()).await,
             Route::Here(bucket) => bucket,
         };
         let mut restarts = 0;
@@ -117,7 +117,7 @@ impl Store {
     /// As [`Store::get_object`].
     pub async fn head_range(&self, bucket: &Bucket, key: &str, request: GetRequest) -> Result<Selection> {
         let bucket = &match self.shadows().route(bucket, key, &request).await? {
-            Route::Old(old) => return Ok(old.selection),
+            Route::Source(old) => return Ok(old.selection),
             Route::Here(bucket) => bucket,
         };
         let found = self.object_without_body(bucket, key, request.version).await?;

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::splitter::Splitter;
-use super::{History, OldBucket, OldVersion, Shadows};
+use super::{History, Shadows, SourceBucket, SourceVersion};
 use crate::bucket::{Bucket, BucketId};
 use crate::condition::Precondition;
 use crate::error::{Error, Result};
@@ -38,7 +38,7 @@ pub(super) type Fills = Mutex<BTreeMap<(BucketId, String), Shared<oneshot::Recei
 pub(super) struct KeyCopy {
     store: Store,
     bucket: Bucket,
-    pub(super) old: Arc<dyn OldBucket>,
+    pub(super) source_bucket: Arc<dyn SourceBucket>,
     pub(super) history: History,
 }
 
@@ -66,15 +66,17 @@ impl Shadows<'_> {
         if self.mark(bucket, key).await?.is_none_or(|mark| mark.is_settled()) {
             return Ok(None);
         }
-        let Some(old) = self.old(bucket).await? else { return Ok(None) };
+        let Some(source_bucket) = self.source_bucket(bucket).await? else { return Ok(None) };
         // The key sorts first among all keys that have it as a prefix.
-        let page = old.histories(&ListRequest { prefix: key.to_owned(), limit: 1, ..ListRequest::default() }).await?;
+        let page = source_bucket
+            .histories(&ListRequest { prefix: key.to_owned(), limit: 1, ..ListRequest::default() })
+            .await?;
         let history = page.histories.into_iter().find(|history| history.key == key);
-        Ok(history.map(|history| self.copy_of(bucket, &old, history)))
+        Ok(history.map(|history| self.copy_of(bucket, &source_bucket, history)))
     }
 
-    pub(super) fn copy_of(self, bucket: &Bucket, old: &Arc<dyn OldBucket>, history: History) -> KeyCopy {
-        KeyCopy { store: self.store.clone(), bucket: bucket.clone(), old: old.clone(), history }
+    pub(super) fn copy_of(self, bucket: &Bucket, source_bucket: &Arc<dyn SourceBucket>, history: History) -> KeyCopy {
+        KeyCopy { store: self.store.clone(), bucket: bucket.clone(), source_bucket: source_bucket.clone(), history }
     }
 }
 
@@ -117,7 +119,7 @@ impl KeyCopy {
         self.store.metadata().read().await.map(drop)
     }
 
-    async fn copy(&self, version: &OldVersion, replica: Replica) -> Result<()> {
+    async fn copy(&self, version: &SourceVersion, replica: Replica) -> Result<()> {
         let (bucket, key, replica) = (self.bucket.without_shadow(), &self.history.key, Some(replica));
         if version.etag.is_none() {
             return self.store.delete_object(&bucket, Deletion { replica, ..Deletion::of(key) }).await.map(drop);
@@ -125,17 +127,17 @@ impl KeyCopy {
         if PART_SIZE < version.size {
             return self.copy_large(&bucket, version, replica).await;
         }
-        let (request, body) = self.old.read(key, version, 0..version.size).await?;
+        let (request, body) = self.source_bucket.read(key, version, 0..version.size).await?;
         let (body, failure) = SourceBody::new(body);
         let put = self.store.put_object(&bucket, key, PutRequest { replica, ..request }, Box::new(body)).await;
         put.map(drop).map_err(|error| failure.lock().take().unwrap_or(error))
     }
 
-    async fn copy_large(&self, bucket: &Bucket, version: &OldVersion, replica: Option<Replica>) -> Result<()> {
+    async fn copy_large(&self, bucket: &Bucket, version: &SourceVersion, replica: Option<Replica>) -> Result<()> {
         let (key, uploads) = (&self.history.key, self.store.uploads());
         // One request reads all parts, because the migration source has a digest only of the whole object.
         let (PutRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, .. }, body) =
-            self.old.read(key, version, 0..version.size).await?;
+            self.source_bucket.read(key, version, 0..version.size).await?;
         let request =
             CreateUploadRequest { headers, user_metadata, storage_class, tags, acl, protection, lock, checksum: None };
         let upload = uploads.create(bucket, key, request).await?.id;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use meta::{View, query};
 
-use super::{OldBucket, Shadows};
+use super::{Shadows, SourceBucket};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::Result;
 use crate::list::{ListPage, ListRequest, ListedObject};
@@ -28,15 +28,17 @@ enum Entry {
 impl Shadows<'_> {
     /// Lists a page of the objects of both stores. Returns `None` once the migration has ended, or if the limit is 0.
     pub(crate) async fn objects(self, bucket: &Bucket, request: &ListRequest) -> Result<Option<ListPage>> {
-        let Some(old) = self.old(bucket).await?.filter(|_| 0 < request.limit) else { return Ok(None) };
+        let Some(source_bucket) = self.source_bucket(bucket).await?.filter(|_| 0 < request.limit) else {
+            return Ok(None);
+        };
         let (mut page, mut left) = (ListPage::default(), request.limit);
         let mut asked = ListRequest { limit: request.limit.max(PAGE_SIZE_MIN), ..request.clone() };
         loop {
-            let (mut entries, next) = self.join(bucket, old.as_ref(), &asked).await?;
+            let (mut entries, next) = self.join(bucket, source_bucket.as_ref(), &asked).await?;
             while let Some((name, entry)) = entries.pop_first() {
                 match entry {
                     Entry::Object(object) => page.objects.push(object),
-                    Entry::DoubtfulPrefix if !self.has_object(bucket, old.as_ref(), &name).await? => continue,
+                    Entry::DoubtfulPrefix if !self.has_object(bucket, source_bucket.as_ref(), &name).await? => continue,
                     Entry::Prefix | Entry::DoubtfulPrefix => page.common_prefixes.push(name.clone()),
                 }
                 left -= 1;
@@ -53,18 +55,18 @@ impl Shadows<'_> {
     }
 
     /// Returns whether any key that starts with `prefix` has an object.
-    async fn has_object(self, bucket: &Bucket, old: &dyn OldBucket, prefix: &str) -> Result<bool> {
+    async fn has_object(self, bucket: &Bucket, source_bucket: &dyn SourceBucket, prefix: &str) -> Result<bool> {
         let mut asked = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
         loop {
-            match self.join(bucket, old, &asked).await? {
+            match self.join(bucket, source_bucket, &asked).await? {
                 (entries, Some(next)) if entries.is_empty() => asked.after = next,
                 (entries, _) => return Ok(!entries.is_empty()),
             }
         }
     }
 
-    async fn join(self, bucket: &Bucket, old: &dyn OldBucket, request: &ListRequest) -> Result<Joined> {
-        let (id, theirs, request) = (bucket.id, old.list(request).await?, request.clone());
+    async fn join(self, bucket: &Bucket, source_bucket: &dyn SourceBucket, request: &ListRequest) -> Result<Joined> {
+        let (id, theirs, request) = (bucket.id, source_bucket.list(request).await?, request.clone());
         let reading = self.store.metadata().read_since(bucket.found_at).await?;
         self.store.metadata().ask(reading, move |view| join(view, id, &request, theirs)).await
     }
@@ -72,15 +74,18 @@ impl Shadows<'_> {
     /// Lists a page of versions. Returns `None` once the migration has ended, or if the limit is 0. Versions get their
     /// ids when they are copied, so the keys of the page are settled first.
     pub(crate) async fn versions(self, bucket: &Bucket, request: &ListVersionsRequest) -> Result<Option<VersionPage>> {
-        let Some(old) = self.old(bucket).await?.filter(|_| 0 < request.limit) else { return Ok(None) };
+        let Some(source_bucket) = self.source_bucket(bucket).await?.filter(|_| 0 < request.limit) else {
+            return Ok(None);
+        };
         let ListVersionsRequest { prefix, delimiter, key_marker: after, limit, .. } = request.clone();
         let asked = ListRequest { prefix, delimiter, after, limit: limit.min(VERSIONED_KEYS_MAX) };
-        let theirs = old.histories(&asked).await?;
-        let copies = stream::iter(theirs.histories).map(|history| self.copy_of(bucket, &old, history).start());
+        let theirs = source_bucket.histories(&asked).await?;
+        let copies =
+            stream::iter(theirs.histories).map(|history| self.copy_of(bucket, &source_bucket, history).start());
         copies.buffered(COPIES_AT_ONCE).try_collect::<()>().await?;
         let mut prefixes = BTreeSet::new();
         for prefix in theirs.common_prefixes {
-            if self.has_version(bucket, old.as_ref(), &prefix).await? {
+            if self.has_version(bucket, source_bucket.as_ref(), &prefix).await? {
                 prefixes.insert(prefix);
             }
         }
@@ -92,7 +97,7 @@ impl Shadows<'_> {
 
     /// Returns whether a common prefix of the migration source must be listed. All its versions may have been deleted
     /// here.
-    async fn has_version(self, bucket: &Bucket, old: &dyn OldBucket, prefix: &str) -> Result<bool> {
+    async fn has_version(self, bucket: &Bucket, source_bucket: &dyn SourceBucket, prefix: &str) -> Result<bool> {
         let (id, own, metadata) = (bucket.id, prefix.to_owned(), self.store.metadata());
         let is_certain = move |view: &dyn View| {
             let first = query::ListVersions { prefix: &own, limit: 1, ..Default::default() };
@@ -103,7 +108,7 @@ impl Shadows<'_> {
         }
         let mut asked = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
         loop {
-            let page = old.histories(&asked).await?;
+            let page = source_bucket.histories(&asked).await?;
             for history in page.histories {
                 if self.mark(bucket, &history.key).await?.is_some_and(|mark| !mark.is_settled()) {
                     return Ok(true);

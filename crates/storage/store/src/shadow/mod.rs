@@ -4,12 +4,12 @@
 //! A key is *settled* once it has been written here or all its versions have been copied. Until then the migration
 //! source is authoritative for it. An operation settles its key first (`fill`), except that reads of large objects are
 //! proxied (`read`). Listings merge both stores (`list`). The leader copies the remaining keys in the background and
-//! then ends the migration (`sweep`). A [`Connector`] provides access to the migration source (`old`).
+//! then ends the migration (`sweep`). A [`Connector`] provides access to the migration source (`source_bucket`).
 
 mod fill;
 mod list;
-mod old;
 mod read;
+mod source_bucket;
 mod splitter;
 mod sweep;
 
@@ -21,8 +21,8 @@ use meta::{Command, query};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub use self::old::{Connector, History, HistoryPage, OldBucket, OldVersion};
 pub(crate) use self::read::Route;
+pub use self::source_bucket::{Connector, History, HistoryPage, SourceBucket, SourceVersion};
 pub use self::sweep::{Outcome, Pass, Progress};
 use crate::bucket::{Bucket, ConfigurationKind};
 use crate::error::{Error, Result};
@@ -133,11 +133,11 @@ impl Shadows<'_> {
     }
 
     /// Connects to the migration source. Returns `None` once the migration has ended.
-    async fn old(self, bucket: &Bucket) -> Result<Option<Arc<dyn OldBucket>>> {
+    async fn source_bucket(self, bucket: &Bucket) -> Result<Option<Arc<dyn SourceBucket>>> {
         let Some(source) = self.source(bucket).await? else { return Ok(None) };
         let connector = self.store.shadow_state().connector.get();
-        let connector =
-            connector.ok_or_else(|| Error::OldStore("this process has no client for migration sources".to_owned()))?;
+        let connector = connector
+            .ok_or_else(|| Error::MigrationSource("this process has no client for migration sources".to_owned()))?;
         connector.connect(self.store, bucket, &source).await.map(Some)
     }
 

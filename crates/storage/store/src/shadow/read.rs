@@ -28,7 +28,7 @@ pub(crate) enum Route<'a> {
     /// This cluster, from the given bucket.
     Here(Cow<'a, Bucket>),
     /// The migration source.
-    Old(Box<PassThrough>),
+    Source(Box<PassThrough>),
 }
 
 impl Shadows<'_> {
@@ -38,7 +38,7 @@ impl Shadows<'_> {
             return Ok(Route::Here(Cow::Borrowed(bucket)));
         }
         Ok(match Box::pin(self.pass_through(bucket, key, request)).await? {
-            Some(old) => Route::Old(Box::new(old)),
+            Some(pass_through) => Route::Source(Box::new(pass_through)),
             None => Route::Here(Cow::Owned(bucket.without_shadow())),
         })
     }
@@ -70,7 +70,7 @@ impl PassThrough {
     pub(crate) async fn open(self) -> Result<ObjectReader> {
         let (Selection { object, range, part }, history) = (self.selection, &self.copy.history);
         let version = history.versions.last().ok_or(Error::NoSuchKey)?;
-        let (_, body) = self.copy.old.read(&history.key, version, range.clone()).await?;
+        let (_, body) = self.copy.source_bucket.read(&history.key, version, range.clone()).await?;
         Ok(ObjectReader { object, range, part, body })
     }
 }
@@ -80,7 +80,7 @@ async fn describe(copy: &KeyCopy) -> Result<Object> {
     let version = copy.history.versions.last().ok_or(Error::NoSuchKey)?;
     let etag = version.etag.clone().ok_or(Error::NoSuchKey)?;
     let PutRequest { headers, user_metadata, storage_class, tags, acl, lock, .. } =
-        copy.old.read(&copy.history.key, version, 0..0).await?.0;
+        copy.source_bucket.read(&copy.history.key, version, 0..0).await?.0;
     Ok(Object {
         size: version.size,
         modified: version.modified,

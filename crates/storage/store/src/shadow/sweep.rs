@@ -11,7 +11,7 @@ use meta::command::DrainShadow;
 use meta::{Command, View, query};
 use serde::{Deserialize, Serialize};
 
-use super::{History, OldBucket, Shadows, Source};
+use super::{History, Shadows, Source, SourceBucket};
 use crate::bucket::{Bucket, BucketId, Hlc};
 use crate::error::Result;
 use crate::list::ListRequest;
@@ -134,14 +134,14 @@ impl Shadows<'_> {
     }
 
     async fn copy_page(self, bucket: &Bucket, source: &Source, mut progress: Progress) -> Result<Progress> {
-        let Some(old) = &self.old(bucket).await? else { return Ok(progress) };
+        let Some(source_bucket) = &self.source_bucket(bucket).await? else { return Ok(progress) };
         let request = ListRequest { after: progress.after.clone(), limit: PAGE_SIZE.into(), ..ListRequest::default() };
-        let page = old.histories(&request).await?;
+        let page = source_bucket.histories(&request).await?;
         let throttle = &Throttle::new(self.store.env().clock.clone(), source.rate.unwrap_or(u64::MAX));
         // Use up the throttle's initial burst. Otherwise pages of small objects would never be throttled.
         throttle.pass(source.rate.unwrap_or_default()).await;
         let visit = |(number, history): (usize, History)| async move {
-            (number, (self.visit(bucket, old, &history, throttle).await, history))
+            (number, (self.visit(bucket, source_bucket, &history, throttle).await, history))
         };
         let mut visits = stream::iter(page.histories).enumerate().map(visit).buffer_unordered(COPIES_AT_ONCE);
         let (clock, mut ahead, mut counted) = (&self.store.env().clock, BTreeMap::new(), 0);
@@ -171,7 +171,7 @@ impl Shadows<'_> {
     async fn visit(
         self,
         bucket: &Bucket,
-        old: &Arc<dyn OldBucket>,
+        source_bucket: &Arc<dyn SourceBucket>,
         history: &History,
         throttle: &Throttle,
     ) -> Result<Found> {
@@ -182,7 +182,7 @@ impl Shadows<'_> {
             return Ok(if was_replaced { Found::Here } else { Found::Conflict });
         }
         throttle.pass(history.size()).await;
-        self.copy_of(bucket, old, history.clone()).start().await.map(|()| Found::Copied)
+        self.copy_of(bucket, source_bucket, history.clone()).start().await.map(|()| Found::Copied)
     }
 }
 

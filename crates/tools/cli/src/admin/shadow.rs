@@ -13,7 +13,7 @@ use crate::arguments::{AdminArguments, ServiceArguments, ShadowAction, ShadowArg
 use crate::dispatch::shell::open;
 use crate::exit::{self, UsageError};
 use crate::hooks::ServerHooks;
-use crate::services::OldStore;
+use crate::services::MigrationSource;
 use crate::terminal::quantity::bytes;
 use crate::terminal::{Column, StatusLine, Table, Tone};
 use crate::{Error, terminal};
@@ -65,10 +65,11 @@ fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow:
 }
 
 fn new_shadow(hooks: &ServerHooks, name: &str, from: &str, pace: ShadowPace) -> anyhow::Result<NewShadow> {
-    let OldStore { url, bucket, keys, region } = match open(hooks, &ServiceArguments::default()).old_store(from) {
-        Err(Error::Usage(reason)) => return Err(UsageError(reason).into()),
-        found => found?,
-    };
+    let MigrationSource { url, bucket, keys, region } =
+        match open(hooks, &ServiceArguments::default()).migration_source(from) {
+            Err(Error::Usage(reason)) => return Err(UsageError(reason).into()),
+            found => found?,
+        };
     if keys.as_ref().is_some_and(|keys| keys.session_token.is_some()) {
         return Err(UsageError("a shadow requires credentials that do not expire").into());
     }

@@ -20,7 +20,7 @@ use s3_client::{Endpoint, Keys, Service};
 
 use crate::{Error, Result};
 use alias_file::AliasFile;
-pub(crate) use source::OldStore;
+pub(crate) use source::MigrationSource;
 
 /// The default address of the local server.
 const OWN_SERVER: &str = "http://127.0.0.1:9000";

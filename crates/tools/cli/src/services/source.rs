@@ -1,4 +1,4 @@
-//! [`OldStore`]: the endpoint and credentials of a migration source.
+//! [`MigrationSource`]: the endpoint and credentials of a migration source.
 
 use s3_client::Keys;
 
@@ -6,7 +6,7 @@ use super::{Alias, Services};
 use crate::{Error, Result, Shell};
 
 /// A migration source.
-pub(crate) struct OldStore {
+pub(crate) struct MigrationSource {
     /// Scheme, host and port.
     pub(crate) url: String,
     /// The bucket, if one was named.
@@ -24,7 +24,7 @@ impl Shell {
     /// # Errors
     ///
     /// Returns [`Error::Usage`] for invalid input, without quoting `text`. Also fails if an alias file is invalid.
-    pub(crate) fn old_store(&self, text: &str) -> Result<OldStore> {
+    pub(crate) fn migration_source(&self, text: &str) -> Result<MigrationSource> {
         if text.contains('@') {
             return Err(Error::Usage(
                 "the address must not contain credentials, because other users can read it: put them in an alias, or \
@@ -44,7 +44,7 @@ impl Shell {
             "the migration source must be http(s)://HOST:PORT or an alias, optionally followed by /BUCKET",
         );
         let Alias { url, keys, region } = alias.ok_or(usage)?;
-        Ok(OldStore { url: url.trim_end_matches('/').to_owned(), bucket, keys, region })
+        Ok(MigrationSource { url: url.trim_end_matches('/').to_owned(), bucket, keys, region })
     }
 }
 

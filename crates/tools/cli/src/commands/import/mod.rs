@@ -25,7 +25,7 @@ use self::report::Report;
 use self::settings::Stage;
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
-use crate::services::{Alias, OldStore};
+use crate::services::{Alias, MigrationSource};
 use crate::terminal::progress::Progress;
 use crate::transfer::Mover;
 use crate::{Error, Result, Shell};
@@ -74,7 +74,7 @@ impl Shell {
     ///
     /// Fails if a store is unavailable or an export cannot be read. Failures of single objects are only reported.
     pub(crate) async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
-        let OldStore { url, bucket, keys, region } = self.old_store(from)?;
+        let MigrationSource { url, bucket, keys, region } = self.migration_source(from)?;
         options.buckets.extend(bucket);
         let asker = keys.as_ref().map(|keys| keys.access_key.clone());
         let service = Service::new(&self.env, self.services.endpoint(&Alias { url: url.clone(), keys, region })?);

@@ -1,4 +1,4 @@
-//! [`OldBucket`]: the interface to the migration source.
+//! [`SourceBucket`]: the interface to the migration source.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,11 +24,11 @@ pub trait Connector: Send + Sync {
         store: &'a Store,
         bucket: &'a Bucket,
         source: &'a Source,
-    ) -> BoxFuture<'a, Result<Arc<dyn OldBucket>>>;
+    ) -> BoxFuture<'a, Result<Arc<dyn SourceBucket>>>;
 }
 
-/// Read-only access to a bucket of another store. All failures are reported as `OldStore`.
-pub trait OldBucket: Send + Sync {
+/// Read-only access to a bucket of another store. All failures are reported as `MigrationSource`.
+pub trait SourceBucket: Send + Sync {
     /// Lists a page of current objects. Only the last page can be empty.
     fn list<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<ListPage>>;
 
@@ -39,14 +39,14 @@ pub trait OldBucket: Send + Sync {
     fn read<'a>(
         &'a self,
         key: &'a str,
-        version: &'a OldVersion,
+        version: &'a SourceVersion,
         range: Range<u64>,
     ) -> BoxFuture<'a, Result<(PutRequest, ObjectBody)>>;
 }
 
 /// One version in the migration source.
 #[derive(Clone, Debug)]
-pub struct OldVersion {
+pub struct SourceVersion {
     /// Its version id in the source; `None` in a bucket without versions.
     pub id: Option<String>,
     /// When it was written.
@@ -63,7 +63,7 @@ pub struct History {
     /// The key.
     pub key: String,
     /// Its versions, the oldest first.
-    pub versions: Vec<OldVersion>,
+    pub versions: Vec<SourceVersion>,
 }
 
 /// One page of keys.
@@ -79,7 +79,7 @@ pub struct HistoryPage {
 
 impl History {
     /// Returns the versions after the last one that was copied, with their positions.
-    pub(super) fn behind(&self, mark: &ShadowMark) -> Vec<(HistoryPosition, &OldVersion)> {
+    pub(super) fn behind(&self, mark: &ShadowMark) -> Vec<(HistoryPosition, &SourceVersion)> {
         let mut last: Option<HistoryPosition> = None;
         let placed = self.versions.iter().map(|version| {
             let position = match last {

@@ -1,4 +1,4 @@
-//! [`OldStores`]: starts shadows, and caches the connections to their migration sources.
+//! [`MigrationSources`]: starts shadows, and caches the connections to their migration sources.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use s3_client::{ETags, Endpoint, Service};
 use store::Store;
 use store::bucket::{Bucket, BucketId, BucketLock, ConfigurationKind, NewBucket, SNAPSHOT_SEPARATOR, Versioning};
 use store::list::ListRequest;
-use store::shadow::{Connector, OldBucket, Source};
+use store::shadow::{Connector, Source, SourceBucket};
 
 use crate::error::{Error, Result, failure};
 use crate::remote::{RemoteBucket, in_time};
@@ -24,7 +24,7 @@ use crate::remote::{RemoteBucket, in_time};
 const KEPT_MAX: usize = 64;
 
 /// Connects shadow buckets to their migration sources ("old stores").
-pub struct OldStores {
+pub struct MigrationSources {
     env: Env,
     directory: Arc<Directory>,
     authorities: Arc<[u8]>,
@@ -32,7 +32,7 @@ pub struct OldStores {
     kept: Mutex<BTreeMap<BucketId, (Source, Service)>>,
 }
 
-impl OldStores {
+impl MigrationSources {
     /// Registers an S3 connector for the shadows of `store`. `directory` seals their secret keys. `authorities`
     /// contains CA certificates (PEM) that are trusted in addition to those of the system.
     pub fn install(env: &Env, store: &Store, directory: Arc<Directory>, authorities: &[u8], etags: ETags) -> Arc<Self> {
@@ -48,8 +48,8 @@ impl OldStores {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Store`] with `OldStore` if the source fails, or with `BucketNotEmpty` if a new shadow's bucket
-    /// has objects. The other variants describe the remaining cases.
+    /// Returns [`Error::Store`] with `MigrationSource` if the source fails, or with `BucketNotEmpty` if a new shadow's
+    /// bucket has objects. The other variants describe the remaining cases.
     pub async fn begin(&self, store: &Store, name: &str, mut source: Source) -> Result<()> {
         store.require_replicas()?;
         let found = find_fit(store, name, &source).await?;
@@ -113,16 +113,16 @@ impl OldStores {
     }
 }
 
-impl Connector for OldStores {
+impl Connector for MigrationSources {
     fn connect<'a>(
         &'a self,
         store: &'a Store,
         bucket: &'a Bucket,
         source: &'a Source,
-    ) -> BoxFuture<'a, store::Result<Arc<dyn OldBucket>>> {
+    ) -> BoxFuture<'a, store::Result<Arc<dyn SourceBucket>>> {
         Box::pin(async move {
             let (service, protection) = (self.service(bucket, source).await?, protection(store, bucket).await?);
-            Ok(Arc::new(self.remote(service, source, protection)) as Arc<dyn OldBucket>)
+            Ok(Arc::new(self.remote(service, source, protection)) as Arc<dyn SourceBucket>)
         })
     }
 }
