@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use replication_wire::protocol::{Excerpt, Hold, READ_SIZE_MAX, Write, batches};
+use replication_wire::protocol::{Excerpt, READ_SIZE_MAX, SnapshotPin, Write, batches};
 
 use crate::error::{Error, Result};
 use crate::mirror::Bytestream;
@@ -19,22 +19,22 @@ impl Peer {
     /// # Errors
     ///
     /// Fails if the peer rejects a request or the connection fails. An unreadable piece fails only its own stream.
-    pub async fn fetch(&self, hold: Hold, batch: &[Write]) -> Result<Vec<Bytestream>> {
+    pub async fn fetch(&self, pin: SnapshotPin, batch: &[Write]) -> Result<Vec<Bytestream>> {
         if let [large] = batch
             && BATCH_SIZE_MAX < large.size()
         {
-            return Ok(vec![self.ranges(hold, large.excerpts())]);
+            return Ok(vec![self.ranges(pin, large.excerpts())]);
         }
         let mut pieces = Vec::new();
         for excerpts in batches(batch.iter().flat_map(Write::excerpts), READ_SIZE_MAX, Excerpt::size) {
-            pieces.extend(self.read(hold, &excerpts).await?.into_iter().map(readable));
+            pieces.extend(self.read(pin, &excerpts).await?.into_iter().map(readable));
         }
         let mut pieces = pieces.into_iter();
         let own = |write: &Write| stream::iter(pieces.by_ref().take(write.pieces().len()).collect::<Vec<_>>()).boxed();
         Ok(batch.iter().map(own).collect())
     }
 
-    fn ranges(&self, hold: Hold, pieces: Vec<Excerpt>) -> Bytestream {
+    fn ranges(&self, pin: SnapshotPin, pieces: Vec<Excerpt>) -> Bytestream {
         let ranges = pieces.into_iter().flat_map(|whole| {
             let (size, count) = (whole.size(), whole.size().div_ceil(READ_SIZE_MAX));
             let starts = (0..count).map(|number| number * READ_SIZE_MAX);
@@ -47,7 +47,7 @@ impl Peer {
         let read = move |range: Excerpt| {
             let peer = peer.clone();
             async move {
-                readable(peer.read(hold, &[range]).await?.pop().expect("the response has one entry for each excerpt"))
+                readable(peer.read(pin, &[range]).await?.pop().expect("the response has one entry for each excerpt"))
             }
         };
         stream::iter(ranges).map(read).buffered(RANGES_AT_ONCE).boxed()

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use env::Env;
 use futures_util::stream::BoxStream;
-use replication_wire::protocol::{Binding, Excerpt, Hold, Write};
+use replication_wire::protocol::{Binding, Excerpt, SnapshotPin, Write};
 use replication_wire::{Change, Name, Page, Record, Span, Sum};
 
 use crate::error::{Failures, Result};
@@ -64,7 +64,7 @@ pub struct Mirror<'a, S> {
     /// The replica's binding, which is sent with every write as a fencing token.
     pub binding: Binding,
     /// The replica's snapshot of the base.
-    pub base: Option<Hold>,
+    pub base: Option<SnapshotPin>,
 }
 
 /// The result of a pass over all ranges.
@@ -82,7 +82,7 @@ enum Pass {
     Put,
     Remove,
     /// Only counts the differences in this snapshot of the replica.
-    Prove(Hold),
+    Prove(SnapshotPin),
 }
 
 impl<S: Source> Mirror<'_, S> {
@@ -105,13 +105,14 @@ impl<S: Source> Mirror<'_, S> {
     /// # Errors
     ///
     /// Fails if either side cannot be read.
-    pub async fn differences(&self, snapshot: Hold) -> Result<Tally> {
+    pub async fn differences(&self, snapshot: SnapshotPin) -> Result<Tally> {
         self.pass(Pass::Prove(snapshot), &mut Failures::default()).await
     }
 
     async fn pass(&self, pass: Pass, failures: &mut Failures) -> Result<Tally> {
         let to = if let Pass::Prove(snapshot) = pass { Some(snapshot.name()) } else { None };
-        let (mut span, mut tally) = (Span { from: self.base.map(Hold::name), to, ..Span::default() }, Tally::default());
+        let (mut span, mut tally) =
+            (Span { from: self.base.map(SnapshotPin::name), to, ..Span::default() }, Tally::default());
         loop {
             let Page { changes, next } = self.source.page(span.after.clone()).await?.filtered(Record::is_readable);
             span.until = next;

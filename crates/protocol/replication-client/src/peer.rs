@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::Method;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
-    Cluster, Description, Excerpt, Export, Hold, Lookup, Outcomes, Pairing, Receive, Settings,
+    Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, Receive, Settings, SnapshotPin,
 };
 use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use replication_wire::settings::Comparison;
@@ -38,7 +38,7 @@ impl Peer {
     }
 
     /// Looks up a prefix of `names`, at least one name, in `snapshot` or else in the live bucket.
-    pub async fn look_up(&self, snapshot: Option<Hold>, names: &[Name]) -> Result<Vec<Lookup>> {
+    pub async fn look_up(&self, snapshot: Option<SnapshotPin>, names: &[Name]) -> Result<Vec<Lookup>> {
         let found: Vec<Lookup> = self.export(&Export::Find(snapshot, names.to_vec())).await?;
         let is_asked = |(found, name): (&Lookup, &Name)| found.record.as_ref().is_none_or(|it| it.name == *name);
         let fits = (1..=names.len()).contains(&found.len()) && found.iter().zip(names).all(is_asked);
@@ -58,7 +58,7 @@ impl Peer {
     }
 
     /// Returns the name of each key's current object in a snapshot; `None` if the peer runs an older release.
-    pub async fn current(&self, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
+    pub async fn current(&self, snapshot: SnapshotPin, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
         let found: Option<Vec<_>> = self.export_if_known(&Export::Current(snapshot, keys.to_vec())).await?;
         if found.as_ref().is_none_or(|found| found.len() == keys.len()) { Ok(found) } else { Err(Malformed.into()) }
     }
@@ -84,13 +84,13 @@ impl Peer {
     }
 
     /// Takes a pinned snapshot that expires after `time`.
-    pub async fn hold(&self, hold: Hold, time: Duration) -> Result<()> {
-        self.export(&Export::Hold(hold, time.as_secs().saturating_mul(1000))).await
+    pub async fn pin(&self, pin: SnapshotPin, time: Duration) -> Result<()> {
+        self.export(&Export::Hold(pin, time.as_secs().saturating_mul(1000))).await
     }
 
     /// Deletes the snapshots of `holder`, except `kept`.
-    pub async fn release(&self, holder: u64, kept: Option<Hold>) -> Result<()> {
-        self.export(&Export::Release(holder, kept.map(|hold| hold.tag))).await
+    pub async fn release(&self, holder: u64, kept: Option<SnapshotPin>) -> Result<()> {
+        self.export(&Export::Release(holder, kept.map(|pin| pin.tag))).await
     }
 
     /// Returns the first page of changes in a span.
@@ -101,7 +101,7 @@ impl Peer {
     }
 
     /// Returns whether the bucket is unchanged since a snapshot; `None` if the bucket or the snapshot is gone.
-    pub async fn is_unchanged(&self, since: Hold) -> Result<Option<bool>> {
+    pub async fn is_unchanged(&self, since: SnapshotPin) -> Result<Option<bool>> {
         match self
             .export::<(Sum, Option<Name>)>(&Export::Sum(Span { from: Some(since.name()), ..Span::default() }))
             .await
@@ -126,8 +126,12 @@ impl Peer {
     }
 
     /// Returns the bytes of each excerpt, or the reason why they cannot be read.
-    pub async fn read(&self, hold: Hold, excerpts: &[Excerpt]) -> Result<Vec<std::result::Result<Bytes, String>>> {
-        let answer = self.post("export", message::encode(&Export::Read(hold, excerpts.to_vec()))).await?;
+    pub async fn read(
+        &self,
+        pin: SnapshotPin,
+        excerpts: &[Excerpt],
+    ) -> Result<Vec<std::result::Result<Bytes, String>>> {
+        let answer = self.post("export", message::encode(&Export::Read(pin, excerpts.to_vec()))).await?;
         let (outcomes, mut payload): (Outcomes, _) = message::decode_with(&answer)?;
         if outcomes.len() != excerpts.len() {
             return Err(Malformed.into());

@@ -17,7 +17,7 @@ pub const READ_SIZE_MAX: u64 = 4 << 20;
 pub const BATCH_COUNT_MAX: usize = 128;
 /// How long the cluster keeps the snapshot of a backup for the next run. It is long enough for monthly runs. The
 /// cluster recognizes backups by this lifetime: `stonecrop digest` and, by default, replication use different ones.
-pub const BACKUP_HOLD_MILLIS: u64 = 35 * 24 * 3_600_000;
+pub const BACKUP_PIN_MILLIS: u64 = 35 * 24 * 3_600_000;
 
 /// A request that reads a bucket: `POST /BUCKET?stonecrop-export`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub enum Export {
     /// Returns the bucket's [`Settings`].
     Settings,
     /// Takes a pinned snapshot that expires after the given number of milliseconds, unless it already exists.
-    Hold(Hold, u64),
+    Hold(SnapshotPin, u64),
     /// Deletes the snapshots of a holder, except the one with the given tag.
     Release(u64, Option<u64>),
     /// Returns a [`Page`](crate::Page) of changes.
@@ -35,11 +35,11 @@ pub enum Export {
     /// Returns the [`Sum`](crate::Sum) of the first changes in the span, and the name after which to continue.
     Sum(Span),
     /// Returns [`Outcomes`]. The response's payload contains the excerpts that could be read.
-    Read(Hold, Vec<Excerpt>),
+    Read(SnapshotPin, Vec<Excerpt>),
     /// Returns a [`Pairing`].
     Pairing,
     /// Returns a [`Lookup`] for each name in a prefix of the list, from a snapshot or else from the live bucket.
-    Find(Option<Hold>, Vec<Name>),
+    Find(Option<SnapshotPin>, Vec<Name>),
     /// Returns an [`Inspection`](crate::readability::Inspection) of the next versions.
     Inspect(Position, Depth),
     /// Returns the bucket's [`Readability`](crate::readability::Readability), at a bounded cost.
@@ -47,7 +47,7 @@ pub enum Export {
     /// Returns the [`Comparison`](crate::settings::Comparison) of the bucket's settings with those of its source.
     CompareSettings,
     /// Returns the name of each key's current object in a snapshot, if it has one.
-    Current(Hold, Vec<String>),
+    Current(SnapshotPin, Vec<String>),
     /// Returns the [kinds](crate::settings::KINDS) of settings that a takeover by the caller would replace.
     SettableKinds,
 }
@@ -116,7 +116,7 @@ pub enum LifecycleRules {
 
 /// The name of a pinned snapshot, which replication or backup uses as the base of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hold {
+pub struct SnapshotPin {
     /// The id of the snapshot's owner, such as a link, a pair or a backup repository.
     pub holder: u64,
     /// A number with a random component, so that no other state ever has the same name.
@@ -206,7 +206,7 @@ pub struct Pairing {
     /// Whether the bucket's binding belongs to a pair.
     pub is_paired: bool,
     /// The tags of the snapshots of that binding's holder.
-    pub holds: Vec<u64>,
+    pub pins: Vec<u64>,
     /// The number of versions that the current pass has written.
     pub receipts: u64,
 }
@@ -257,7 +257,7 @@ pub struct Excerpt {
     pub range: Range<u64>,
 }
 
-impl Hold {
+impl SnapshotPin {
     /// Creates a snapshot name whose tag is taken from `random`.
     pub fn new(holder: u64, random: u128) -> Self {
         Self { holder, tag: (random >> 64) as u64 }

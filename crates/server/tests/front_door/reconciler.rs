@@ -10,7 +10,7 @@ use futures_util::{StreamExt, stream};
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
 use replication_client::{Bytestream, Error, Failures, Mirror, Peer, Result, Source};
-use replication_wire::protocol::{Binding, Claim, Excerpt, Hold, Receive, Versioning};
+use replication_wire::protocol::{Binding, Claim, Excerpt, Receive, SnapshotPin, Versioning};
 use replication_wire::{Change, Checksum, Content, Local, Name, Object, Page, Record};
 
 use crate::door::Door;
@@ -96,7 +96,7 @@ struct Replica {
     network: Network,
     peer: Peer,
     binding: Binding,
-    base: Option<Hold>,
+    base: Option<SnapshotPin>,
 }
 
 impl Replica {
@@ -117,8 +117,8 @@ impl Replica {
         Box::pin(self.mirror(source).send()).await
     }
 
-    async fn snapshot(&self) -> Hold {
-        let snapshot = Hold::new(self.binding.holder(), self.door.env.random_u128());
+    async fn snapshot(&self) -> SnapshotPin {
+        let snapshot = SnapshotPin::new(self.binding.holder(), self.door.env.random_u128());
         self.peer.hold(snapshot, Duration::from_secs(3600)).await.unwrap();
         snapshot
     }

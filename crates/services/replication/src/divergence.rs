@@ -6,7 +6,7 @@
 
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use replication_client::Peer;
-use replication_wire::protocol::{BATCH_COUNT_MAX, Hold};
+use replication_wire::protocol::{BATCH_COUNT_MAX, SnapshotPin};
 use replication_wire::{Name, Page, Span};
 use s3_client::ObjectName;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ const HEADS_AT_ONCE: usize = 16;
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Divergence {
     /// The source's snapshot of that base. An older release moves the base without updating this record.
-    pub(crate) base: Hold,
+    pub(crate) base: SnapshotPin,
     pub(crate) keys: Vec<String>,
     /// Whether keys may have been left out.
     pub(crate) has_more: bool,
@@ -43,7 +43,7 @@ impl Divergence {
     }
 
     /// Returns whether `found` determines if any key diverges at `base`. If not, the next round does a full comparison.
-    pub(crate) fn is_known(found: Option<&Self>, base: Hold, is_exact: bool) -> bool {
+    pub(crate) fn is_known(found: Option<&Self>, base: SnapshotPin, is_exact: bool) -> bool {
         found.map_or(is_exact, |found| found.base == base && !(found.keys.is_empty() && found.has_more))
     }
 
@@ -52,7 +52,7 @@ impl Divergence {
     pub(crate) async fn compare(
         source: &Selection<'_>,
         target: &Peer,
-        (here, there): (Hold, Hold),
+        (here, there): (SnapshotPin, SnapshotPin),
         previous: Option<&Self>,
     ) -> Result<Option<Self>> {
         let records = source.store.records();
@@ -86,7 +86,11 @@ impl Divergence {
 
 /// Returns the name of each key's current object at a replica whose state equals `snapshot`. Falls back to HeadObject
 /// for an older release. Returns `None` if the site's access key may not call HeadObject.
-pub(crate) async fn current(target: &Peer, snapshot: Hold, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
+pub(crate) async fn current(
+    target: &Peer,
+    snapshot: SnapshotPin,
+    keys: &[String],
+) -> Result<Option<Vec<Option<Name>>>> {
     if let Some(names) = target.current(snapshot, keys).await? {
         return Ok(Some(names));
     }

@@ -1,7 +1,7 @@
 //! Golden tests for the encoding of the site, link, pair and divergence documents.
 
 use golden::Samples;
-use replication_wire::protocol::Hold;
+use replication_wire::protocol::SnapshotPin;
 use s3_wire::sites::{Limit, SiteOptions};
 
 use crate::divergence::Divergence;
@@ -21,7 +21,7 @@ fn golden_documents() {
     };
     let site =
         Site { name: "site".into(), options, access_key: "key".into(), sealed_secret: "sealed".into(), source: 1 };
-    let base = Hold { holder: 2, tag: 3 };
+    let base = SnapshotPin { holder: 2, tag: 3 };
     let mut samples = Samples::new("sites");
     samples.add_postcard(5, "site", &site);
     samples.add_postcard(5, "link", &link());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bucket_config::{Document, Replication, ReplicationRule};
 use replication_client::Failures;
 use replication_wire::Sum;
-use replication_wire::protocol::{Binding, Hold};
+use replication_wire::protocol::{Binding, SnapshotPin};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
 
@@ -55,9 +55,9 @@ pub(crate) struct Link {
 /// The last state that was replicated completely, as a pinned snapshot on each side.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Base {
-    pub(crate) here: Hold,
+    pub(crate) here: SnapshotPin,
     /// The target's snapshot; `None` at a plain S3 service.
-    pub(crate) there: Option<Hold>,
+    pub(crate) there: Option<SnapshotPin>,
     pub(crate) round: u64,
     pub(crate) taken: u64,
     pub(crate) checked: u64,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::HeaderMap;
 use replication_client::{Failures, Mirror, Peer, ReadabilityStatus};
 use replication_wire::Span;
-use replication_wire::protocol::{Binding, Claim, Hold, Receive};
+use replication_wire::protocol::{Binding, Claim, Receive, SnapshotPin};
 use replication_wire::readability::Depth;
 use store::bucket::{Bucket, BucketId, deleted};
 
@@ -157,7 +157,7 @@ impl Sites {
     }
 
     /// Returns whether a bucket is unchanged since a snapshot, or `None` if the snapshot is gone.
-    pub(crate) async fn is_unchanged(&self, bucket: &Bucket, since: Hold) -> Result<Option<bool>> {
+    pub(crate) async fn is_unchanged(&self, bucket: &Bucket, since: SnapshotPin) -> Result<Option<bool>> {
         match self.store.records().changes(bucket, Span { from: Some(since.name()), ..Span::default() }).await {
             Err(store::Error::NoSuchSnapshot) => Ok(None),
             page => Ok(Some(page?.is_empty())),
@@ -198,8 +198,8 @@ impl Round<'_> {
         }
         // The snapshot is taken before the round number is persisted. Any copy of these disks that has the round number
         // therefore also has all data that the round sends.
-        let here = Hold::new(self.link.value.holder, env.random_u128());
-        store.records().hold(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
+        let here = SnapshotPin::new(self.link.value.holder, env.random_u128());
+        store.records().pin(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
         self.claim(&found).await?;
         // Settings are sent first, because they revoke the access that a bucket granted before its takeover. Once the
         // link has a base, a failure to send them does not block the versions.
@@ -222,7 +222,7 @@ impl Round<'_> {
     }
 
     /// Sends a snapshot, and makes it the base if it was replicated completely.
-    async fn send(&mut self, here: Hold, found: &Found) -> Result<Failures> {
+    async fn send(&mut self, here: SnapshotPin, found: &Found) -> Result<Failures> {
         let Sites { env, store, .. } = self.sites;
         let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
         let sum = selection.sum(env, base.as_ref().map(|base| base.sum.clone()).unwrap_or_default()).await?;
@@ -301,7 +301,7 @@ impl Round<'_> {
         Ok(())
     }
 
-    async fn selection(&self, here: Hold) -> Result<Selection<'_>> {
+    async fn selection(&self, here: SnapshotPin) -> Result<Selection<'_>> {
         let (store, bucket, link) = (&self.sites.store, self.bucket, &self.link.value);
         let snapshot = store.snapshots().find(bucket, &here.name()).await?.bucket;
         let span =
@@ -318,7 +318,12 @@ impl Round<'_> {
     }
 
     /// Replicates to another Stonecrop. Returns the target's new snapshot if it has all records, and the failures.
-    async fn mirror(&self, source: &Selection<'_>, here: Hold, found: &Found) -> Result<(Option<Hold>, Failures)> {
+    async fn mirror(
+        &self,
+        source: &Selection<'_>,
+        here: SnapshotPin,
+        found: &Found,
+    ) -> Result<(Option<SnapshotPin>, Failures)> {
         let base = self.link.value.base.as_ref().and_then(|base| base.there);
         let (env, target, binding) = (&self.sites.env, &self.target.peer, self.link.value.binding);
         let mirror = Mirror { env, source, target, binding, base };
@@ -331,8 +336,8 @@ impl Round<'_> {
             readability if readability.is_repairable() => mirror.repair(Depth::Index).await?.readability,
             readability => readability,
         };
-        let there = Hold::new(binding.holder(), env.random_u128());
-        target.hold(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
+        let there = SnapshotPin::new(binding.holder(), env.random_u128());
+        target.pin(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
         let tally = mirror.differences(there).await?;
         if tally.left == 0 && !is_unread {
             self.note_divergence(source, (here, there), tally.kept).await?;
@@ -352,7 +357,12 @@ impl Round<'_> {
 
     /// Records the diverging keys of the snapshots that become the base. The round has found `kept` versions that only
     /// the target has.
-    async fn note_divergence(&self, source: &Selection<'_>, snapshots: (Hold, Hold), kept: usize) -> Result<()> {
+    async fn note_divergence(
+        &self,
+        source: &Selection<'_>,
+        snapshots: (SnapshotPin, SnapshotPin),
+        kept: usize,
+    ) -> Result<()> {
         let (store, is_exact) = (&self.sites.store, source.rules.are_exact());
         let stored = Divergence::find(store, &self.link.name).await?;
         let (base, value) = (self.link.value.base.as_ref(), stored.as_ref().map(|stored| &stored.value));

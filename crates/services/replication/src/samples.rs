@@ -1,7 +1,7 @@
 //! Sample values for tests. The golden files depend on [`link`] and [`pair`].
 
 use replication_client::Failures;
-use replication_wire::protocol::{Binding, Hold};
+use replication_wire::protocol::{Binding, SnapshotPin};
 use replication_wire::{Local, Name, Object, Record, Retention, Sum};
 use store::bucket::BucketId;
 
@@ -9,7 +9,7 @@ use crate::link::{Base, Existing, Link};
 use crate::pair::{BySide, Conflict, Conflicts, Ended, Overwrites, Pair, Progress, Side, Undelivered};
 
 pub(crate) fn link() -> Link {
-    let (here, there) = (Hold { holder: 2, tag: 3 }, Some(Hold { holder: 4, tag: 5 }));
+    let (here, there) = (SnapshotPin { holder: 2, tag: 3 }, Some(SnapshotPin { holder: 4, tag: 5 }));
     Link {
         bucket_id: BucketId(300),
         bucket: "bucket".into(),
@@ -28,7 +28,7 @@ pub(crate) fn link() -> Link {
 }
 
 pub(crate) fn pair() -> Pair {
-    let (snapshot, name) = (Hold { holder: 2, tag: 3 }, Name { key: "key".into(), id: Some((600, 2)) });
+    let (snapshot, name) = (SnapshotPin { holder: 2, tag: 3 }, Name { key: "key".into(), id: Some((600, 2)) });
     let failed = vec![Undelivered { name: name.clone(), base: None, reason: "reason".into() }];
     let last = BySide::new(None, Some(Ended { snapshot, taken: 400, ended: 500, sum: Sum::default(), failed }));
     let keeping = BySide::new(Some((snapshot, 900)), None);

@@ -3,7 +3,7 @@
 use env::{Bug, UnixMillis};
 use futures_util::future::try_join_all;
 use replication_client::{Peer, ReadabilityStatus};
-use replication_wire::protocol::{Hold, Pairing};
+use replication_wire::protocol::{Pairing, SnapshotPin};
 use replication_wire::settings::{DENIALS_DEFERRED, DENIALS_MISSING};
 use replication_wire::{Change, Digest, Record, Span, Sum};
 use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetStatus};
@@ -161,13 +161,13 @@ impl Sites {
     pub(crate) async fn pending(
         &self,
         bucket: &Bucket,
-        since: Option<Hold>,
+        since: Option<SnapshotPin>,
         selected: impl Fn(&Record) -> bool,
     ) -> Result<Pending> {
         let beyond = |one: &Option<Record>, other: &Option<Record>| {
             one.iter().flat_map(|one| one.pieces_beyond(other.as_ref())).map(|(_, size)| size).sum::<u64>()
         };
-        let mut span = Span { from: since.map(Hold::name), ..Span::default() };
+        let mut span = Span { from: since.map(SnapshotPin::name), ..Span::default() };
         let mut pending = Pending::default();
         for _ in 0..COUNTED_PAGES_MAX {
             let page = match self.store.records().changes(bucket, span.clone()).await {
@@ -194,7 +194,7 @@ fn has_arrived(status: &TargetStatus) -> bool {
 }
 
 /// Downgrades `status` while the target serves different current versions than the source.
-fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, base: Hold) {
+fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, base: SnapshotPin) {
     match status.state {
         _ if Divergence::is_known(divergence, base, status.exact) => {}
         TargetState::Proven => status.state = TargetState::Behind,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use replication_client::{Failures, Peer};
-use replication_wire::protocol::{Excerpt, Hold, READ_SIZE_MAX, batches};
+use replication_wire::protocol::{Excerpt, READ_SIZE_MAX, SnapshotPin, batches};
 use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum, message};
 
 use crate::bodies::Bodies;
@@ -26,7 +26,7 @@ const FETCHES_AT_ONCE: usize = 4;
 pub(crate) struct BucketWriter<'a, 'b> {
     output: &'a mut Output<'b>,
     source: &'a Peer,
-    hold: Hold,
+    pin: SnapshotPin,
     /// The pages of the last backup that have not been reached yet.
     old: VecDeque<PageLink>,
     /// The last name in the most recently reached old page.
@@ -43,18 +43,18 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
     pub(crate) fn new(
         output: &'a mut Output<'b>,
         source: &'a Peer,
-        hold: Hold,
+        pin: SnapshotPin,
         last: Option<&Index>,
         salvage: Salvage,
     ) -> Self {
         let (old, sum) = last.map(|last| (last.pages.clone().into(), last.sum.clone())).unwrap_or_default();
         let (open, pages, failures) = Default::default();
-        Self { output, source, hold, old, reached: None, open, salvage, pages, sum, failures }
+        Self { output, source, pin, old, reached: None, open, salvage, pages, sum, failures }
     }
 
     /// Applies the changes since the snapshot of the last backup. Unchanged pages are reused without being read.
-    pub(crate) async fn follow(&mut self, base: Hold) -> Result<()> {
-        let mut span = Span { from: Some(base.name()), to: Some(self.hold.name()), ..Span::default() };
+    pub(crate) async fn follow(&mut self, base: SnapshotPin) -> Result<()> {
+        let mut span = Span { from: Some(base.name()), to: Some(self.pin.name()), ..Span::default() };
         loop {
             let Page { changes, next } = self.source.changes(&span).await?;
             let changed = self.wanted(changes);
@@ -76,7 +76,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
 
     /// Compares all records with those of the last backup, whose snapshot is gone.
     pub(crate) async fn compare(&mut self) -> Result<()> {
-        let mut span = Span { to: Some(self.hold.name()), ..Span::default() };
+        let mut span = Span { to: Some(self.pin.name()), ..Span::default() };
         loop {
             span.until = self.old.get(COMPARED_PAGES_MAX).map(|page| page.last.clone());
             let Page { changes, next } = self.source.changes(&span).await?;
@@ -189,10 +189,9 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         entries: &mut BTreeMap<Name, Entry>,
         excerpts: Vec<Excerpt>,
     ) -> Result<Vec<(Record, String)>> {
-        let (source, hold, mut unreadable) = (self.source, self.hold, Vec::new());
-        let read = |batch: Vec<Excerpt>| async move {
-            source.read(hold, &batch).await.map(|read| batch.into_iter().zip(read))
-        };
+        let (source, pin, mut unreadable) = (self.source, self.pin, Vec::new());
+        let read =
+            |batch: Vec<Excerpt>| async move { source.read(pin, &batch).await.map(|read| batch.into_iter().zip(read)) };
         let mut reads =
             stream::iter(batches(excerpts, READ_SIZE_MAX, Excerpt::size)).map(read).buffered(FETCHES_AT_ONCE);
         while let Some(batch) = reads.try_next().await? {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use replication_client::Peer;
 use replication_wire::Span;
-use replication_wire::protocol::{Description, Hold};
+use replication_wire::protocol::{Description, SnapshotPin};
 use s3_client::Service;
 
 use crate::error::{Error, Result, unless_damaged};
@@ -21,8 +21,8 @@ const BUCKET_BITS: u64 = 0xffff_ffff << 32;
 
 /// Returns a new snapshot name whose tag identifies `bucket`. A later run then recognizes the bucket even if the
 /// snapshot is gone.
-pub(crate) fn hold_for(holder: u64, bucket: &Description, random: u128) -> Hold {
-    Hold { holder, tag: bucket_bits(bucket) | (Hold::new(holder, random).tag & !BUCKET_BITS) }
+pub(crate) fn pin_for(holder: u64, bucket: &Description, random: u128) -> SnapshotPin {
+    SnapshotPin { holder, tag: bucket_bits(bucket) | (SnapshotPin::new(holder, random).tag & !BUCKET_BITS) }
 }
 
 fn bucket_bits(bucket: &Description) -> u64 {
@@ -59,10 +59,10 @@ impl Repository {
                 Err(error) if error.is_refusal() => continue,
                 Err(error) => return Err(error),
             };
-            let hold = points.intact.iter().rev().filter(counts).find_map(|point| point.buckets.get(name)?.hold);
-            if let Some((found, hold)) = found.as_ref().zip(hold) {
+            let pin = points.intact.iter().rev().filter(counts).find_map(|point| point.buckets.get(name)?.pin);
+            if let Some((found, pin)) = found.as_ref().zip(pin) {
                 // The tags of release 0.6 are entirely random, so only the snapshot identifies the bucket.
-                if hold.tag & BUCKET_BITS == bucket_bits(found) || bucket.is_unchanged(hold).await?.is_some() {
+                if pin.tag & BUCKET_BITS == bucket_bits(found) || bucket.is_unchanged(pin).await?.is_some() {
                     return Ok(());
                 }
             }

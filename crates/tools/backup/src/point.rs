@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use replication_wire::protocol::{Hold, Settings, Versioning};
+use replication_wire::protocol::{Settings, SnapshotPin, Versioning};
 use replication_wire::{Digest, Name, Piece, Record, Sum};
 use serde::{Deserialize, Serialize};
 
@@ -32,7 +32,7 @@ pub struct SavedBucket {
     /// The digest of all saved versions.
     pub digest: Digest,
     /// The pinned snapshot in the cluster with the same content; `None` if some versions could not be read.
-    pub(crate) hold: Option<Hold>,
+    pub(crate) pin: Option<SnapshotPin>,
     /// The location of the bucket's [`Index`].
     pub(crate) index: Blob,
 }

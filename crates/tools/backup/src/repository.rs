@@ -6,7 +6,7 @@ use std::sync::Arc;
 use env::Env;
 use futures_util::{StreamExt, stream};
 use replication_wire::message;
-use replication_wire::protocol::Hold;
+use replication_wire::protocol::SnapshotPin;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
@@ -143,8 +143,8 @@ impl Repository {
 
 impl Points {
     /// Returns the snapshot of the newest complete backup of `bucket`.
-    pub(crate) fn last_hold(&self, bucket: &str) -> Option<Hold> {
-        self.intact.iter().rev().find_map(|point| point.buckets.get(bucket)?.hold)
+    pub(crate) fn last_pin(&self, bucket: &str) -> Option<SnapshotPin> {
+        self.intact.iter().rev().find_map(|point| point.buckets.get(bucket)?.pin)
     }
 
     /// Returns the newest point of each series, newest first. Runs build on these points, and pruning keeps them.

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use replication_client::{Failures, Peer, ask_cluster};
-use replication_wire::protocol::{BACKUP_HOLD_MILLIS, Cluster, Description, Excerpt, Hold, Secrets};
+use replication_wire::protocol::{BACKUP_PIN_MILLIS, Cluster, Description, Excerpt, Secrets, SnapshotPin};
 use replication_wire::{Piece, message};
 use s3_client::Service;
 
 use crate::bodies::Bodies;
 use crate::bucket_writer::BucketWriter;
-use crate::continuity::hold_for;
+use crate::continuity::pin_for;
 use crate::error::{Error, Result, unless_damaged};
 use crate::own_files::OwnFiles;
 use crate::pack::{Chunk, PackId, PackWriter};
@@ -87,7 +87,7 @@ impl Repository {
             let kept = match point.as_ref().map(|point| point.buckets.get(&source.bucket)) {
                 Ok(None) => None,
                 // The last complete backup keeps its snapshot, so that the cluster can detect an overdue backup.
-                saved => saved.ok().flatten().and_then(|saved| saved.hold).or_else(|| points.last_hold(&source.bucket)),
+                saved => saved.ok().flatten().and_then(|saved| saved.pin).or_else(|| points.last_pin(&source.bucket)),
             };
             drop(source.release(self.holder, kept).await);
         }
@@ -153,14 +153,14 @@ impl<'a> Output<'a> {
     async fn point(&mut self, cluster: &Service, sources: &[Peer], options: &RunOptions) -> Result<Point> {
         let (number, taken, selection) = (self.generation, self.repository.env.clock.now().0, options.buckets.clone());
         let mut point = Point { number, taken, selection, buckets: BTreeMap::new(), failed: 0, identities: None };
-        let held = self.hold_all(sources, options).await?;
+        let held = self.pin_all(sources, options).await?;
         if options.buckets.is_empty() {
             let text: String = ask_cluster(cluster, &Cluster::Identities(options.secrets)).await?;
             point.identities = Some(self.pages.append(&message::encode(&text)).await?);
         }
         for source in sources {
             let saved = match held.get(&source.bucket) {
-                Some(hold) => self.bucket(source, *hold, taken).await?,
+                Some(pin) => self.bucket(source, *pin, taken).await?,
                 None => None,
             };
             // An unreadable bucket keeps its previous backup in this point. Otherwise pruning would delete it.
@@ -179,17 +179,17 @@ impl<'a> Output<'a> {
     }
 
     /// Takes the snapshots in quick succession, and returns them by bucket name.
-    async fn hold_all(&mut self, sources: &[Peer], options: &RunOptions) -> Result<BTreeMap<String, Hold>> {
+    async fn pin_all(&mut self, sources: &[Peer], options: &RunOptions) -> Result<BTreeMap<String, SnapshotPin>> {
         let (repository, mut held) = (self.repository, BTreeMap::new());
         for source in sources {
-            let hold = async {
+            let pin = async {
                 // A restore that ends after the snapshot must not go unnoticed, so the bucket is described before it.
-                let hold = hold_for(repository.holder, &describe(source).await?, repository.env.random_u128());
-                source.hold(hold, Duration::from_millis(BACKUP_HOLD_MILLIS)).await?;
-                Ok::<_, Error>(hold)
+                let pin = pin_for(repository.holder, &describe(source).await?, repository.env.random_u128());
+                source.pin(pin, Duration::from_millis(BACKUP_PIN_MILLIS)).await?;
+                Ok::<_, Error>(pin)
             };
-            match hold.await {
-                Ok(hold) => drop(held.insert(source.bucket.clone(), hold)),
+            match pin.await {
+                Ok(pin) => drop(held.insert(source.bucket.clone(), pin)),
                 // All selected buckets have failed, so the credentials or the names are probably wrong.
                 Err(error) if self.failures.count + 1 == options.buckets.len() as u64 => return Err(error),
                 Err(error) => self.note(source, error)?,
@@ -198,11 +198,11 @@ impl<'a> Output<'a> {
         Ok(held)
     }
 
-    async fn bucket(&mut self, source: &Peer, hold: Hold, taken: u64) -> Result<Option<SavedBucket>> {
-        let written = match self.write_bucket(source, hold, taken).await {
+    async fn bucket(&mut self, source: &Peer, pin: SnapshotPin, taken: u64) -> Result<Option<SavedBucket>> {
+        let written = match self.write_bucket(source, pin, taken).await {
             // A page of the last backup is damaged, so the bucket is saved again without that base.
             Err(Error::Damaged { .. }) if self.last.remove(&source.bucket).is_some() => {
-                self.write_bucket(source, hold, taken).await
+                self.write_bucket(source, pin, taken).await
             }
             written => written,
         };
@@ -218,7 +218,7 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
-    async fn write_bucket(&mut self, source: &Peer, hold: Hold, taken: u64) -> Result<SavedBucket> {
+    async fn write_bucket(&mut self, source: &Peer, pin: SnapshotPin, taken: u64) -> Result<SavedBucket> {
         let (versioning, settings) = (describe(source).await?.versioning, source.settings().await?);
         let last = self.last.get(&source.bucket).cloned();
         let last_index: Option<Index> = match &last {
@@ -226,8 +226,8 @@ impl<'a> Output<'a> {
             None => None,
         };
         let salvage = Salvage::new(self.fallback.get(&source.bucket).map(|saved| saved.index.clone()));
-        let mut writer = BucketWriter::new(self, source, hold, last_index.as_ref(), salvage);
-        match last.as_ref().and_then(|last| last.hold) {
+        let mut writer = BucketWriter::new(self, source, pin, last_index.as_ref(), salvage);
+        match last.as_ref().and_then(|last| last.pin) {
             Some(base) if source.is_unchanged(base).await?.is_some() => writer.follow(base).await?,
             _ => writer.compare().await?,
         }
@@ -239,7 +239,7 @@ impl<'a> Output<'a> {
         };
         failures.named.iter().for_each(|(key, reason)| self.failures.add(&format!("{}/{key}", source.bucket), reason));
         self.failures.count += failures.count - failures.named.len() as u64;
-        Ok(SavedBucket { taken, digest, hold: (failures.count == 0).then_some(hold), index })
+        Ok(SavedBucket { taken, digest, pin: (failures.count == 0).then_some(pin), index })
     }
 
     /// Adds the next chunk of a piece to its entry.

@@ -28,8 +28,8 @@ fn record() -> Record {
 
 #[test]
 fn messages_between_clusters_are_as_they_were() {
-    let (hold, binding, name) = (Hold { holder: 1, tag: 2 }, Binding { source: 3, round: 4 }, || record().name);
-    let span = || Span { from: Some(hold.name()), to: None, after: Some(name()), until: None };
+    let (pin, binding, name) = (SnapshotPin { holder: 1, tag: 2 }, Binding { source: 3, round: 4 }, || record().name);
+    let span = || Span { from: Some(pin.name()), to: None, after: Some(name()), until: None };
     let settings = || Settings {
         owner: "owner".to_owned(),
         region: Some("region".to_owned()),
@@ -51,17 +51,17 @@ fn messages_between_clusters_are_as_they_were() {
     let exports = variants!(Export {
         Describe: [Export::Describe],
         Settings: [Export::Settings],
-        Hold: [Export::Hold(hold, 300)],
+        Hold: [Export::Hold(pin, 300)],
         Release: [Export::Release(1, Some(2))],
         Changes: [Export::Changes(span())],
         Sum: [Export::Sum(span())],
-        Read: [Export::Read(hold, vec![Excerpt { name: name(), piece: Piece::Body, range: 1..300 }])],
+        Read: [Export::Read(pin, vec![Excerpt { name: name(), piece: Piece::Body, range: 1..300 }])],
         Pairing: [Export::Pairing],
-        Find: [Export::Find(Some(hold), vec![name()])],
+        Find: [Export::Find(Some(pin), vec![name()])],
         Inspect: [Export::Inspect(position(), Depth::Index), Export::Inspect(Position::default(), Depth::Bytes)],
         Readability: [Export::Readability],
         CompareSettings: [Export::CompareSettings],
-        Current: [Export::Current(hold, vec!["key".to_owned()])],
+        Current: [Export::Current(pin, vec!["key".to_owned()])],
         SettableKinds: [Export::SettableKinds],
     });
     let since = |name: &str| match name.split([':', '.']).nth(2).unwrap() {
@@ -106,7 +106,7 @@ fn messages_between_clusters_are_as_they_were() {
         pieces: vec![(Piece::Body, 300)],
     };
     samples.add_postcard(6, "Swap", &Write::Swap(Box::new(swap)));
-    samples.add_postcard(6, "Pairing", &Pairing { description, is_paired: true, holds: vec![2], receipts: 300 });
+    samples.add_postcard(6, "Pairing", &Pairing { description, is_paired: true, pins: vec![2], receipts: 300 });
     samples.add_postcard(6, "Lookup", &Lookup { record: None, has_receipt: true });
     let marker = Record { name: name(), place: None, modified: 5, object: None, local: Local::default() };
     samples.add_postcard(7, "Repair", &Write::Repair(Box::new(marker), vec![(Piece::Body, 6)]));

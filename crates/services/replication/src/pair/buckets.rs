@@ -9,7 +9,7 @@ use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use replication_client::{Bytestream, Failed, Peer, Sender, write_batches};
 use replication_wire::protocol::{
-    BATCH_COUNT_MAX, Binding, Excerpt, Hold, Lookup, PairClaim, Pairing, Receive, Versioning, Write,
+    BATCH_COUNT_MAX, Binding, Excerpt, Lookup, PairClaim, Pairing, Receive, SnapshotPin, Versioning, Write,
 };
 use replication_wire::{Name, Page, Span, Sum};
 use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
@@ -47,8 +47,8 @@ impl Found {
         self.pairings[side].as_ref()?.description.binding
     }
 
-    pub(super) fn has(&self, side: Side, snapshot: Hold) -> bool {
-        self.pairings[side].as_ref().is_some_and(|pairing| pairing.holds.contains(&snapshot.tag))
+    pub(super) fn has(&self, side: Side, snapshot: SnapshotPin) -> bool {
+        self.pairings[side].as_ref().is_some_and(|pairing| pairing.pins.contains(&snapshot.tag))
     }
 }
 
@@ -123,10 +123,10 @@ impl<'a> Buckets<'a> {
         }
     }
 
-    pub(super) async fn hold(&self, side: Side, hold: Hold, seconds: u64) -> Result<()> {
+    pub(super) async fn pin(&self, side: Side, pin: SnapshotPin, seconds: u64) -> Result<()> {
         match side {
-            Side::Here => Ok(self.records().hold(self.here, hold, seconds * 1000).await?),
-            Side::There => Ok(self.there.hold(hold, Duration::from_secs(seconds)).await?),
+            Side::Here => Ok(self.records().pin(self.here, pin, seconds * 1000).await?),
+            Side::There => Ok(self.there.pin(pin, Duration::from_secs(seconds)).await?),
         }
     }
 
@@ -170,7 +170,7 @@ impl<'a> Buckets<'a> {
     }
 
     /// Returns whether the snapshot `since` still exists and the bucket has not changed since.
-    pub(super) async fn is_unchanged(&self, side: Side, since: Hold) -> Result<bool> {
+    pub(super) async fn is_unchanged(&self, side: Side, since: SnapshotPin) -> Result<bool> {
         Ok(match side {
             Side::Here => self.sites.is_unchanged(self.here, since).await?,
             Side::There => self.there.is_unchanged(since).await?,
@@ -178,7 +178,12 @@ impl<'a> Buckets<'a> {
     }
 
     /// Looks up each name in `snapshot`, or in the live bucket if that is `None`.
-    pub(super) async fn look_up(&self, side: Side, snapshot: Option<Hold>, names: &[Name]) -> Result<Vec<Lookup>> {
+    pub(super) async fn look_up(
+        &self,
+        side: Side,
+        snapshot: Option<SnapshotPin>,
+        names: &[Name],
+    ) -> Result<Vec<Lookup>> {
         let look_up = async |names: &[Name]| {
             let mut found = Vec::new();
             while found.len() < names.len() {
@@ -198,7 +203,7 @@ impl<'a> Buckets<'a> {
     pub(super) async fn send(
         &self,
         source: Side,
-        snapshot: Hold,
+        snapshot: SnapshotPin,
         binding: Binding,
         writes: Vec<Write>,
     ) -> Result<Failed> {
@@ -217,7 +222,7 @@ impl<'a> Buckets<'a> {
         Ok(Sender { target: &self.there, binding, read: &read }.send(writes).await?)
     }
 
-    async fn receive(&self, snapshot: Hold, binding: Binding, batch: Vec<Write>) -> Result<Failed> {
+    async fn receive(&self, snapshot: SnapshotPin, binding: Binding, batch: Vec<Write>) -> Result<Failed> {
         let (payloads, encryption) = (self.there.fetch(snapshot, &batch).await?, self.encryption().await?);
         let writes = batch.iter().zip(payloads).map(|(write, chunks)| self.write(binding, write, chunks, &encryption));
         let outcomes = batch.iter().zip(join_all(writes).await);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use replication_wire::protocol::Hold;
+use replication_wire::protocol::SnapshotPin;
 use replication_wire::{Loser, Name, Record};
 use serde::{Deserialize, Serialize};
 
@@ -40,7 +40,7 @@ pub(crate) struct Conflict {
     pub(crate) size: u64,
     /// The side on which the version was written and is preserved.
     pub(crate) side: Side,
-    pub(crate) snapshot: Hold,
+    pub(crate) snapshot: SnapshotPin,
     pub(crate) noticed: u64,
 }
 
@@ -72,7 +72,7 @@ async fn snapshot(
     pair: &mut Pair,
     side: Side,
     losers: Vec<Record>,
-) -> Result<(Hold, Vec<Record>)> {
+) -> Result<(SnapshotPin, Vec<Record>)> {
     let Pair { source, conflicts, progress: Progress { keeping, .. }, .. } = pair;
     let now = buckets.sites.env.clock.now().0;
     if let Some((newest, _)) = keeping[side].filter(|(_, taken)| now.abs_diff(*taken) < REUSED_SECONDS * 1000)
@@ -87,8 +87,8 @@ async fn snapshot(
         conflicts.holders.pop_front();
     }
     let own_half = (buckets.sites.env.random_u128() >> 96) as u64;
-    let snapshot = Hold { holder: holder(*source) ^ own_half.max(1), tag: 0 };
-    buckets.hold(side, snapshot, KEPT_SECONDS + REUSED_SECONDS).await?;
+    let snapshot = SnapshotPin { holder: holder(*source) ^ own_half.max(1), tag: 0 };
+    buckets.pin(side, snapshot, KEPT_SECONDS + REUSED_SECONDS).await?;
     conflicts.holders.push_back((side, snapshot.holder));
     keeping[side] = Some((snapshot, now));
     Ok((snapshot, kept_in(buckets, side, snapshot, &losers).await?))
@@ -107,7 +107,7 @@ impl Conflicts {
     }
 }
 
-async fn kept_in(buckets: &Buckets<'_>, side: Side, snapshot: Hold, losers: &[Record]) -> Result<Vec<Record>> {
+async fn kept_in(buckets: &Buckets<'_>, side: Side, snapshot: SnapshotPin, losers: &[Record]) -> Result<Vec<Record>> {
     let names: Vec<_> = losers.iter().map(|loser| loser.name.clone()).collect();
     let found = buckets.look_up(side, Some(snapshot), &names).await?.into_iter().map(|found| found.record);
     // Only the body is compared: a version still loses if its tags, locks or annotations have changed meanwhile.

@@ -26,7 +26,7 @@ mod round;
 mod side;
 mod status;
 
-use replication_wire::protocol::{Binding, Hold, Receive, Versioning};
+use replication_wire::protocol::{Binding, Receive, SnapshotPin, Versioning};
 use replication_wire::{Name, Record, Sum};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
@@ -76,13 +76,13 @@ pub(crate) struct Progress {
     /// The side that is the source of the next pass. The other one's `last` is the base.
     pub(crate) turn: Side,
     /// The snapshot of that pass once it has started, and its timestamp.
-    pub(crate) open: Option<(Hold, u64)>,
+    pub(crate) open: Option<(SnapshotPin, u64)>,
     /// For each side, the newest snapshot that preserves losers of that pass, and its timestamp.
-    pub(crate) keeping: BySide<Option<(Hold, u64)>>,
+    pub(crate) keeping: BySide<Option<(SnapshotPin, u64)>>,
     /// The last completed pass from each side.
     pub(crate) last: BySide<Option<Ended>>,
     /// The snapshot that preceded the base on the same side.
-    pub(crate) earlier: Option<Hold>,
+    pub(crate) earlier: Option<SnapshotPin>,
     /// A round number of the site's binding at which the site was known to contain the base.
     pub(crate) site_round: u64,
 }
@@ -90,7 +90,7 @@ pub(crate) struct Progress {
 /// A pass that has completed, or that was abandoned because its return pass needs a return pass too.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ended {
-    pub(crate) snapshot: Hold,
+    pub(crate) snapshot: SnapshotPin,
     pub(crate) taken: u64,
     /// The completion time; zero if the pass was abandoned. `failed` then omits the versions that have a receipt.
     pub(crate) ended: u64,

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use env::Bug;
-use replication_wire::protocol::{Binding, Hold, Lookup, Swap, Write};
+use replication_wire::protocol::{Binding, Lookup, SnapshotPin, Swap, Write};
 use replication_wire::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge};
 
 use super::buckets::Buckets;
@@ -64,7 +64,7 @@ struct Step {
 /// An open pass with too many failures to complete.
 #[derive(Clone)]
 pub(super) struct Unfinished {
-    pub(super) snapshot: Hold,
+    pub(super) snapshot: SnapshotPin,
     pub(super) sum: Sum,
     /// The binding of the pass's target. The receipts do not change while that bucket has this round.
     pub(super) binding: Binding,
@@ -76,10 +76,10 @@ pub(super) struct Pass<'a> {
     pair: &'a mut Stored<Pair>,
     task: Task,
     source: Side,
-    snapshot: Hold,
-    base: Option<Hold>,
+    snapshot: SnapshotPin,
+    base: Option<SnapshotPin>,
     /// For each side, the predecessor of the snapshot that is compared, if both predecessors still exist.
-    previous: Option<BySide<Hold>>,
+    previous: Option<BySide<SnapshotPin>>,
     /// In a return pass, the [round](Unfinished::binding) of the source.
     returns: Option<Binding>,
     /// The target's binding.
@@ -95,7 +95,12 @@ pub(super) struct Pass<'a> {
 }
 
 impl<'a> Pass<'a> {
-    pub(super) fn new(buckets: &'a Buckets<'a>, pair: &'a mut Stored<Pair>, snapshot: Hold, binding: Binding) -> Self {
+    pub(super) fn new(
+        buckets: &'a Buckets<'a>,
+        pair: &'a mut Stored<Pair>,
+        snapshot: SnapshotPin,
+        binding: Binding,
+    ) -> Self {
         let progress = &pair.value.progress;
         let mut retried: BTreeMap<_, _> = progress.failed().map(|it| (it.name.clone(), None)).collect();
         if let Some(last) = progress.base().filter(|_| !Bug::FailuresForgotten.is_planted()) {
@@ -178,7 +183,7 @@ impl<'a> Pass<'a> {
         let mut spans = BySide::<Span>::default();
         for (side, to) in [(self.source, Some(self.snapshot)), (self.source.other(), self.base)] {
             let from = self.previous.filter(|_| scope == Scope::Changed).map(|previous| previous[side].name());
-            spans[side] = Span { from, to: to.map(Hold::name), ..Span::default() };
+            spans[side] = Span { from, to: to.map(SnapshotPin::name), ..Span::default() };
         }
         spans
     }
@@ -307,7 +312,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    async fn complete(&self, candidates: &mut Candidates, side: Side, snapshot: Hold) -> Result<()> {
+    async fn complete(&self, candidates: &mut Candidates, side: Side, snapshot: SnapshotPin) -> Result<()> {
         let unknown = candidates.iter_mut().filter(|(_, sides)| sides[side].is_none());
         let (names, sides): (Vec<_>, Vec<_>) = unknown.map(|(name, sides)| (name.clone(), sides)).unzip();
         for (sides, found) in sides.into_iter().zip(self.buckets.look_up(side, Some(snapshot), &names).await?) {

@@ -9,7 +9,7 @@
 use env::Bug;
 use http::HeaderMap;
 use replication_client::{ReadabilityStatus, Remedy};
-use replication_wire::protocol::{Binding, Hold, PairClaim};
+use replication_wire::protocol::{Binding, PairClaim, SnapshotPin};
 use replication_wire::{Span, Sum};
 
 use super::buckets::{Buckets, Found};
@@ -185,21 +185,21 @@ impl Round<'_> {
                 .end(source, Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed }, bindings)
                 .await;
         }
-        self.hold_for_return(target, bindings).await?;
+        self.pin_for_return(target, bindings).await?;
         self.note_return((snapshot, taken), bindings, failed).await?;
         self.return_pass(found, (snapshot, taken), bindings).await
     }
 
     /// Takes the snapshot of a return pass from `side`.
-    async fn hold_for_return(&self, side: Side, bindings: BySide<Binding>) -> Result<()> {
+    async fn pin_for_return(&self, side: Side, bindings: BySide<Binding>) -> Result<()> {
         let seconds = self.buckets.connection.site.options.hold_seconds;
-        self.buckets.hold(side, return_snapshot(bindings[side]), seconds).await
+        self.buckets.pin(side, return_snapshot(bindings[side]), seconds).await
     }
 
     /// Persists that the current pass has too many failures and needs a return pass.
     async fn note_return(
         &mut self,
-        (snapshot, taken): (Hold, u64),
+        (snapshot, taken): (SnapshotPin, u64),
         bindings: BySide<Binding>,
         failed: Failures,
     ) -> Result<()> {
@@ -211,7 +211,7 @@ impl Round<'_> {
     }
 
     /// Returns the open pass and both bindings if its return pass has started. The open pass must not write again.
-    fn begun_return(&self, found: &Found) -> Option<((Hold, u64), BySide<Binding>)> {
+    fn begun_return(&self, found: &Found) -> Option<((SnapshotPin, u64), BySide<Binding>)> {
         let open = self.pair.value.progress.unfinished(found)?;
         Some((open, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
     }
@@ -221,7 +221,7 @@ impl Round<'_> {
     async fn return_pass(
         &mut self,
         found: &Found,
-        (open, taken): (Hold, u64),
+        (open, taken): (SnapshotPin, u64),
         mut bindings: BySide<Binding>,
     ) -> Result<()> {
         let target = self.pair.value.progress.turn;
@@ -244,7 +244,7 @@ impl Round<'_> {
             let (key, reason) = failed.first();
             return Err(Error::TooManyFailures { key, reason });
         }
-        self.hold_for_return(target, bindings).await?;
+        self.pin_for_return(target, bindings).await?;
         self.advance(target, Ended { snapshot: open, taken, ended: 0, sum: unfinished.sum, failed: carried.listed });
         self.note_return((snapshot, taken), bindings, failed).await?;
         self.release(bindings, &[snapshot, return_snapshot(bindings[target])]).await
@@ -256,7 +256,7 @@ impl Round<'_> {
         &self,
         target: Side,
         found: &Found,
-        (binding, snapshot): (Binding, Hold),
+        (binding, snapshot): (Binding, SnapshotPin),
         receipts: u64,
     ) -> Result<Binding> {
         let binding = self.claim(target, found, Some(binding), snapshot).await?;
@@ -281,7 +281,7 @@ impl Round<'_> {
     }
 
     /// Persists the pass, which fences a former leader, and takes its snapshot unless it already has one.
-    async fn open(&mut self, found: &Found) -> Result<(Hold, u64)> {
+    async fn open(&mut self, found: &Found) -> Result<(SnapshotPin, u64)> {
         let Buckets { sites, there, connection, .. } = &self.buckets;
         if found.pairings[Side::There].is_none() {
             self.pair.value.is_made = false;
@@ -289,7 +289,7 @@ impl Round<'_> {
             there.service.create_bucket(&there.bucket, HeaderMap::new()).await?;
         }
         let Pair { source, progress: Progress { turn, open, .. }, .. } = self.pair.value;
-        let new = || (Hold::new(holder(source), sites.env.random_u128()), self.now());
+        let new = || (SnapshotPin::new(holder(source), sites.env.random_u128()), self.now());
         let (snapshot, taken) = open.unwrap_or_else(new);
         self.pair.value.progress.open = Some((snapshot, taken));
         self.pair.save(&sites.store).await?;
@@ -298,13 +298,19 @@ impl Round<'_> {
             if self.pair.value.progress.base().is_none() {
                 self.buckets.release(turn, snapshot.holder).await?;
             }
-            self.buckets.hold(turn, snapshot, connection.site.options.hold_seconds).await?;
+            self.buckets.pin(turn, snapshot, connection.site.options.hold_seconds).await?;
         }
         Ok((snapshot, taken))
     }
 
     /// Advances a bucket's binding, by compare-and-swap, to the next round of the pass with this snapshot.
-    async fn claim(&self, side: Side, found: &Found, expected: Option<Binding>, snapshot: Hold) -> Result<Binding> {
+    async fn claim(
+        &self,
+        side: Side,
+        found: &Found,
+        expected: Option<Binding>,
+        snapshot: SnapshotPin,
+    ) -> Result<Binding> {
         // The stride is random, so that another leader or an old copy of the disks does not pick the same round.
         let stride = 1 + u64::try_from(self.buckets.sites.env.random_u128() % 0x7fff).expect("the remainder is small");
         let step = expected.map_or(0, |binding| binding.round).wrapping_add(stride) & STEP_MASK;
@@ -315,7 +321,7 @@ impl Round<'_> {
     }
 
     /// Returns the set digest of a side's snapshot, computed incrementally from its last pass.
-    async fn sum(&self, side: Side, snapshot: Hold) -> Result<Sum> {
+    async fn sum(&self, side: Side, snapshot: SnapshotPin) -> Result<Sum> {
         let last = &self.pair.value.progress.last[side];
         let from = last.as_ref().map(|last| last.snapshot.name());
         let mut sum = self.buckets.sum(side, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;
@@ -324,11 +330,11 @@ impl Round<'_> {
     }
 
     /// Deletes the snapshots that no pass needs. Those of `open` passes stay.
-    async fn release(&self, bindings: BySide<Binding>, open: &[Hold]) -> Result<()> {
+    async fn release(&self, bindings: BySide<Binding>, open: &[SnapshotPin]) -> Result<()> {
         let Progress { last, earlier, .. } = &self.pair.value.progress;
         for side in Side::BOTH {
             let kept = last[side].iter().map(|last| last.snapshot).chain(*earlier).chain(open.iter().copied());
-            let tags = kept.map(|hold| hold.tag).collect();
+            let tags = kept.map(|pin| pin.tag).collect();
             self.buckets.keep(side, bindings[side], tags).await?;
         }
         Ok(())
@@ -345,7 +351,7 @@ impl Round<'_> {
 
 impl Progress {
     /// Returns the snapshot of the open pass and its timestamp, if the document marks a return pass.
-    fn unfinished(&self, found: &Found) -> Option<(Hold, u64)> {
+    fn unfinished(&self, found: &Found) -> Option<(SnapshotPin, u64)> {
         self.open.map(|(open, taken)| (masked(open), taken)).filter(|(open, _)| found.has(self.turn, *open))
     }
 }
@@ -354,17 +360,17 @@ impl Progress {
 ///
 /// The masked name belongs to the same pass, but no snapshot has it. A leader of release 0.6 therefore starts from an
 /// empty base. If it repeated the open pass, it would trust a base that lacks the writes of the return pass.
-fn masked(snapshot: Hold) -> Hold {
-    Hold { tag: snapshot.tag ^ STEP_MASK, ..snapshot }
+fn masked(snapshot: SnapshotPin) -> SnapshotPin {
+    SnapshotPin { tag: snapshot.tag ^ STEP_MASK, ..snapshot }
 }
 
 /// Returns the snapshot name of a return pass, derived from the round number of its source. Any further write of the
 /// unfinished pass needs a new round, so the snapshot contains all writes that have a receipt.
-fn return_snapshot(binding: Binding) -> Hold {
-    Hold { holder: binding.holder(), tag: binding.round.rotate_left(16) }
+fn return_snapshot(binding: Binding) -> SnapshotPin {
+    SnapshotPin { holder: binding.holder(), tag: binding.round.rotate_left(16) }
 }
 
 /// Returns whether the round of `binding` belongs to the pass with this snapshot.
-fn is_of_pass(binding: Option<Binding>, snapshot: Option<Hold>) -> bool {
+fn is_of_pass(binding: Option<Binding>, snapshot: Option<SnapshotPin>) -> bool {
     binding.zip(snapshot).is_some_and(|(binding, snapshot)| (snapshot.tag ^ binding.round) & !STEP_MASK == 0)
 }

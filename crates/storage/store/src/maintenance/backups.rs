@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use env::UnixMillis;
 use meta::{View, query};
-use replication_wire::protocol::Hold;
+use replication_wire::protocol::SnapshotPin;
 
 use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use crate::error::Result;
@@ -77,7 +77,7 @@ fn ages_by_holder(view: &dyn View, bucket: &query::Bucket, now: UnixMillis) -> m
 }
 
 fn holder_of(name: &str) -> Option<u64> {
-    let digits = name.split('-').nth(1).filter(|_| Hold::is_name(name))?;
+    let digits = name.split('-').nth(1).filter(|_| SnapshotPin::is_name(name))?;
     u64::from_str_radix(digits, 16).ok()
 }
 

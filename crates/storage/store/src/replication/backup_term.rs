@@ -1,27 +1,27 @@
 //! The expiry time of a backup's snapshot, which shows whether the backup run has added a restore point.
 //!
-//! A run requests [`BACKUP_HOLD_MILLIS`] and is granted one millisecond less. When the run selects the snapshot as the
+//! A run requests [`BACKUP_PIN_MILLIS`] and is granted one millisecond less. When the run selects the snapshot as the
 //! one to keep, the term is extended beyond the requested one. Release 0.6 stored the requested term immediately.
 
 use env::UnixMillis;
-use replication_wire::protocol::BACKUP_HOLD_MILLIS;
+use replication_wire::protocol::BACKUP_PIN_MILLIS;
 
 use super::Records;
 use crate::error::{Error, Result};
 use crate::snapshot::{Snapshot, SnapshotTerm};
 
-const UNCONFIRMED_MILLIS: u64 = BACKUP_HOLD_MILLIS - 1;
+const UNCONFIRMED_MILLIS: u64 = BACKUP_PIN_MILLIS - 1;
 /// A new term is relative to the leader's clock, so the resulting expiry can be off by this much.
 const TOLERANCE_MILLIS: u64 = 30 * 60_000;
 
 /// Returns the term to grant to a new pinned snapshot for which `requested` milliseconds were requested.
 pub(super) fn initial(requested: u64) -> u64 {
-    if requested == BACKUP_HOLD_MILLIS { UNCONFIRMED_MILLIS } else { requested }
+    if requested == BACKUP_PIN_MILLIS { UNCONFIRMED_MILLIS } else { requested }
 }
 
 /// Returns whether a pinned snapshot with these times belongs to a restore point.
 pub(crate) fn is_confirmed(taken: UnixMillis, expires: UnixMillis) -> bool {
-    (BACKUP_HOLD_MILLIS..BACKUP_HOLD_MILLIS + 2 * TOLERANCE_MILLIS).contains(&expires.0.saturating_sub(taken.0))
+    (BACKUP_PIN_MILLIS..BACKUP_PIN_MILLIS + 2 * TOLERANCE_MILLIS).contains(&expires.0.saturating_sub(taken.0))
 }
 
 impl Records<'_> {
@@ -31,7 +31,7 @@ impl Records<'_> {
         if snapshot.expires != Some(UnixMillis(taken + UNCONFIRMED_MILLIS)) {
             return Ok(());
         }
-        let left = (taken + BACKUP_HOLD_MILLIS + TOLERANCE_MILLIS).saturating_sub(self.store.cluster().clock().now().0);
+        let left = (taken + BACKUP_PIN_MILLIS + TOLERANCE_MILLIS).saturating_sub(self.store.cluster().clock().now().0);
         match self.store.snapshots().set_term(&snapshot.bucket, SnapshotTerm::Expiry(Some(left))).await {
             Err(Error::NoSuchBucket) => Ok(()),
             confirmed => confirmed,

@@ -19,7 +19,7 @@ mod settings;
 use futures_util::stream;
 use meta::record::BucketRecord;
 use meta::{View, level, query};
-use replication_wire::protocol::{Binding, Description, Excerpt, Hold, Versioning};
+use replication_wire::protocol::{Binding, Description, Excerpt, SnapshotPin, Versioning};
 use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum};
 
 pub use self::payload::Payload;
@@ -74,14 +74,14 @@ impl Records<'_> {
         Ok(description(bucket.fingerprint(), &record.ok_or(Error::NoSuchBucket)?))
     }
 
-    /// Takes the pinned snapshot `hold`, unless it already exists.
+    /// Takes the pinned snapshot `pin`, unless it already exists.
     ///
     /// # Errors
     ///
     /// `NoSuchBucket`, `TooManySnapshots`.
-    pub async fn hold(self, bucket: &Bucket, hold: Hold, expiry_millis: u64) -> Result<()> {
+    pub async fn pin(self, bucket: &Bucket, pin: SnapshotPin, expiry_millis: u64) -> Result<()> {
         let expiry_millis = Some(backup_term::initial(expiry_millis));
-        let snapshot = TakeSnapshot { expiry_millis, ..TakeSnapshot::manual(bucket.id, hold.name()) };
+        let snapshot = TakeSnapshot { expiry_millis, ..TakeSnapshot::manual(bucket.id, pin.name()) };
         match self.store.snapshots().take(snapshot).await {
             Err(Error::BucketExists) => Ok(()),
             taken => taken,
@@ -95,16 +95,16 @@ impl Records<'_> {
     /// Only server errors.
     pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
         let (snapshots, name) =
-            (self.store.snapshots().list(bucket).await?, kept.map(|tag| Hold { holder, tag }.name()));
+            (self.store.snapshots().list(bucket).await?, kept.map(|tag| SnapshotPin { holder, tag }.name()));
         if let Some(kept) = snapshots.iter().find(|snapshot| Some(snapshot.name()) == name.as_deref()) {
             self.confirm_backup(kept).await?;
         }
-        self.delete_holds(snapshots, holder, kept.as_slice()).await
+        self.delete_pins(snapshots, holder, kept.as_slice()).await
     }
 
-    async fn delete_holds(self, snapshots: Vec<Snapshot>, holder: u64, kept: &[u64]) -> Result<()> {
+    async fn delete_pins(self, snapshots: Vec<Snapshot>, holder: u64, kept: &[u64]) -> Result<()> {
         for snapshot in snapshots {
-            if Hold::tag_of(holder, snapshot.name()).is_some_and(|tag| !kept.contains(&tag)) {
+            if SnapshotPin::tag_of(holder, snapshot.name()).is_some_and(|tag| !kept.contains(&tag)) {
                 match self.store.buckets().delete(&snapshot.bucket).await {
                     Err(Error::NoSuchBucket | Error::SnapshotLocked) => {}
                     deleted => deleted?,
@@ -165,7 +165,7 @@ impl Records<'_> {
     /// # Errors
     ///
     /// `NoSuchBucket`, `NoSuchSnapshot`.
-    pub async fn current(self, bucket: &Bucket, snapshot: Hold, keys: Vec<String>) -> Result<Vec<Option<Name>>> {
+    pub async fn current(self, bucket: &Bucket, snapshot: SnapshotPin, keys: Vec<String>) -> Result<Vec<Option<Name>>> {
         let id = bucket.id;
         let current = move |view: &dyn View| {
             let (state, mut names) = (state(view, id, Some(&snapshot.name()))?.unwrap_or(id), Vec::new());

@@ -3,7 +3,7 @@
 use env::Bug;
 use meta::command::{PairBucket, PairVersioning};
 use meta::{Command, View, level, query};
-use replication_wire::protocol::{Binding, Hold, Lookup, PairClaim, Pairing, Versioning};
+use replication_wire::protocol::{Binding, Lookup, PairClaim, Pairing, SnapshotPin, Versioning};
 use replication_wire::{Name, Record};
 
 use super::receive::stored;
@@ -31,13 +31,13 @@ impl Records<'_> {
         let pairing = move |view: &dyn View| {
             let record = query::bucket_by_id(view, id)?.ok_or(Error::NoSuchBucket)?;
             let (description, is_paired) = (description(fingerprint.clone(), &record), record.site.is_some());
-            let mut holds = Vec::new();
+            let mut pins = Vec::new();
             if let Some(holder) = description.binding.filter(|_| is_paired).map(Binding::holder) {
                 let snapshots = query::snapshots_by_age(view, id)?;
                 let names = snapshots.iter().filter_map(|it| it.bucket.record.name.rsplit_once(SNAPSHOT_SEPARATOR));
-                holds.extend(names.filter_map(|(_, name)| Hold::tag_of(holder, name)));
+                pins.extend(names.filter_map(|(_, name)| SnapshotPin::tag_of(holder, name)));
             }
-            Ok(Pairing { description, is_paired, holds, receipts: query::receipt_count(view, id)? })
+            Ok(Pairing { description, is_paired, pins, receipts: query::receipt_count(view, id)? })
         };
         self.store.metadata().query(move |view| Ok(pairing(view))).await?
     }
@@ -80,7 +80,7 @@ impl Records<'_> {
         if self.describe(bucket).await?.binding != Some(binding) {
             return Ok(());
         }
-        self.delete_holds(snapshots, binding.holder(), kept).await
+        self.delete_pins(snapshots, binding.holder(), kept).await
     }
 
     /// Looks up versions in a snapshot, or else in the current bucket. To bound the response, it may return results for
@@ -89,10 +89,15 @@ impl Records<'_> {
     /// # Errors
     ///
     /// `NoSuchBucket`, `NoSuchSnapshot`.
-    pub async fn look_up(self, bucket: &Bucket, snapshot: Option<Hold>, names: Vec<Name>) -> Result<Vec<Lookup>> {
+    pub async fn look_up(
+        self,
+        bucket: &Bucket,
+        snapshot: Option<SnapshotPin>,
+        names: Vec<Name>,
+    ) -> Result<Vec<Lookup>> {
         let id = bucket.id;
         let look_up = move |view: &dyn View| {
-            let state = super::state(view, id, snapshot.map(Hold::name).as_deref())?.unwrap_or(id);
+            let state = super::state(view, id, snapshot.map(SnapshotPin::name).as_deref())?.unwrap_or(id);
             let (mut found, mut weight) = (Vec::new(), 0);
             for name in &names {
                 let ((key, version), record) = (convert::version_key(name), record(view, state, name)?);

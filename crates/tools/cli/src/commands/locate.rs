@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use futures_util::{Stream, StreamExt, stream};
 use http::Method;
-use replication_wire::protocol::Hold;
+use replication_wire::protocol::SnapshotPin;
 use s3_client::{Scope, count, printable};
 use s3_wire::sites::ReplicationStatus;
 use s3_wire::snapshots::SnapshotList;
@@ -172,7 +172,7 @@ impl Family {
             self.places.extend([(kind, bucket.clone()), (Kind::Uploads, bucket.clone())]);
         }
         for snapshot in list.snapshots.iter().rev() {
-            let is_pinned = Hold::is_name(&snapshot.name);
+            let is_pinned = SnapshotPin::is_name(&snapshot.name);
             self.copied.extend(is_pinned.then(|| bucket.bucket.clone()));
             let kind = if is_pinned { Kind::PinnedSnapshot } else { Kind::Snapshot };
             self.places.push((kind, bucket.with_bucket(&snapshot.bucket)));

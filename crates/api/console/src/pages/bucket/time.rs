@@ -3,7 +3,7 @@
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
-use replication_wire::protocol::Hold;
+use replication_wire::protocol::SnapshotPin;
 use s3_wire::snapshots::{Snapshot, SnapshotList};
 
 use crate::failure::Result;
@@ -67,7 +67,7 @@ pub(super) fn dates(snapshot: &Snapshot) -> Markup {
 
 /// Returns the warning that precedes the question before the snapshot `name` is deleted. Most snapshots have none.
 pub(super) fn deletion_warning(name: &str) -> &'static str {
-    if !Hold::is_name(name) {
+    if !SnapshotPin::is_name(name) {
         return "";
     }
     "This snapshot is pinned by a replication or backup. Without it, the next run compares all objects, and \

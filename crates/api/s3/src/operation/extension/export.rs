@@ -6,7 +6,8 @@ use iam::Action;
 use identity::Identities;
 use replication_wire::message;
 use replication_wire::protocol::{
-    BATCH_COUNT_MAX, Cluster, Excerpt, Export, Hold, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, Secrets, Settings,
+    BATCH_COUNT_MAX, Cluster, Excerpt, Export, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, Secrets, Settings,
+    SnapshotPin,
 };
 use serde::Serialize;
 use store::Store;
@@ -35,7 +36,7 @@ pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
         frontend.check_reads_all(&request, request.access())?;
     }
     // A caller who could recreate a pinned snapshot under its old name could make replication delete newer objects.
-    if let Export::Hold(Hold { holder, .. }, _) | Export::Release(holder, _) = export
+    if let Export::Hold(SnapshotPin { holder, .. }, _) | Export::Release(holder, _) = export
         && !request.caller.is_operator()
         && frontend.sites.is_holder(request.found(), holder).await?
     {
@@ -45,11 +46,11 @@ pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
     Ok(match export {
         Export::Describe => answer(&records.describe(bucket).await?),
         Export::Settings => answer(&records.offer(bucket).await?.settings),
-        Export::Hold(hold, millis) => answer(&records.hold(bucket, hold, millis).await?),
+        Export::Hold(pin, millis) => answer(&records.pin(bucket, pin, millis).await?),
         Export::Release(holder, kept) => answer(&records.release(bucket, holder, kept).await?),
         Export::Changes(span) => answer(&records.changes(bucket, span).await?),
         Export::Sum(span) => answer(&records.sum(bucket, span).await?),
-        Export::Read(hold, excerpts) => read_all(&frontend.store, bucket, hold, excerpts).await?,
+        Export::Read(pin, excerpts) => read_all(&frontend.store, bucket, pin, excerpts).await?,
         Export::Pairing => {
             records.require_pairs()?;
             answer(&records.pairing(bucket).await?)
@@ -115,13 +116,13 @@ async fn create_bucket(store: &Store, name: &str, Settings { owner, region, .. }
     }
 }
 
-async fn read_all(store: &Store, bucket: &Bucket, hold: Hold, excerpts: Vec<Excerpt>) -> Result<Response> {
+async fn read_all(store: &Store, bucket: &Bucket, pin: SnapshotPin, excerpts: Vec<Excerpt>) -> Result<Response> {
     if BATCH_COUNT_MAX < excerpts.len()
         || READ_SIZE_MAX < excerpts.iter().map(Excerpt::size).fold(0, u64::saturating_add)
     {
         return Err(ErrorCode::MaxMessageLengthExceeded.into());
     }
-    let snapshot = store.snapshots().find(bucket, &hold.name()).await?.bucket;
+    let snapshot = store.snapshots().find(bucket, &pin.name()).await?.bucket;
     let reads: Vec<_> = excerpts.into_iter().map(|excerpt| read(store, &snapshot, excerpt)).collect();
     let read: Vec<_> = stream::iter(reads).buffered(READS_AT_ONCE).collect().await;
     let outcomes: Outcomes = read.iter().map(|read| read.as_ref().err().map(store::Error::to_string)).collect();

@@ -4,7 +4,7 @@
 use http::StatusCode;
 use http::header::LOCATION;
 use iam::Action;
-use replication_wire::protocol::Hold;
+use replication_wire::protocol::SnapshotPin;
 use s3_wire::snapshots::{self, SnapshotList};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
@@ -109,7 +109,7 @@ async fn set_term(frontend: &Frontend, request: Request, term: SnapshotTerm) -> 
 /// their own snapshots with other requests.
 pub(crate) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
     let name = changed.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default();
-    if changed.snapshot_of.is_some() && Hold::is_name(name) {
+    if changed.snapshot_of.is_some() && SnapshotPin::is_name(name) {
         tracing::warn!(
             snapshot = changed.name,
             caller = request.caller.principal.caller_arn(),
@@ -140,7 +140,7 @@ pub(crate) fn chosen_name(bucket: &str, name: &str) -> Result<String> {
          contain '--'."
     } else if is_time_name(name) {
         "Snapshot names in timestamp format are reserved for the server. Choose another name."
-    } else if Hold::is_name(name) {
+    } else if SnapshotPin::is_name(name) {
         "This snapshot name is reserved for replication and backup. Choose another name."
     } else {
         return Ok(name.to_owned());

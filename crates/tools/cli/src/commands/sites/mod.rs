@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use http::Method;
 use replication_client::Peer;
-use replication_wire::protocol::{Hold, Pairing, Receive};
+use replication_wire::protocol::{Pairing, Receive, SnapshotPin};
 use replication_wire::settings::Difference;
 use replication_wire::{Digest, Span};
 use s3_client::{count, printable, size};
@@ -27,7 +27,7 @@ use site_texts::{conflicts_text, difference_line, status_text};
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 /// The lifetime of the pinned snapshot of a `digest`, in case the command is killed.
-const DIGEST_HOLD_TIME: Duration = Duration::from_secs(24 * 3600);
+const DIGEST_PIN_TIME: Duration = Duration::from_secs(24 * 3600);
 
 /// The commands for sites and replication.
 pub(crate) struct Replication<'a>(&'a Shell);
@@ -214,10 +214,10 @@ impl Replication<'_> {
                 .digest());
         }
         // A digest takes several requests. A pinned snapshot gives all of them the same state.
-        let hold = Hold::new((self.0.env.random_u128() >> 64) as u64, 0);
-        peer.hold(hold, DIGEST_HOLD_TIME).await?;
-        let sum = peer.sum(all_of(hold.name())).await;
-        peer.release(hold.holder, None).await?;
+        let pin = SnapshotPin::new((self.0.env.random_u128() >> 64) as u64, 0);
+        peer.pin(pin, DIGEST_PIN_TIME).await?;
+        let sum = peer.sum(all_of(pin.name())).await;
+        peer.release(pin.holder, None).await?;
         Ok(sum?.digest())
     }
 
@@ -252,16 +252,17 @@ impl Replication<'_> {
 
 /// Warns if any of these snapshots of `bucket` is the base of a two-way replication.
 pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: &[&str]) {
-    if !snapshots.iter().any(|name| Hold::is_name(name)) {
+    if !snapshots.iter().any(|name| SnapshotPin::is_name(name)) {
         return;
     }
     // If the pairing cannot be queried, every pinned snapshot causes a warning.
     let pairing = peer_of(bucket).pairing().await.ok();
     let is_base = |name: &str| match &pairing {
         Some(Pairing { description, is_paired, .. }) => {
-            *is_paired && description.binding.is_some_and(|binding| Hold::tag_of(binding.holder(), name).is_some())
+            *is_paired
+                && description.binding.is_some_and(|binding| SnapshotPin::tag_of(binding.holder(), name).is_some())
         }
-        None => Hold::is_name(name),
+        None => SnapshotPin::is_name(name),
     };
     let replication = if pairing.is_some() { "the two-way replication" } else { "any two-way replication" };
     for name in snapshots.iter().filter(|name| is_base(name)) {

@@ -2,7 +2,7 @@
 
 use http::Method;
 use replication_client::{Peer, ReadabilityStatus};
-use replication_wire::protocol::{Binding, Hold};
+use replication_wire::protocol::{Binding, SnapshotPin};
 use s3_client::count;
 use s3_wire::snapshots::{Snapshot, SnapshotList};
 
@@ -27,7 +27,7 @@ pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Bind
     });
     match ask::<SnapshotList>(bucket, Method::GET, "snapshots", &[]).await {
         Ok(SnapshotList { snapshots, .. }) => {
-            let has_base = snapshots.iter().any(|it| Hold::tag_of(binding.holder(), &it.name).is_some());
+            let has_base = snapshots.iter().any(|it| SnapshotPin::tag_of(binding.holder(), &it.name).is_some());
             lines.extend((!has_base).then(|| NO_ROUND.to_owned()));
             lines.extend(snapshots.iter().filter_map(takeover_line));
         }
