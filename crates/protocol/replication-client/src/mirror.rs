@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use env::Env;
 use futures_util::stream::BoxStream;
-use replication_wire::protocol::{Binding, Excerpt, SnapshotPin, Write};
+use replication_wire::protocol::{Excerpt, FencingToken, SnapshotPin, Write};
 use replication_wire::{Change, Name, Page, Record, Span, Sum};
 
 use crate::error::{Failures, Result};
@@ -62,7 +62,7 @@ pub struct Mirror<'a, S> {
     /// The replica.
     pub target: &'a Peer,
     /// The replica's binding, which is sent with every write as a fencing token.
-    pub binding: Binding,
+    pub binding: FencingToken,
     /// The replica's snapshot of the base.
     pub base: Option<SnapshotPin>,
 }

@@ -4,7 +4,7 @@ use std::io;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
-use replication_wire::protocol::{Binding, Excerpt, Outcomes, Receive, Write, batches};
+use replication_wire::protocol::{Excerpt, FencingToken, Outcomes, Receive, Write, batches};
 use replication_wire::{Name, message};
 
 use crate::error::{Error, Result};
@@ -26,7 +26,7 @@ pub struct Sender<'a> {
     /// The target bucket.
     pub target: &'a Peer,
     /// The target's binding, which is sent with every write as a fencing token.
-    pub binding: Binding,
+    pub binding: FencingToken,
     /// Opens a whole piece. Nothing is read before the stream is polled.
     pub read: &'a (dyn Fn(Excerpt) -> Bytestream + Sync),
 }

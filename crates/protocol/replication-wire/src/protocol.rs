@@ -56,9 +56,9 @@ pub enum Export {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Receive {
     /// Makes the bucket a replica, or starts the next round, which fences earlier rounds.
-    Claim(Claim),
+    Claim(Acquire),
     /// Applies writes and returns [`Outcomes`]. The request's payload contains their pieces.
-    Write(Binding, Vec<Write>),
+    Write(FencingToken, Vec<Write>),
     /// Makes the replica an ordinary bucket, without applying further settings of its source.
     Promote,
     /// Applies the access control settings, before a restore writes the first object.
@@ -66,16 +66,16 @@ pub enum Receive {
     /// Applies the remaining settings at the end of a restore, and promotes the bucket.
     Finish(Settings, LifecycleRules),
     /// Pairs the bucket with a bucket of the sender, or starts the next round.
-    Pair(PairClaim),
+    Pair(PairAcquire),
     /// Deletes the snapshots of the binding's holder, except those with these tags. The bucket must have this binding.
-    Keep(Binding, Vec<u64>),
+    Keep(FencingToken, Vec<u64>),
     /// Gives a replica with this binding the settings of its source.
-    Offer(Binding, Offer),
+    Offer(FencingToken, Offer),
     /// Promotes a replica, and applies the settings of its source. Returns a
     /// [`Comparison`](crate::settings::Comparison).
     PromoteWithSettings,
     /// Claims a bucket for a restore, and sets aside the settings that would obstruct it.
-    ClaimForRestore(Claim, Option<Offer>, LifecycleRules),
+    ClaimForRestore(Acquire, Option<Offer>, LifecycleRules),
 }
 
 /// A cluster-level request, which only the root user may send: `POST /?stonecrop-cluster`.
@@ -125,7 +125,7 @@ pub struct SnapshotPin {
 
 /// A fencing token: the source and the round whose writes a bucket accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Binding {
+pub struct FencingToken {
     /// The source id, which the source stores. Replication chooses it at random.
     pub source: u128,
     /// The round number. For a replica, it increases whenever the source starts to send a new state. For a paired
@@ -152,7 +152,7 @@ pub struct Description {
     /// Distinguishes the bucket from all others, including those of other clusters.
     pub fingerprint: String,
     /// The fencing token, if the bucket is a replica or paired.
-    pub binding: Option<Binding>,
+    pub binding: Option<FencingToken>,
     /// The versioning state.
     pub versioning: Versioning,
 }
@@ -174,11 +174,11 @@ pub struct Settings {
 
 /// A compare-and-swap of a bucket's binding.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Claim {
+pub struct Acquire {
     /// The binding that the bucket must currently have.
-    pub expected: Option<Binding>,
+    pub expected: Option<FencingToken>,
     /// The new binding.
-    pub binding: Binding,
+    pub binding: FencingToken,
     /// The versioning state that the bucket must support.
     pub versioning: Versioning,
     /// Whether the claim may take over a bucket with objects from another origin. A snapshot keeps them for a week.
@@ -187,11 +187,11 @@ pub struct Claim {
 
 /// A compare-and-swap of the binding of a bucket that stays writable.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct PairClaim {
+pub struct PairAcquire {
     /// The binding that the bucket must currently have.
-    pub expected: Option<Binding>,
+    pub expected: Option<FencingToken>,
     /// The new binding.
-    pub binding: Binding,
+    pub binding: FencingToken,
     /// The site number in the version ids that the bucket issues; neither 0 nor 65535.
     pub site: u16,
     /// The new versioning state; not `Suspended`.
@@ -287,7 +287,7 @@ impl SnapshotPin {
     }
 }
 
-impl Binding {
+impl FencingToken {
     /// Returns the holder id of the snapshots that the source takes of the replica.
     pub fn holder(self) -> u64 {
         (self.source >> 64) as u64

@@ -10,7 +10,7 @@ use futures_util::{StreamExt, stream};
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
 use replication_client::{Bytestream, Error, Failures, Mirror, Peer, Result, Source};
-use replication_wire::protocol::{Binding, Claim, Excerpt, Receive, SnapshotPin, Versioning};
+use replication_wire::protocol::{Acquire, Excerpt, FencingToken, Receive, SnapshotPin, Versioning};
 use replication_wire::{Change, Checksum, Content, Local, Name, Object, Page, Record};
 
 use crate::door::Door;
@@ -95,13 +95,13 @@ struct Replica {
     door: Door,
     network: Network,
     peer: Peer,
-    binding: Binding,
+    binding: FencingToken,
     base: Option<SnapshotPin>,
 }
 
 impl Replica {
     async fn of(objects: &[(&str, &str)]) -> Self {
-        let (door, binding) = (Door::open().await, Binding { source: u128::MAX, round: 1 });
+        let (door, binding) = (Door::open().await, FencingToken { source: u128::MAX, round: 1 });
         let network = Network::to(&door);
         let replica = Self { peer: network.peer("bucket"), door, network, binding, base: None };
         start_round(&replica.peer, binding).await;
@@ -135,10 +135,10 @@ impl Replica {
 }
 
 /// Gives an unversioned bucket the fencing token `binding`.
-pub async fn start_round(peer: &Peer, binding: Binding) {
+pub async fn start_round(peer: &Peer, binding: FencingToken) {
     let expected = peer.describe().await.unwrap().binding;
-    let claim = Claim { expected, binding, versioning: Versioning::Never, overwrites: false };
-    peer.order(&Receive::Claim(claim)).await.unwrap();
+    let acquire = Acquire { expected, binding, versioning: Versioning::Never, overwrites: false };
+    peer.order(&Receive::Claim(acquire)).await.unwrap();
 }
 
 fn failed_keys(failures: &Failures) -> Vec<&str> {
@@ -224,7 +224,7 @@ async fn an_interrupted_rename_keeps_one_copy_and_resumes() {
 #[tokio::test]
 async fn a_newer_round_or_a_promotion_fences_writes_and_removals() {
     let mut replica = Replica::of(&[("a", "1")]).await;
-    let newer = Binding { round: 2, ..replica.binding };
+    let newer = FencingToken { round: 2, ..replica.binding };
     let check = async |replica: &Replica| {
         for objects in [&[("a", "2")][..], &[]] {
             let sent = replica.send(&MemorySource::of(objects)).await;

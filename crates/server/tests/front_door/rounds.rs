@@ -10,7 +10,7 @@ use bucket_config::ReplicationRule;
 use env::{Clock, Env, UnixMillis};
 use replication::{Error, Existing, Overwrites, Sites};
 use replication_client::Mirror;
-use replication_wire::protocol::{Binding, Receive};
+use replication_wire::protocol::{FencingToken, Receive};
 use s3_wire::sites::{NewSite, SiteOptions, TargetState};
 use store::bucket::Bucket;
 use tokio::sync::Notify;
@@ -137,7 +137,7 @@ impl Clusters {
         self.here.versions("bucket").await == self.there.versions("bucket").await
     }
 
-    async fn binding_there(&self) -> Binding {
+    async fn binding_there(&self) -> FencingToken {
         self.network.peer("bucket").describe().await.unwrap().binding.unwrap()
     }
 }
@@ -221,7 +221,7 @@ async fn a_source_that_is_older_than_its_replica_sends_nothing() {
     let clusters = linked(rule()).await;
     clusters.here.remove("a").await;
     let own = clusters.binding_there().await;
-    start_round(&clusters.network.peer("bucket"), Binding { round: own.round + 1, ..own }).await;
+    start_round(&clusters.network.peer("bucket"), FencingToken { round: own.round + 1, ..own }).await;
     assert_eq!(clusters.round().await, TargetState::Failing);
     assert_eq!(clusters.there.keys().await, ["a"]);
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bucket_config::{Document, Replication, ReplicationRule};
 use replication_client::Failures;
 use replication_wire::Sum;
-use replication_wire::protocol::{Binding, SnapshotPin};
+use replication_wire::protocol::{FencingToken, SnapshotPin};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
 
@@ -41,9 +41,9 @@ pub(crate) struct Link {
     /// The holder id of the link's local pinned snapshots.
     pub(crate) holder: u64,
     /// The fencing token of the most recently started round.
-    pub(crate) binding: Binding,
+    pub(crate) binding: FencingToken,
     /// Whether the target has ever accepted a binding of this link.
-    pub(crate) has_claimed: bool,
+    pub(crate) has_acquired: bool,
     /// The rules of the last round, if they allowed the target to keep versions that the source lacks.
     pub(crate) kept_under: Option<String>,
     pub(crate) base: Option<Base>,
@@ -180,7 +180,7 @@ impl Sites {
     ///
     /// [`Error::Store`].
     pub async fn is_holder(&self, bucket: &Bucket, holder: u64) -> Result<bool> {
-        let bound = self.store.records().describe(bucket).await?.binding.map(Binding::holder);
+        let bound = self.store.records().describe(bucket).await?.binding.map(FencingToken::holder);
         let mut holders = self.links(bucket).await?.into_iter().map(|link| link.value.holder).chain(bound);
         Ok(holders.any(|known| known >> 32 == holder >> 32))
     }
@@ -219,7 +219,7 @@ impl Sites {
 
     fn new_link(&self, bucket: &Bucket, site: &str, target: &str) -> Result<Stored<Link>> {
         check_target_name(target)?;
-        let binding = Binding { source: self.env.random_u128(), round: 0 };
+        let binding = FencingToken { source: self.env.random_u128(), round: 0 };
         let link = Link {
             bucket_id: bucket.id,
             bucket: bucket.name.clone(),
@@ -229,7 +229,7 @@ impl Sites {
             existing: Existing::Refuse,
             holder: binding.holder(),
             binding,
-            has_claimed: false,
+            has_acquired: false,
             kept_under: None,
             base: None,
             error: None,

@@ -10,7 +10,7 @@ use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use replication_client::{Bytestream, Failures, Peer};
 use replication_wire::message;
-use replication_wire::protocol::Binding;
+use replication_wire::protocol::FencingToken;
 use s3_client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Upload};
 use store::list::ListRequest;
 use store::snapshot::KeySelection;
@@ -35,11 +35,11 @@ const MEMORY_MIB: u16 = 32;
 pub(crate) struct PlainCopy<'a> {
     source: &'a Selection<'a>,
     target: &'a Peer,
-    binding: Binding,
+    binding: FencingToken,
     memory: Semaphore,
 }
 
-pub(crate) async fn read_binding(target: &Peer) -> Result<Option<Binding>> {
+pub(crate) async fn read_binding(target: &Peer) -> Result<Option<FencingToken>> {
     let stored = match target.service.fetch(object_name(target, BINDING_KEY), None).await {
         Err(error) if error.has_code(&["NoSuchKey"]) => return Ok(None),
         found => found?,
@@ -48,12 +48,12 @@ pub(crate) async fn read_binding(target: &Peer) -> Result<Option<Binding>> {
     message::decode(&stored).map(Some).map_err(|_| foreign)
 }
 
-pub(crate) async fn write_binding(target: &Peer, binding: Binding) -> Result<()> {
+pub(crate) async fn write_binding(target: &Peer, binding: FencingToken) -> Result<()> {
     put(target, BINDING_KEY, message::encode(&binding).into(), HeaderMap::new()).await
 }
 
 impl<'a> PlainCopy<'a> {
-    pub(crate) fn new(source: &'a Selection<'a>, target: &'a Peer, binding: Binding) -> Self {
+    pub(crate) fn new(source: &'a Selection<'a>, target: &'a Peer, binding: FencingToken) -> Self {
         Self { source, target, binding, memory: Semaphore::new(MEMORY_MIB.into()) }
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::HeaderMap;
 use replication_client::{Failures, Mirror, Peer, ReadabilityStatus};
 use replication_wire::Span;
-use replication_wire::protocol::{Binding, Claim, Receive, SnapshotPin};
+use replication_wire::protocol::{Acquire, FencingToken, Receive, SnapshotPin};
 use replication_wire::readability::Depth;
 use store::bucket::{Bucket, BucketId, deleted};
 
@@ -34,7 +34,7 @@ pub(crate) struct Target {
 /// The observed state of a target that the link may write to.
 pub(crate) struct Found {
     exists: bool,
-    binding: Option<Binding>,
+    binding: Option<FencingToken>,
     /// Whether writing is allowed only because the operator has requested a takeover.
     is_occupied: bool,
     /// Whether the target may have versions that no base covers.
@@ -79,7 +79,7 @@ impl Target {
             Some(_) if Rules::remove_kept(link)? => {
                 Some("the target may have kept versions that were deleted at the source, and would lose them")
             }
-            None if link.has_claimed => Some("the target was promoted or replaced"),
+            None if link.has_acquired => Some("the target was promoted or replaced"),
             None if !self.is_plain && !self.peer.changes(&Span::default()).await?.is_empty() => {
                 Some("the target is not empty")
             }
@@ -95,7 +95,7 @@ impl Target {
         Ok(Found { exists: true, binding, is_occupied: obstacle.is_some(), is_unverified, is_unchanged })
     }
 
-    async fn binding(&self, bucket: &Bucket) -> Result<Option<Binding>> {
+    async fn binding(&self, bucket: &Bucket) -> Result<Option<FencingToken>> {
         if self.is_plain {
             return plain::read_binding(&self.peer).await;
         }
@@ -200,7 +200,7 @@ impl Round<'_> {
         // therefore also has all data that the round sends.
         let here = SnapshotPin::new(self.link.value.holder, env.random_u128());
         store.records().pin(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
-        self.claim(&found).await?;
+        self.acquire(&found).await?;
         // Settings are sent first, because they revoke the access that a bucket granted before its takeover. Once the
         // link has a base, a failure to send them does not block the versions.
         let offered = match self.offer_settings(Some(self.link.value.binding)).await {
@@ -212,7 +212,7 @@ impl Round<'_> {
     }
 
     /// Sends the bucket's settings to a Stonecrop target with this binding. An older release is skipped.
-    async fn offer_settings(&self, binding: Option<Binding>) -> Result<()> {
+    async fn offer_settings(&self, binding: Option<FencingToken>) -> Result<()> {
         let Some(binding) = binding.filter(|_| !self.target.is_plain) else { return Ok(()) };
         let offer = self.sites.store.records().offer_to_replica(self.bucket).await?;
         match self.target.peer.order(&Receive::Offer(binding, offer)).await {
@@ -256,16 +256,16 @@ impl Round<'_> {
     }
 
     /// Persists the next round number, then sends it to the target, which fences earlier rounds.
-    async fn claim(&mut self, found: &Found) -> Result<()> {
+    async fn acquire(&mut self, found: &Found) -> Result<()> {
         let (store, Target { peer, is_plain }, link) = (&self.sites.store, &self.target, &mut self.link.value);
         match found.binding.filter(|_| found.is_occupied) {
             // The previous source id is kept, because the ownership marks of the target's objects contain it.
             Some(other) if *is_plain => {
-                link.binding = Binding { round: other.round.saturating_add(TAKEOVER_ROUNDS), ..other }
+                link.binding = FencingToken { round: other.round.saturating_add(TAKEOVER_ROUNDS), ..other }
             }
             // A new source id ensures that the target still appears occupied if the claim fails.
             Some(_) => link.binding.source = self.sites.env.random_u128(),
-            None => link.has_claimed &= found.exists,
+            None => link.has_acquired &= found.exists,
         }
         link.binding.round = link.binding.round.saturating_add(1);
         let binding = link.binding;
@@ -279,23 +279,23 @@ impl Round<'_> {
             plain::write_binding(peer, binding).await?;
         } else {
             let versioning = store.records().describe(self.bucket).await?.versioning;
-            let claim = Claim { expected: found.binding, binding, versioning, overwrites: found.is_occupied };
+            let acquire = Acquire { expected: found.binding, binding, versioning, overwrites: found.is_occupied };
             match peer
-                .order(&Receive::Claim(Claim { overwrites: claim.overwrites || replaces_settings, ..claim }))
+                .order(&Receive::Claim(Acquire { overwrites: acquire.overwrites || replaces_settings, ..acquire }))
                 .await
             {
                 // An access key without takeover permission can still claim an empty bucket or its own replica.
-                Err(error) if replaces_settings && !claim.overwrites && error.has_code("AccessDenied") => {
-                    peer.order(&Receive::Claim(claim)).await?;
+                Err(error) if replaces_settings && !acquire.overwrites && error.has_code("AccessDenied") => {
+                    peer.order(&Receive::Claim(acquire)).await?;
                 }
-                claimed => claimed?,
+                acquired => acquired?,
             }
         }
         let link = &mut self.link.value;
         let kept_under = if Rules::of(link)?.are_exact() { None } else { link.configuration.clone() };
-        let claimed = (true, kept_under, Existing::Refuse, None);
-        if (link.has_claimed, link.kept_under.clone(), link.existing, link.error.clone()) != claimed {
-            (link.has_claimed, link.kept_under, link.existing, link.error) = claimed;
+        let acquired = (true, kept_under, Existing::Refuse, None);
+        if (link.has_acquired, link.kept_under.clone(), link.existing, link.error.clone()) != acquired {
+            (link.has_acquired, link.kept_under, link.existing, link.error) = acquired;
             self.link.save(store).await?;
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Sample values for tests. The golden files depend on [`link`] and [`pair`].
 
 use replication_client::Failures;
-use replication_wire::protocol::{Binding, SnapshotPin};
+use replication_wire::protocol::{FencingToken, SnapshotPin};
 use replication_wire::{Local, Name, Object, Record, Retention, Sum};
 use store::bucket::BucketId;
 
@@ -18,8 +18,8 @@ pub(crate) fn link() -> Link {
         configuration: Some("rules".into()),
         existing: Existing::Overwrite,
         holder: 2,
-        binding: Binding { source: 6, round: 8 },
-        has_claimed: true,
+        binding: FencingToken { source: 6, round: 8 },
+        has_acquired: true,
         kept_under: None,
         base: Some(Base { here, there, round: 7, taken: 400, checked: 500, sum: Sum::default() }),
         error: Some("error".into()),

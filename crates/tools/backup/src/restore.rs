@@ -10,7 +10,9 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use replication_client::{Bytestream, Failures, Mirror, Peer, ReadabilityStatus, Repaired, Source, ask_cluster};
-use replication_wire::protocol::{Binding, Claim, Cluster, Description, Excerpt, LifecycleRules, Receive, Versioning};
+use replication_wire::protocol::{
+    Acquire, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Versioning,
+};
 use replication_wire::readability::Depth;
 use replication_wire::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
 use replication_wire::{Change, Name, Page, Piece, Record, Span};
@@ -132,8 +134,8 @@ impl Repository {
         if keeps_own_grants(bucket, index, target).await? && !is_private().await {
             return Err(Error::Public);
         }
-        let binding = Binding { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
-        claim(bucket, Claim { expected, binding, versioning: index.versioning, overwrites: false }, index, target)
+        let binding = FencingToken { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
+        acquire(bucket, Acquire { expected, binding, versioning: index.versioning, overwrites: false }, index, target)
             .await?;
         if target != Target::Copy {
             bucket.order(&Receive::Protect(index.settings.clone())).await?;
@@ -167,7 +169,7 @@ impl Saved<'_> {
     async fn repair(&self, depth: Depth) -> Result<Repaired> {
         let bucket = self.bucket;
         let (found, source) = (bucket.describe().await?, u128::from(self.repository.holder) | REPAIR_SOURCE);
-        let binding = Binding { source, round: 1 };
+        let binding = FencingToken { source, round: 1 };
         let mirror = Mirror { env: &self.repository.env, source: self, target: bucket, binding, base: None };
         // An interrupted restore may have left settings set aside. This request reinstates them, and applies no others.
         if found.binding.is_none() && bucket.compare_settings().await?.is_some_and(|it| !it.differences.is_empty()) {
@@ -181,8 +183,8 @@ impl Saved<'_> {
                 return Ok(in_place);
             }
             count = in_place.count;
-            let claim = Claim { expected: None, binding, versioning: Versioning::Never, overwrites: true };
-            bucket.order(&Receive::ClaimForRestore(claim, None, LifecycleRules::Kept)).await?;
+            let acquire = Acquire { expected: None, binding, versioning: Versioning::Never, overwrites: true };
+            bucket.order(&Receive::ClaimForRestore(acquire, None, LifecycleRules::Kept)).await?;
         }
         let replaced = mirror.repair(depth).await;
         bucket.order(&Receive::Promote).await?;
@@ -253,7 +255,7 @@ fn outcome(Repaired { count, readability, .. }: Repaired, is_same: bool) -> Resu
 
 /// Binds the bucket. The cluster sets aside the settings that would obstruct the restore, and keeps those of the backup
 /// for a promotion.
-async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> replication_client::Result<()> {
+async fn acquire(bucket: &Peer, acquire: Acquire, index: &Index, target: Target) -> replication_client::Result<()> {
     let (offer, rules) = match target {
         Target::Original(rules) => {
             let (name, settings) = (bucket.bucket.clone(), index.settings.clone());
@@ -261,12 +263,12 @@ async fn claim(bucket: &Peer, claim: Claim, index: &Index, target: Target) -> re
         }
         Target::Copy => (None, LifecycleRules::Disabled),
     };
-    match bucket.order(&Receive::ClaimForRestore(claim, offer, rules)).await {
+    match bucket.order(&Receive::ClaimForRestore(acquire, offer, rules)).await {
         // An older cluster, and a user other than root, can still fill a bucket that has no such settings.
         Err(error) if error.is_unknown_request() || error.has_code("AccessDenied") => {
-            bucket.order(&Receive::Claim(claim)).await
+            bucket.order(&Receive::Claim(acquire)).await
         }
-        claimed => claimed,
+        acquired => acquired,
     }
 }
 

@@ -28,7 +28,8 @@ fn record() -> Record {
 
 #[test]
 fn messages_between_clusters_are_as_they_were() {
-    let (pin, binding, name) = (SnapshotPin { holder: 1, tag: 2 }, Binding { source: 3, round: 4 }, || record().name);
+    let (pin, binding, name) =
+        (SnapshotPin { holder: 1, tag: 2 }, FencingToken { source: 3, round: 4 }, || record().name);
     let span = || Span { from: Some(pin.name()), to: None, after: Some(name()), until: None };
     let settings = || Settings {
         owner: "owner".to_owned(),
@@ -46,7 +47,7 @@ fn messages_between_clusters_are_as_they_were() {
         settings: settings(),
         omitted: omitted(),
     };
-    let claim = Claim { expected: None, binding, versioning: Versioning::Locked, overwrites: true };
+    let acquire = Acquire { expected: None, binding, versioning: Versioning::Locked, overwrites: true };
     let mut samples = Samples::new("peer-messages");
     let exports = variants!(Export {
         Describe: [Export::Describe],
@@ -72,16 +73,16 @@ fn messages_between_clusters_are_as_they_were() {
     };
     exports.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let orders = variants!(Receive {
-        Claim: [Receive::Claim(claim)],
+        Claim: [Receive::Claim(acquire)],
         Write: [Receive::Write(binding, vec![Write::Remove(name()), put()])],
         Promote: [Receive::Promote],
         Protect: [Receive::Protect(settings())],
         Finish: [Receive::Finish(settings(), LifecycleRules::Kept)],
-        Pair: [Receive::Pair(PairClaim { expected: None, binding, site: 300, versioning: Versioning::Enabled })],
+        Pair: [Receive::Pair(PairAcquire { expected: None, binding, site: 300, versioning: Versioning::Enabled })],
         Keep: [Receive::Keep(binding, vec![2])],
         Offer: [Receive::Offer(binding, offer())],
         PromoteWithSettings: [Receive::PromoteWithSettings],
-        ClaimForRestore: [Receive::ClaimForRestore(claim, None, LifecycleRules::Disabled)],
+        ClaimForRestore: [Receive::ClaimForRestore(acquire, None, LifecycleRules::Disabled)],
     });
     orders.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let questions = variants!(Cluster {

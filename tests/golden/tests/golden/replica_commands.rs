@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use meta::BucketId;
 use meta::command::*;
-use meta::record::{Binding, Body, Etag, HistoryPosition, IntentEpoch, ObjectRecord, VersionName};
+use meta::record::{Body, Etag, FencingToken, HistoryPosition, IntentEpoch, ObjectRecord, VersionName};
 
 use crate::values::{TIME, UPLOAD, WRITE};
 
@@ -37,7 +37,7 @@ pub(crate) fn set_shadow() -> Command {
     Command::SetShadow(Box::new(SetShadow { bucket: BUCKET, shadow: Some(TIME), source, progress, ends: true }))
 }
 
-const BINDING: Binding = Binding { source: 7, round: 300 };
+const BINDING: FencingToken = FencingToken { source: 7, round: 300 };
 
 pub(crate) fn bind() -> Command {
     let undo = Some("undo".to_owned());

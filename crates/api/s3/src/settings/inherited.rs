@@ -12,7 +12,7 @@ use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
 use replication_wire::message;
-use replication_wire::protocol::{Binding, Claim, LifecycleRules, Settings};
+use replication_wire::protocol::{Acquire, FencingToken, LifecycleRules, Settings};
 use replication_wire::settings::{
     Comparison, DENIALS_DEFERRED, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, Offer, QUOTA,
     RETENTION, Value, Values,
@@ -41,7 +41,7 @@ pub(crate) struct Heir<'a> {
     frontend: &'a Frontend,
     bucket: Bucket,
     /// The fencing token of the source. `None` for an ordinary bucket or one in a two-way replication.
-    binding: Option<Binding>,
+    binding: Option<FencingToken>,
     current: Values,
     state: Inheritance,
     /// The state as it is stored.
@@ -76,14 +76,14 @@ impl<'a> Heir<'a> {
     }
 
     /// Stores the offer of the source with this binding, and applies the `settable` kinds as far as a replica may have
-    /// them. If `shuts_out` is set, the policy would lock out the source and is deferred until the promotion.
+    /// them. If `fences` is set, the policy would lock out the source and is deferred until the promotion.
     pub(crate) async fn receive(
         mut self,
-        binding: Binding,
+        binding: FencingToken,
         offer: Offer,
         trust: Trust,
         mut settable: Vec<u8>,
-        shuts_out: bool,
+        fences: bool,
     ) -> Result<()> {
         self.require_binding(binding).await?;
         let store = &self.frontend.store;
@@ -103,7 +103,7 @@ impl<'a> Heir<'a> {
             // A new Deny statement could lock out this access key, although no operator requested the change.
             settable.retain(|kind| self.current.contains_key(kind));
         }
-        if shuts_out && settable.contains(&BucketPolicy::KIND) {
+        if fences && settable.contains(&BucketPolicy::KIND) {
             settable.retain(|kind| *kind != BucketPolicy::KIND);
             if self.state.is_takeover {
                 self.apply(vec![(BucketPolicy::KIND, None)]).await?;
@@ -116,16 +116,16 @@ impl<'a> Heir<'a> {
 
     /// Binds a bucket that may have its own settings to a new source. Its lifecycle rules are set aside if they are
     /// `settable`. Otherwise they make the claim fail.
-    pub(crate) async fn claim(self, claim: Claim, settable: &[u8]) -> Result<()> {
+    pub(crate) async fn acquire(self, acquire: Acquire, settable: &[u8]) -> Result<()> {
         let obstacles = settable.contains(&Lifecycle::KIND).then_some(Lifecycle::KIND);
-        self.claim_without(claim, None, obstacles.as_slice(), LifecycleRules::Kept).await
+        self.acquire_without(acquire, None, obstacles.as_slice(), LifecycleRules::Kept).await
     }
 
     /// Binds a bucket for a restore. Sets aside its lifecycle rules, its quota, and a default encryption whose key
     /// does not exist.
-    pub(crate) async fn claim_for_restore(
+    pub(crate) async fn acquire_for_restore(
         self,
-        claim: Claim,
+        acquire: Acquire,
         mut offer: Option<Offer>,
         rules: LifecycleRules,
     ) -> Result<()> {
@@ -141,7 +141,7 @@ impl<'a> Heir<'a> {
                 checked => checked?,
             }
         }
-        self.claim_without(claim, offer, &obstacles, rules).await
+        self.acquire_without(acquire, offer, &obstacles, rules).await
     }
 
     /// Finishes a complete restore. The bucket's own values are reinstated for settings that the backup lacks.
@@ -237,16 +237,16 @@ impl<'a> Heir<'a> {
         aside.map(|(kind, value)| (*kind, Some(value.clone()))).collect()
     }
 
-    async fn claim_without(
+    async fn acquire_without(
         mut self,
-        claim: Claim,
+        acquire: Acquire,
         offer: Option<Offer>,
         obstacles: &[u8],
         rules: LifecycleRules,
     ) -> Result<()> {
         self.frontend.store.records().require_level()?;
         let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
-        let source = claim.binding.source;
+        let source = acquire.binding.source;
         // Values that are set aside must survive a crash before the bucket is bound, and one after it is released.
         self.state = Inheritance { source, offer, is_takeover: true, outlasts_binding: true, ..previous.clone() };
         for &kind in obstacles {
@@ -268,13 +268,13 @@ impl<'a> Heir<'a> {
         self.save().await?;
         self.apply(changes).await?;
         let records = self.frontend.store.records();
-        let claimed = records.claim(&self.bucket, claim).await;
-        if claimed.is_err() && records.describe(&self.bucket).await?.binding == claim.expected {
+        let acquired = records.acquire(&self.bucket, acquire).await;
+        if acquired.is_err() && records.describe(&self.bucket).await?.binding == acquire.expected {
             self.apply(undo).await?;
             self.state = previous;
             self.save().await?;
         }
-        Ok(claimed?)
+        Ok(acquired?)
     }
 
     /// Lets the first offer of a takeover replace the bucket's own values of these kinds.
@@ -390,7 +390,7 @@ impl<'a> Heir<'a> {
     }
 
     /// Sets or removes one setting. A replica must still have `binding`.
-    async fn write(&self, kind: u8, value: Option<&Value>, binding: Option<Binding>) -> Result<()> {
+    async fn write(&self, kind: u8, value: Option<&Value>, binding: Option<FencingToken>) -> Result<()> {
         let (buckets, bucket) = (self.frontend.store.buckets(), &self.bucket);
         if let Some(binding) = binding {
             self.require_binding(binding).await?;
@@ -416,7 +416,7 @@ impl<'a> Heir<'a> {
         Ok(())
     }
 
-    async fn require_binding(&self, binding: Binding) -> Result<()> {
+    async fn require_binding(&self, binding: FencingToken) -> Result<()> {
         let now = self.frontend.store.records().describe(&self.bucket).await?.binding;
         if self.binding == Some(binding) && now.is_some_and(|now| now.source == binding.source) {
             return Ok(());

@@ -58,7 +58,7 @@ pub(crate) fn replaceable_kinds(frontend: &Frontend, request: &Request) -> Vec<u
 }
 
 /// Returns whether the Deny statements of `offer` would reject the caller's replication requests to the bucket.
-pub(crate) fn is_shut_out_by(frontend: &Frontend, request: &Request, offer: &Offer) -> bool {
+pub(crate) fn is_fenced_by(frontend: &Frontend, request: &Request, offer: &Offer) -> bool {
     let BucketAccess { bucket, settings } = request.access();
     let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
     let renamed = offered.map(|value| translation::renamed(BucketPolicy::KIND, &value, offer, bucket));

@@ -9,7 +9,7 @@ use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use replication_client::{Bytestream, Failed, Peer, Sender, write_batches};
 use replication_wire::protocol::{
-    BATCH_COUNT_MAX, Binding, Excerpt, Lookup, PairClaim, Pairing, Receive, SnapshotPin, Versioning, Write,
+    BATCH_COUNT_MAX, Excerpt, FencingToken, Lookup, PairAcquire, Pairing, Receive, SnapshotPin, Versioning, Write,
 };
 use replication_wire::{Name, Page, Span, Sum};
 use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
@@ -43,7 +43,7 @@ pub(super) struct Found {
 }
 
 impl Found {
-    pub(super) fn binding(&self, side: Side) -> Option<Binding> {
+    pub(super) fn binding(&self, side: Side) -> Option<FencingToken> {
         self.pairings[side].as_ref()?.description.binding
     }
 
@@ -116,10 +116,10 @@ impl<'a> Buckets<'a> {
         }))
     }
 
-    pub(super) async fn claim(&self, side: Side, claim: PairClaim) -> Result<()> {
+    pub(super) async fn acquire(&self, side: Side, acquire: PairAcquire) -> Result<()> {
         match side {
-            Side::Here => Ok(self.records().pair(self.here, claim).await?),
-            Side::There => Ok(self.there.order(&Receive::Pair(claim)).await?),
+            Side::Here => Ok(self.records().pair(self.here, acquire).await?),
+            Side::There => Ok(self.there.order(&Receive::Pair(acquire)).await?),
         }
     }
 
@@ -139,7 +139,7 @@ impl<'a> Buckets<'a> {
     }
 
     /// Deletes the snapshots of passes, except those with these tags. `binding` fences the call against a newer round.
-    pub(super) async fn keep(&self, side: Side, binding: Binding, tags: Vec<u64>) -> Result<()> {
+    pub(super) async fn keep(&self, side: Side, binding: FencingToken, tags: Vec<u64>) -> Result<()> {
         match side {
             Side::Here => Ok(self.records().keep(self.here, binding, &tags).await?),
             Side::There => Ok(self.there.order(&Receive::Keep(binding, tags)).await?),
@@ -204,7 +204,7 @@ impl<'a> Buckets<'a> {
         &self,
         source: Side,
         snapshot: SnapshotPin,
-        binding: Binding,
+        binding: FencingToken,
         writes: Vec<Write>,
     ) -> Result<Failed> {
         if writes.is_empty() {
@@ -222,7 +222,7 @@ impl<'a> Buckets<'a> {
         Ok(Sender { target: &self.there, binding, read: &read }.send(writes).await?)
     }
 
-    async fn receive(&self, snapshot: SnapshotPin, binding: Binding, batch: Vec<Write>) -> Result<Failed> {
+    async fn receive(&self, snapshot: SnapshotPin, binding: FencingToken, batch: Vec<Write>) -> Result<Failed> {
         let (payloads, encryption) = (self.there.fetch(snapshot, &batch).await?, self.encryption().await?);
         let writes = batch.iter().zip(payloads).map(|(write, chunks)| self.write(binding, write, chunks, &encryption));
         let outcomes = batch.iter().zip(join_all(writes).await);
@@ -231,7 +231,7 @@ impl<'a> Buckets<'a> {
 
     async fn write(
         &self,
-        binding: Binding,
+        binding: FencingToken,
         write: &Write,
         chunks: Bytestream,
         encryption: &Option<BucketEncryption>,

@@ -26,7 +26,7 @@ mod round;
 mod side;
 mod status;
 
-use replication_wire::protocol::{Binding, Receive, SnapshotPin, Versioning};
+use replication_wire::protocol::{FencingToken, Receive, SnapshotPin, Versioning};
 use replication_wire::{Name, Record, Sum};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
@@ -242,5 +242,5 @@ impl Sites {
 
 /// Returns the holder id under which both sides pin the snapshots of a pair's passes.
 fn holder(source: u128) -> u64 {
-    Binding { source, round: 0 }.holder()
+    FencingToken { source, round: 0 }.holder()
 }

@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use env::Bug;
-use replication_wire::protocol::{Binding, Lookup, SnapshotPin, Swap, Write};
+use replication_wire::protocol::{FencingToken, Lookup, SnapshotPin, Swap, Write};
 use replication_wire::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge};
 
 use super::buckets::Buckets;
@@ -67,7 +67,7 @@ pub(super) struct Unfinished {
     pub(super) snapshot: SnapshotPin,
     pub(super) sum: Sum,
     /// The binding of the pass's target. The receipts do not change while that bucket has this round.
-    pub(super) binding: Binding,
+    pub(super) binding: FencingToken,
 }
 
 /// One attempt at a pass.
@@ -81,9 +81,9 @@ pub(super) struct Pass<'a> {
     /// For each side, the predecessor of the snapshot that is compared, if both predecessors still exist.
     previous: Option<BySide<SnapshotPin>>,
     /// In a return pass, the [round](Unfinished::binding) of the source.
-    returns: Option<Binding>,
+    returns: Option<FencingToken>,
     /// The target's binding.
-    binding: Binding,
+    binding: FencingToken,
     /// The names that failed in the last two passes. Those of the last pass have their own merge base.
     retried: BTreeMap<Name, Option<Option<Record>>>,
     /// The set digest of the base plus the differences found so far.
@@ -99,7 +99,7 @@ impl<'a> Pass<'a> {
         buckets: &'a Buckets<'a>,
         pair: &'a mut Stored<Pair>,
         snapshot: SnapshotPin,
-        binding: Binding,
+        binding: FencingToken,
     ) -> Self {
         let progress = &pair.value.progress;
         let mut retried: BTreeMap<_, _> = progress.failed().map(|it| (it.name.clone(), None)).collect();
@@ -262,7 +262,7 @@ impl<'a> Pass<'a> {
 
     /// Restores the previous merge base of the versions that the unfinished pass has not written. Removes those that
     /// need no work with that base.
-    async fn restore_bases(&self, news: &mut Vec<News>, binding: Binding) -> Result<()> {
+    async fn restore_bases(&self, news: &mut Vec<News>, binding: FencingToken) -> Result<()> {
         let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
         let found = self.buckets.look_up(self.source, None, &names).await?;
         // A receipt of a later round would refer to a write that the snapshot lacks, which would look like a deletion.

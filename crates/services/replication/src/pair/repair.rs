@@ -1,7 +1,7 @@
 //! Repairs the versions that one side of a pair cannot read from the other side (decision 0036).
 
 use replication_client::{Failed, ReadabilityStatus, Remedy, Repair};
-use replication_wire::protocol::{Binding, SnapshotPin, Swap, Write};
+use replication_wire::protocol::{FencingToken, SnapshotPin, Swap, Write};
 use replication_wire::readability::{Depth, Inspection, Position};
 use replication_wire::{Name, Record};
 
@@ -15,7 +15,7 @@ pub(super) struct Damaged<'a> {
     pub(super) buckets: &'a Buckets<'a>,
     pub(super) side: Side,
     /// The binding of that side.
-    pub(super) binding: Binding,
+    pub(super) binding: FencingToken,
     /// The snapshot of the other side that supplies the good copies.
     pub(super) good: SnapshotPin,
 }

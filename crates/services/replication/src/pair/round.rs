@@ -9,7 +9,7 @@
 use env::Bug;
 use http::HeaderMap;
 use replication_client::{ReadabilityStatus, Remedy};
-use replication_wire::protocol::{Binding, PairClaim, SnapshotPin};
+use replication_wire::protocol::{FencingToken, PairAcquire, SnapshotPin};
 use replication_wire::{Span, Sum};
 
 use super::buckets::{Buckets, Found};
@@ -170,9 +170,9 @@ impl Round<'_> {
         let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
         let (target, sum) = (source.other(), self.sum(source, snapshot).await?);
         // The site is claimed first, so that the local bucket stays unpaired if the site refuses.
-        let there = self.claim(Side::There, found, found.binding(Side::There), snapshot).await?;
+        let there = self.acquire(Side::There, found, found.binding(Side::There), snapshot).await?;
         let mut bindings =
-            BySide::new(self.claim(Side::Here, found, found.binding(Side::Here), snapshot).await?, there);
+            BySide::new(self.acquire(Side::Here, found, found.binding(Side::Here), snapshot).await?, there);
         if !std::mem::replace(&mut self.pair.value.is_made, true) {
             self.save().await?;
         }
@@ -191,7 +191,7 @@ impl Round<'_> {
     }
 
     /// Takes the snapshot of a return pass from `side`.
-    async fn pin_for_return(&self, side: Side, bindings: BySide<Binding>) -> Result<()> {
+    async fn pin_for_return(&self, side: Side, bindings: BySide<FencingToken>) -> Result<()> {
         let seconds = self.buckets.connection.site.options.hold_seconds;
         self.buckets.pin(side, return_snapshot(bindings[side]), seconds).await
     }
@@ -200,7 +200,7 @@ impl Round<'_> {
     async fn note_return(
         &mut self,
         (snapshot, taken): (SnapshotPin, u64),
-        bindings: BySide<Binding>,
+        bindings: BySide<FencingToken>,
         failed: Failures,
     ) -> Result<()> {
         let (progress, count) = (&mut self.pair.value.progress, failed.count);
@@ -211,7 +211,7 @@ impl Round<'_> {
     }
 
     /// Returns the open pass and both bindings if its return pass has started. The open pass must not write again.
-    fn begun_return(&self, found: &Found) -> Option<((SnapshotPin, u64), BySide<Binding>)> {
+    fn begun_return(&self, found: &Found) -> Option<((SnapshotPin, u64), BySide<FencingToken>)> {
         let open = self.pair.value.progress.unfinished(found)?;
         Some((open, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
     }
@@ -222,13 +222,13 @@ impl Round<'_> {
         &mut self,
         found: &Found,
         (open, taken): (SnapshotPin, u64),
-        mut bindings: BySide<Binding>,
+        mut bindings: BySide<FencingToken>,
     ) -> Result<()> {
         let target = self.pair.value.progress.turn;
         let (source, snapshot) = (target.other(), return_snapshot(bindings[target.other()]));
         let unfinished = Unfinished { snapshot: open, sum: self.sum(target, open).await?, binding: bindings[source] };
         let sum = self.sum(source, snapshot).await?;
-        bindings[target] = self.claim(target, found, Some(bindings[target]), snapshot).await?;
+        bindings[target] = self.acquire(target, found, Some(bindings[target]), snapshot).await?;
         let receipts = self.buckets.pairing(target).await?.receipts;
         let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished.clone());
         let (written, failed) = pass.run(&sum).await?;
@@ -256,17 +256,17 @@ impl Round<'_> {
         &self,
         target: Side,
         found: &Found,
-        (binding, snapshot): (Binding, SnapshotPin),
+        (binding, snapshot): (FencingToken, SnapshotPin),
         receipts: u64,
-    ) -> Result<Binding> {
-        let binding = self.claim(target, found, Some(binding), snapshot).await?;
+    ) -> Result<FencingToken> {
+        let binding = self.acquire(target, found, Some(binding), snapshot).await?;
         let closed = self.buckets.pairing(target).await?;
         let is_counted = closed.receipts == receipts || Bug::ReceiptsIgnored.is_planted();
         if closed.description.binding == Some(binding) && is_counted { Ok(binding) } else { Err(Error::Unsettled) }
     }
 
     /// Makes the snapshot of a pass from `source` the base.
-    async fn end(&mut self, source: Side, ended: Ended, bindings: BySide<Binding>) -> Result<()> {
+    async fn end(&mut self, source: Side, ended: Ended, bindings: BySide<FencingToken>) -> Result<()> {
         self.advance(source, ended);
         (self.pair.value.progress.site_round, self.overflows[source]) = (bindings[Side::There].round, None);
         self.save().await?;
@@ -304,19 +304,19 @@ impl Round<'_> {
     }
 
     /// Advances a bucket's binding, by compare-and-swap, to the next round of the pass with this snapshot.
-    async fn claim(
+    async fn acquire(
         &self,
         side: Side,
         found: &Found,
-        expected: Option<Binding>,
+        expected: Option<FencingToken>,
         snapshot: SnapshotPin,
-    ) -> Result<Binding> {
+    ) -> Result<FencingToken> {
         // The stride is random, so that another leader or an old copy of the disks does not pick the same round.
         let stride = 1 + u64::try_from(self.buckets.sites.env.random_u128() % 0x7fff).expect("the remainder is small");
         let step = expected.map_or(0, |binding| binding.round).wrapping_add(stride) & STEP_MASK;
-        let binding = Binding { source: self.pair.value.source, round: snapshot.tag & !STEP_MASK | step };
+        let binding = FencingToken { source: self.pair.value.source, round: snapshot.tag & !STEP_MASK | step };
         let (site, versioning) = (side.number(binding.source), found.versioning);
-        self.buckets.claim(side, PairClaim { expected, binding, site, versioning }).await?;
+        self.buckets.acquire(side, PairAcquire { expected, binding, site, versioning }).await?;
         Ok(binding)
     }
 
@@ -330,7 +330,7 @@ impl Round<'_> {
     }
 
     /// Deletes the snapshots that no pass needs. Those of `open` passes stay.
-    async fn release(&self, bindings: BySide<Binding>, open: &[SnapshotPin]) -> Result<()> {
+    async fn release(&self, bindings: BySide<FencingToken>, open: &[SnapshotPin]) -> Result<()> {
         let Progress { last, earlier, .. } = &self.pair.value.progress;
         for side in Side::BOTH {
             let kept = last[side].iter().map(|last| last.snapshot).chain(*earlier).chain(open.iter().copied());
@@ -366,11 +366,11 @@ fn masked(snapshot: SnapshotPin) -> SnapshotPin {
 
 /// Returns the snapshot name of a return pass, derived from the round number of its source. Any further write of the
 /// unfinished pass needs a new round, so the snapshot contains all writes that have a receipt.
-fn return_snapshot(binding: Binding) -> SnapshotPin {
+fn return_snapshot(binding: FencingToken) -> SnapshotPin {
     SnapshotPin { holder: binding.holder(), tag: binding.round.rotate_left(16) }
 }
 
 /// Returns whether the round of `binding` belongs to the pass with this snapshot.
-fn is_of_pass(binding: Option<Binding>, snapshot: Option<SnapshotPin>) -> bool {
+fn is_of_pass(binding: Option<FencingToken>, snapshot: Option<SnapshotPin>) -> bool {
     binding.zip(snapshot).is_some_and(|(binding, snapshot)| (snapshot.tag ^ binding.round) & !STEP_MASK == 0)
 }

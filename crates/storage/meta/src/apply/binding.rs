@@ -6,7 +6,7 @@ use super::snapshot;
 use crate::command::{BindBucket, BoundRule, Command, PairBucket, PairVersioning, TakeSnapshot};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
-use crate::record::{Binding, BucketLock, BucketRecord, Versioning};
+use crate::record::{BucketLock, BucketRecord, FencingToken, Versioning};
 use crate::view::{BucketId, TreeId};
 
 pub(super) fn bind(draft: &mut Draft<'_>, command: &BindBucket) -> Decision<Reply> {
@@ -51,7 +51,7 @@ pub(super) fn pair(draft: &mut Draft<'_>, command: &PairBucket) -> Decision<Repl
     if record.versioning.is_some() && !is_versioned {
         return Err(Refusal::Paired.into());
     }
-    if expected.map(Binding::pass) != Some(binding.pass()) {
+    if expected.map(FencingToken::pass) != Some(binding.pass()) {
         drop_receipts(draft, bucket, &record);
     }
     let lock = record.lock.or((versioning == PairVersioning::Locked).then(BucketLock::default));

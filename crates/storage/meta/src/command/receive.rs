@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::NewAnnotation;
-use crate::record::{Binding, Hlc, IntentEpoch, ObjectRecord, VersionName, WriteId};
+use crate::record::{FencingToken, Hlc, IntentEpoch, ObjectRecord, VersionName, WriteId};
 use crate::view::BucketId;
 
 /// Binds a bucket to a replication source, or unbinds it. Only [`ReceiveVersion`] changes the versions of a bound
@@ -15,9 +15,9 @@ pub struct BindBucket {
     /// The bucket, which must have neither lifecycle rules nor a shadow.
     pub bucket: BucketId,
     /// The expected present binding.
-    pub expected: Option<Binding>,
+    pub expected: Option<FencingToken>,
     /// The new binding; `None` makes it an ordinary bucket.
-    pub binding: Option<Binding>,
+    pub binding: Option<FencingToken>,
     /// The name of an undo snapshot to take of the present contents. Without one, only an empty bucket can get a new
     /// source.
     pub undo: Option<String>,
@@ -29,7 +29,7 @@ pub struct ReceiveVersion {
     /// The bucket.
     pub bucket: BucketId,
     /// The fencing token, which must equal the bucket's binding.
-    pub binding: Binding,
+    pub binding: FencingToken,
     /// The key.
     pub key: String,
     /// The version.
@@ -48,9 +48,9 @@ pub struct PairBucket {
     /// The bucket, which must not have a shadow.
     pub bucket: BucketId,
     /// The expected present binding.
-    pub expected: Option<Binding>,
+    pub expected: Option<FencingToken>,
     /// The new binding. The bucket's receipts are dropped unless only the lowest 16 bits of the round change.
-    pub binding: Binding,
+    pub binding: FencingToken,
     /// The site number for the version ids that the bucket issues: neither 0 nor 65535.
     pub site: u16,
     /// The minimum versioning and object lock state that the bucket has from now on.

@@ -1,4 +1,5 @@
-//! [`Binding`], the fencing token of a bucket that receives replicated versions, and the receipts for those versions.
+//! [`FencingToken`], the fencing token of a bucket that receives replicated versions, and the receipts for those
+//! versions.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -9,21 +10,21 @@ use crate::error::CodecError;
 
 /// A fencing token: identifies the source and replication round that may send versions to a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Binding {
+pub struct FencingToken {
     /// A random id that the source chose and stores.
     pub source: u128,
     /// The replication round. It changes with each state that the source starts to send, and fences earlier rounds.
     pub round: u64,
 }
 
-impl Binding {
+impl FencingToken {
     /// Returns the part of the token that all rounds of one pass share, in a paired bucket.
     pub(crate) fn pass(self) -> (u128, u64) {
         (self.source, self.round >> 16)
     }
 }
 
-impl Value for Binding {
+impl Value for FencingToken {
     fn write(&self, out: &mut Vec<u8>) {
         self.source.write(out);
         self.round.write(out);

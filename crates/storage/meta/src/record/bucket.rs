@@ -5,7 +5,7 @@ use std::num::NonZeroU8;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Binding, BucketLock, Hlc, Quota, Record, UnknownFields};
+use super::{BucketLock, FencingToken, Hlc, Quota, Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 use crate::view::BucketId;
@@ -45,7 +45,7 @@ pub struct BucketRecord {
     /// empty. Buckets with the same origin are *relatives*.
     pub origin: Option<BucketId>,
     /// The source from which it accepts replicated versions; `None` for an ordinary bucket.
-    pub binding: Option<Binding>,
+    pub binding: Option<FencingToken>,
     /// Set if the bucket is *paired*: it has a binding, and clients write to it too. The ids of the versions that
     /// clients write contain this site number.
     pub site: Option<u16>,

@@ -30,7 +30,7 @@ mod upload;
 mod version;
 mod wire;
 
-pub use binding::Binding;
+pub use binding::FencingToken;
 pub(crate) use binding::ReceiptRecord;
 pub(crate) use bucket::LIFECYCLE_RULES;
 pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord};

@@ -163,7 +163,7 @@ pub(crate) fn bucket() -> impl Strategy<Value = BucketRecord> {
                 lock,
                 quota,
                 lifecycle,
-                binding: copied.map(|time| super::Binding { source: created.bits().into(), round: time.bits() }),
+                binding: copied.map(|time| super::FencingToken { source: created.bits().into(), round: time.bits() }),
                 site: copied.and_then(|time| u16::try_from(time.bits() >> 47).ok()),
                 shadow: lifecycle.map(Hlc::next),
                 has_consumers: configured.bits() % 2 == 1,

@@ -19,7 +19,7 @@ mod settings;
 use futures_util::stream;
 use meta::record::BucketRecord;
 use meta::{View, level, query};
-use replication_wire::protocol::{Binding, Description, Excerpt, SnapshotPin, Versioning};
+use replication_wire::protocol::{Description, Excerpt, FencingToken, SnapshotPin, Versioning};
 use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum};
 
 pub use self::payload::Payload;
@@ -207,7 +207,7 @@ fn description(fingerprint: String, record: &BucketRecord) -> Description {
         Some(bucket::Versioning::Suspended) => Versioning::Suspended,
         None => Versioning::Never,
     };
-    let binding = record.binding.map(|binding| Binding { source: binding.source, round: binding.round });
+    let binding = record.binding.map(|binding| FencingToken { source: binding.source, round: binding.round });
     Description { fingerprint, binding, versioning }
 }
 

@@ -3,7 +3,7 @@
 use env::Bug;
 use meta::command::{PairBucket, PairVersioning};
 use meta::{Command, View, level, query};
-use replication_wire::protocol::{Binding, Lookup, PairClaim, Pairing, SnapshotPin, Versioning};
+use replication_wire::protocol::{FencingToken, Lookup, PairAcquire, Pairing, SnapshotPin, Versioning};
 use replication_wire::{Name, Record};
 
 use super::receive::stored;
@@ -32,7 +32,7 @@ impl Records<'_> {
             let record = query::bucket_by_id(view, id)?.ok_or(Error::NoSuchBucket)?;
             let (description, is_paired) = (description(fingerprint.clone(), &record), record.site.is_some());
             let mut pins = Vec::new();
-            if let Some(holder) = description.binding.filter(|_| is_paired).map(Binding::holder) {
+            if let Some(holder) = description.binding.filter(|_| is_paired).map(FencingToken::holder) {
                 let snapshots = query::snapshots_by_age(view, id)?;
                 let names = snapshots.iter().filter_map(|it| it.bucket.record.name.rsplit_once(SNAPSHOT_SEPARATOR));
                 pins.extend(names.filter_map(|(_, name)| SnapshotPin::tag_of(holder, name)));
@@ -50,7 +50,7 @@ impl Records<'_> {
     pub async fn pair(
         self,
         bucket: &Bucket,
-        PairClaim { expected, binding, site, versioning }: PairClaim,
+        PairAcquire { expected, binding, site, versioning }: PairAcquire,
     ) -> Result<()> {
         let versioning = match versioning {
             _ if site == 0 || site == u16::MAX => {
@@ -75,7 +75,7 @@ impl Records<'_> {
     /// # Errors
     ///
     /// `NoSuchBucket`.
-    pub async fn keep(self, bucket: &Bucket, binding: Binding, kept: &[u64]) -> Result<()> {
+    pub async fn keep(self, bucket: &Bucket, binding: FencingToken, kept: &[u64]) -> Result<()> {
         let snapshots = self.store.snapshots().list(bucket).await?;
         if self.describe(bucket).await?.binding != Some(binding) {
             return Ok(());

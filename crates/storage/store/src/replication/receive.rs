@@ -9,7 +9,7 @@ use meta::command::{
     ANNOTATION_SIZE_MAX, BindBucket, NewAnnotation, ReceiveVersion, Received, ReceivedObject, SwapVersion,
 };
 use meta::record::{Body, Hlc, ObjectRecord};
-use replication_wire::protocol::{Binding, Claim, Versioning, Write};
+use replication_wire::protocol::{Acquire, FencingToken, Versioning, Write};
 use replication_wire::{Annotation, Encryption, Object, Piece, Record};
 
 use super::convert::{self, INVALID};
@@ -46,13 +46,13 @@ impl Records<'_> {
     /// # Errors
     ///
     /// `BucketNotEmpty`; `InvalidBucketState` if it has another binding, lifecycle rules or a migration source.
-    pub async fn claim(self, bucket: &Bucket, claim: Claim) -> Result<()> {
+    pub async fn acquire(self, bucket: &Bucket, acquire: Acquire) -> Result<()> {
         let undo =
-            claim.overwrites.then(|| format!("before-replication-{:012x}", self.store.env().random_u128() >> 80));
-        let (expected, binding) = (claim.expected.map(stored), Some(stored(claim.binding)));
+            acquire.overwrites.then(|| format!("before-replication-{:012x}", self.store.env().random_u128() >> 80));
+        let (expected, binding) = (acquire.expected.map(stored), Some(stored(acquire.binding)));
         let command = BindBucket { bucket: bucket.id, expected, binding, undo };
         self.store.metadata().propose(Command::BindBucket(command)).await?;
-        self.follow_versioning(bucket, claim.versioning).await
+        self.follow_versioning(bucket, acquire.versioning).await
     }
 
     /// Gives a replica the versioning and the object lock of its source.
@@ -97,7 +97,7 @@ impl Records<'_> {
     /// version that has changed; and those of [`Store::put_object`].
     pub async fn receive(
         self,
-        (bucket, binding): (&Bucket, Binding),
+        (bucket, binding): (&Bucket, FencingToken),
         write: &Write,
         protection: Option<Protection>,
         payload: Payload,
@@ -229,6 +229,6 @@ impl<'a> PieceWriter<'a> {
     }
 }
 
-pub(super) fn stored(Binding { source, round }: Binding) -> meta::record::Binding {
-    meta::record::Binding { source, round }
+pub(super) fn stored(FencingToken { source, round }: FencingToken) -> meta::record::FencingToken {
+    meta::record::FencingToken { source, round }
 }

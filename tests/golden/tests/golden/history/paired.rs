@@ -4,7 +4,7 @@ use env::UnixMillis;
 use meta::View;
 use meta::command::*;
 use meta::query::{self, Bucket};
-use meta::record::{Binding, Hlc, VersionId, VersionName, VersionRecord};
+use meta::record::{FencingToken, Hlc, VersionId, VersionName, VersionRecord};
 
 use super::writer::{Maker, Writer};
 
@@ -19,7 +19,7 @@ impl Writer {
     fn pair_bucket(&mut self, view: &dyn View) -> Option<Command> {
         let Bucket { id: bucket, record } = self.paired_bucket(view)?;
         let step = if self.once_in(3) { 1 } else { 1 << 16 };
-        let binding = Binding { source: 7, round: record.binding.map_or(0, |binding| binding.round) + step };
+        let binding = FencingToken { source: 7, round: record.binding.map_or(0, |binding| binding.round) + step };
         let versioning = if record.name == "simple" { PairVersioning::Never } else { PairVersioning::Enabled };
         Some(Command::PairBucket(PairBucket { bucket, expected: record.binding, binding, site: 2, versioning }))
     }

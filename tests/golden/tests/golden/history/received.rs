@@ -6,7 +6,7 @@ use env::UnixMillis;
 use meta::command::*;
 use meta::query::{self, ListVersions, VersionEntry, VersionKey};
 use meta::record::{
-    Binding, Body, Hlc, ObjectRecord, Quota, VersionId, VersionName, VersionRecord, Versioning, WriteId,
+    Body, FencingToken, Hlc, ObjectRecord, Quota, VersionId, VersionName, VersionRecord, Versioning, WriteId,
 };
 use meta::testing::MemoryView;
 use meta::{BucketId, Edit, LogStamp, Outcome, Refusal, TreeId, View};
@@ -28,7 +28,7 @@ impl Writer {
         if record.versioning.is_none() {
             return Some(Command::SetBucketVersioning(SetBucketVersioning { bucket, versioning: Versioning::Enabled }));
         }
-        let binding = Some(Binding { source: 7, round: record.binding.map_or(1, |binding| binding.round + 1) });
+        let binding = Some(FencingToken { source: 7, round: record.binding.map_or(1, |binding| binding.round + 1) });
         Some(Command::BindBucket(BindBucket { bucket, expected: record.binding, binding, undo: None }))
     }
 
@@ -197,7 +197,7 @@ fn versions_that_arrive_in_any_order_lie_where_the_model_has_them() {
             write_id: writer.write_id(),
             ..*last.clone().unwrap()
         };
-        let stale = ReceiveVersion { binding: Binding { round: 0, ..removal.binding }, ..removal.clone() };
+        let stale = ReceiveVersion { binding: FencingToken { round: 0, ..removal.binding }, ..removal.clone() };
         assert_eq!(apply(&mut view, &Command::ReceiveVersion(Box::new(stale))), Err(Refusal::OtherSource));
         apply(&mut view, &Command::ReceiveVersion(Box::new(removal))).unwrap();
     }

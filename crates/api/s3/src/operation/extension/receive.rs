@@ -5,7 +5,7 @@ use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
 use replication_wire::Record;
 use replication_wire::message::{self, Malformed};
-use replication_wire::protocol::{BATCH_COUNT_MAX, Binding, Claim, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
+use replication_wire::protocol::{Acquire, BATCH_COUNT_MAX, FencingToken, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
 use store::bucket::Hlc;
 use store::replication::Payload;
 
@@ -18,7 +18,7 @@ use crate::request::Request;
 use crate::response::Response;
 use crate::settings::backup;
 use crate::settings::inherited::{Heir, Trust};
-use crate::settings::rights::{check_replaces_all, is_shut_out_by, settable_kinds};
+use crate::settings::rights::{check_replaces_all, is_fenced_by, settable_kinds};
 
 /// The maximum size of a version's record. It fits 10,000 parts and 1,000 annotations.
 const HEAD_SIZE_MAX: u64 = 2 << 20;
@@ -44,21 +44,21 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
         Receive::Write(binding, writes) => {
             return Ok(answer(&Receiver::of(frontend, &request).write_all(binding, writes, payload).await?));
         }
-        Receive::Claim(claim) if claim.overwrites => {
-            check_claim(frontend, &request, &claim)?;
+        Receive::Claim(acquire) if acquire.overwrites => {
+            check_acquire(frontend, &request, &acquire)?;
             let settable = settable_kinds(frontend, &request);
-            Heir::load(frontend, bucket).await?.claim(claim, &settable).boxed().await?;
+            Heir::load(frontend, bucket).await?.acquire(acquire, &settable).boxed().await?;
         }
-        Receive::Claim(claim) => {
-            check_claim(frontend, &request, &claim)?;
-            store.records().claim(bucket, claim).await?;
+        Receive::Claim(acquire) => {
+            check_acquire(frontend, &request, &acquire)?;
+            store.records().acquire(bucket, acquire).await?;
         }
-        Receive::Pair(claim) => {
-            let goes_on = claim.expected.is_some_and(|expected| expected.source == claim.binding.source);
+        Receive::Pair(acquire) => {
+            let goes_on = acquire.expected.is_some_and(|expected| expected.source == acquire.binding.source);
             if !(goes_on && store.records().pairing(bucket).await?.is_paired) {
                 check_replaces_all(frontend, &request)?;
             }
-            store.records().pair(bucket, claim).await?;
+            store.records().pair(bucket, acquire).await?;
         }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
         // A client of an older release does not display the settings, so its promotion must not activate any.
@@ -68,12 +68,12 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
         }
         Receive::Offer(binding, offer) => {
             let settable = settable_kinds(frontend, &request);
-            let shuts_out = is_shut_out_by(frontend, &request, &offer);
-            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable, shuts_out).boxed().await?;
+            let fences = is_fenced_by(frontend, &request, &offer);
+            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable, fences).boxed().await?;
         }
-        Receive::ClaimForRestore(claim, offer, rules) => {
+        Receive::ClaimForRestore(acquire, offer, rules) => {
             request.caller.require_operator()?;
-            Heir::load(frontend, bucket).await?.claim_for_restore(claim, offer, rules).boxed().await?;
+            Heir::load(frontend, bucket).await?.acquire_for_restore(acquire, offer, rules).boxed().await?;
         }
         Receive::Protect(settings) => {
             request.caller.require_operator()?;
@@ -97,14 +97,14 @@ pub(crate) async fn receive_version(frontend: &Frontend, request: Request) -> Re
     Ok(answer(&()))
 }
 
-fn check_claim(frontend: &Frontend, request: &Request, claim: &Claim) -> Result<()> {
+fn check_acquire(frontend: &Frontend, request: &Request, acquire: &Acquire) -> Result<()> {
     let has_default = request.found().lock.is_some_and(|lock| lock.default.is_some());
-    if has_default && claim.expected.is_none() && !claim.overwrites {
+    if has_default && acquire.expected.is_none() && !acquire.overwrites {
         let message =
             "The target bucket has a default retention, but a replica uses only the retention settings of its source.";
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
     }
-    if claim.overwrites { check_replaces_all(frontend, request) } else { Ok(()) }
+    if acquire.overwrites { check_replaces_all(frontend, request) } else { Ok(()) }
 }
 
 impl<'a> Receiver<'a> {
@@ -112,7 +112,7 @@ impl<'a> Receiver<'a> {
         Self { frontend, access: request.access().clone(), is_operator: request.caller.is_operator() }
     }
 
-    async fn write_all(&self, binding: Binding, writes: Vec<Write>, mut payload: &[u8]) -> Result<Outcomes> {
+    async fn write_all(&self, binding: FencingToken, writes: Vec<Write>, mut payload: &[u8]) -> Result<Outcomes> {
         if BATCH_COUNT_MAX < writes.len() {
             return Err(ErrorCode::MaxMessageLengthExceeded.into());
         }
@@ -125,7 +125,7 @@ impl<'a> Receiver<'a> {
         Ok(written.into_iter().map(|written| Some(written.err()?.message().to_owned())).collect())
     }
 
-    async fn write(&self, binding: Binding, write: Write, payload: Payload) -> Result<()> {
+    async fn write(&self, binding: FencingToken, write: Write, payload: Payload) -> Result<()> {
         match &write {
             // A repair changes no record, so no metadata command checks the fencing token (`binding`).
             Write::Repair(..) if self.is_operator => {}

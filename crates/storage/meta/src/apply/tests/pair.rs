@@ -11,11 +11,11 @@ use crate::command::*;
 use crate::lifecycle::{Expiration, Filter, LifecycleRule};
 use crate::outcome::{Outcome, Refusal};
 use crate::query::{self, ListVersions, VersionEntry};
-use crate::record::{Binding, Governance, Hlc, VersionId, VersionName, Versioning};
+use crate::record::{FencingToken, Governance, Hlc, VersionId, VersionName, Versioning};
 
 const OWN_SITE: u16 = 2;
 const KEY: &str = "a";
-const BINDING: Binding = Binding { source: 7, round: 1 << 16 };
+const BINDING: FencingToken = FencingToken { source: 7, round: 1 << 16 };
 
 fn paired(versioning: PairVersioning) -> Fixture {
     let mut fixture = Fixture::new();
@@ -23,7 +23,12 @@ fn paired(versioning: PairVersioning) -> Fixture {
     fixture
 }
 
-fn claim(fixture: &mut Fixture, expected: Option<Binding>, binding: Binding, versioning: PairVersioning) -> Outcome {
+fn claim(
+    fixture: &mut Fixture,
+    expected: Option<FencingToken>,
+    binding: FencingToken,
+    versioning: PairVersioning,
+) -> Outcome {
     fixture.apply(Command::PairBucket(PairBucket {
         bucket: fixture.bucket,
         expected,
@@ -33,14 +38,14 @@ fn claim(fixture: &mut Fixture, expected: Option<Binding>, binding: Binding, ver
     }))
 }
 
-fn binding(fixture: &Fixture) -> Binding {
+fn binding(fixture: &Fixture) -> FencingToken {
     query::bucket_by_id(&fixture.view, fixture.bucket).unwrap().unwrap().binding.unwrap()
 }
 
 /// Advances to a later round of the same pass. 65,536 rounds advance to the next pass.
 fn advance(fixture: &mut Fixture, rounds: u64) {
     let old = binding(fixture);
-    claim(fixture, Some(old), Binding { round: old.round + rounds, ..old }, PairVersioning::Enabled).unwrap();
+    claim(fixture, Some(old), FencingToken { round: old.round + rounds, ..old }, PairVersioning::Enabled).unwrap();
 }
 
 fn theirs(millis: u64) -> VersionName {
@@ -162,7 +167,7 @@ fn versioning_stays_until_the_pair_has_ended_and_a_source_cannot_take_over_unask
     let suspend = Command::SetBucketVersioning(SetBucketVersioning { bucket, versioning: Versioning::Suspended });
     assert_eq!(fixture.refusal(suspend.clone()), Refusal::Paired);
     assert_eq!(
-        claim(&mut fixture, expected, Binding { round: 9, ..BINDING }, PairVersioning::Never),
+        claim(&mut fixture, expected, FencingToken { round: 9, ..BINDING }, PairVersioning::Never),
         Err(Refusal::Paired)
     );
     let bind = |binding| Command::BindBucket(BindBucket { bucket, expected, binding, undo: None });

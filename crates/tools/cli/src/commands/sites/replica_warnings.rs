@@ -2,7 +2,7 @@
 
 use http::Method;
 use replication_client::{Peer, ReadabilityStatus};
-use replication_wire::protocol::{Binding, SnapshotPin};
+use replication_wire::protocol::{FencingToken, SnapshotPin};
 use s3_client::count;
 use s3_wire::snapshots::{Snapshot, SnapshotList};
 
@@ -13,7 +13,7 @@ const NO_ROUND: &str =
     "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
 
 /// Returns one line for each warning. A failed check also becomes a warning, because it must not prevent a failover.
-pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Binding) -> Vec<String> {
+pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: FencingToken) -> Vec<String> {
     let mut lines = Vec::from_iter(match peer.readability_status().await {
         Ok(ReadabilityStatus::Readable | ReadabilityStatus::Unknown) => None,
         Ok(ReadabilityStatus::Inspecting) => {
