@@ -5,8 +5,8 @@ use futures_util::{StreamExt, stream};
 use replication_wire::protocol::{Excerpt, READ_SIZE_MAX, SnapshotPin, Write, batches};
 
 use crate::error::{Error, Result};
-use crate::mirror::Bytestream;
 use crate::peer::Peer;
+use crate::reconciler::Bytestream;
 use crate::send::BATCH_SIZE_MAX;
 
 /// Maximum number of concurrent range requests for one large write.

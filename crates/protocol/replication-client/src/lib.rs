@@ -1,8 +1,8 @@
 //! The client that replication and backup use to access another Stonecrop cluster.
 //!
 //! [`Peer`] has a method for each bucket-level request, and [`ask_cluster`] sends the cluster-level requests.
-//! [`Mirror`] reconciles a peer's bucket with a [`Source`] and verifies the result. [`Sender`] uploads its writes, and
-//! [`Peer::fetch`] downloads the data of writes. [`repair()`] restores the versions that a bucket cannot read.
+//! [`Reconciler`] reconciles a peer's bucket with a [`Source`] and verifies the result. [`Sender`] uploads its writes,
+//! and [`Peer::fetch`] downloads the data of writes. [`repair()`] restores the versions that a bucket cannot read.
 //!
 //! Invariant: the client keeps no record of the data it has sent. The remaining work is derived by comparing both
 //! sides, so it can resume after any interruption. Callers decide where a source stores its records and when
@@ -10,13 +10,13 @@
 
 mod error;
 mod fetch;
-mod mirror;
 mod peer;
+mod reconciler;
 mod repair;
 mod send;
 
 pub use error::{Error, Failures, REASON_LENGTH_MAX, Result};
-pub use mirror::{Bytestream, Mirror, Source, Tally};
 pub use peer::{Peer, ask_cluster, is_stonecrop};
+pub use reconciler::{Bytestream, Reconciler, Source, Tally};
 pub use repair::{ReadabilityStatus, Remedy, Repair, Repaired, repair};
 pub use send::{Failed, Sender, write_batches};

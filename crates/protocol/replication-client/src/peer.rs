@@ -10,7 +10,7 @@ use replication_wire::protocol::{
 };
 use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use replication_wire::settings::Comparison;
-use replication_wire::{Name, Page, Span, Sum};
+use replication_wire::{Name, Page, SetDigest, Span};
 use s3_client::{Endpoint, Service};
 use serde::de::DeserializeOwned;
 
@@ -103,21 +103,21 @@ impl Peer {
     /// Returns whether the bucket is unchanged since a snapshot; `None` if the bucket or the snapshot is gone.
     pub async fn is_unchanged(&self, since: SnapshotPin) -> Result<Option<bool>> {
         match self
-            .export::<(Sum, Option<Name>)>(&Export::Sum(Span { from: Some(since.name()), ..Span::default() }))
+            .export::<(SetDigest, Option<Name>)>(&Export::Sum(Span { from: Some(since.name()), ..Span::default() }))
             .await
         {
             Err(error) if error.has_code("NoSuchBucket") => Ok(None),
-            answer => Ok(Some(answer? == (Sum::default(), None))),
+            answer => Ok(Some(answer? == (SetDigest::default(), None))),
         }
     }
 
     /// Returns the set digest of all changes in a span.
-    pub async fn sum(&self, mut span: Span) -> Result<Sum> {
-        let mut total = Sum::default();
+    pub async fn compute_digest(&self, mut span: Span) -> Result<SetDigest> {
+        let mut total = SetDigest::default();
         loop {
-            let (sum, next): (Sum, Option<Name>) = self.export(&Export::Sum(span.clone())).await?;
+            let (set_digest, next): (SetDigest, Option<Name>) = self.export(&Export::Sum(span.clone())).await?;
             check_progress(&span, next.as_ref())?;
-            total.add(&sum);
+            total.add(&set_digest);
             span.after = next;
             if span.after.is_none() {
                 return Ok(total);

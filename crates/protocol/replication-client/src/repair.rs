@@ -8,8 +8,8 @@ use replication_wire::readability::{Cause, Depth, Inspection, Position, Readabil
 use replication_wire::{Name, Record};
 
 use crate::error::{Error, Failures, Result};
-use crate::mirror::{Mirror, Source};
 use crate::peer::Peer;
+use crate::reconciler::{Reconciler, Source};
 use crate::send::{Failed, Sender};
 
 /// Maximum number of requests with which one round advances an incomplete inspection.
@@ -136,7 +136,7 @@ impl Peer {
     }
 }
 
-impl<S: Source> Mirror<'_, S> {
+impl<S: Source> Reconciler<'_, S> {
     /// Inspects the whole replica, repairs unreadable versions, and inspects them again. Adds and removes no version.
     ///
     /// # Errors
@@ -148,7 +148,7 @@ impl<S: Source> Mirror<'_, S> {
     }
 }
 
-impl<S: Source> Repair for Mirror<'_, S> {
+impl<S: Source> Repair for Reconciler<'_, S> {
     type Error = Error;
 
     async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {

@@ -8,8 +8,8 @@ use replication_wire::protocol::{Excerpt, FencingToken, Outcomes, Receive, Write
 use replication_wire::{Name, message};
 
 use crate::error::{Error, Result};
-use crate::mirror::Bytestream;
 use crate::peer::Peer;
+use crate::reconciler::Bytestream;
 
 /// Maximum total size of the pieces in a batch, in bytes.
 pub(crate) const BATCH_SIZE_MAX: u64 = 2 << 20;

@@ -32,7 +32,8 @@ pub enum Export {
     Release(u64, Option<u64>),
     /// Returns a [`Page`](crate::Page) of changes.
     Changes(Span),
-    /// Returns the [`Sum`](crate::Sum) of the first changes in the span, and the name after which to continue.
+    /// Returns the [`SetDigest`](crate::SetDigest) of the first changes in the span, and the name after which to
+    /// continue.
     Sum(Span),
     /// Returns [`Outcomes`]. The response's payload contains the excerpts that could be read.
     Read(SnapshotPin, Vec<Excerpt>),

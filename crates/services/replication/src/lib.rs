@@ -5,8 +5,8 @@
 //!
 //! On the leader, `scheduler` periodically runs a `round` for each link. A round takes a snapshot (`source`) and sends
 //! its changes since the *base*, the last snapshot that was replicated completely. The reconciler of
-//! `replication-client` (`Mirror`) sends to another Stonecrop, and `plain` to any other S3 service. `limit` throttles
-//! both. A *binding* at the target is the fencing token that rejects other sources and earlier rounds.
+//! `replication-client` (`Reconciler`) sends to another Stonecrop, and `plain` to any other S3 service. `limit`
+//! throttles both. A *binding* at the target is the fencing token that rejects other sources and earlier rounds.
 //!
 //! * `divergence` records the keys whose current versions differ.
 //! * `takeover` reports which settings `--overwrite` keeps and how much data it removes.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bucket_config::{Document, Replication, ReplicationRule};
 use replication_client::Failures;
-use replication_wire::Sum;
+use replication_wire::SetDigest;
 use replication_wire::protocol::{FencingToken, SnapshotPin};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
@@ -62,7 +62,7 @@ pub(crate) struct Base {
     pub(crate) taken: u64,
     pub(crate) checked: u64,
     /// The set digest of the versions that the rules select.
-    pub(crate) sum: Sum,
+    pub(crate) set_digest: SetDigest,
 }
 
 impl Link {

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use http::HeaderMap;
-use replication_client::{Failures, Mirror, Peer, ReadabilityStatus};
+use replication_client::{Failures, Peer, ReadabilityStatus, Reconciler};
 use replication_wire::Span;
 use replication_wire::protocol::{Acquire, FencingToken, Receive, SnapshotPin};
 use replication_wire::readability::Depth;
@@ -225,13 +225,15 @@ impl Round<'_> {
     async fn send(&mut self, here: SnapshotPin, found: &Found) -> Result<Failures> {
         let Sites { env, store, .. } = self.sites;
         let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
-        let sum = selection.sum(env, base.as_ref().map(|base| base.sum.clone()).unwrap_or_default()).await?;
+        let set_digest = selection
+            .compute_digest(env, base.as_ref().map(|base| base.set_digest.clone()).unwrap_or_default())
+            .await?;
         let (there, failures) = if self.target.is_plain {
             let copy = PlainCopy::new(&selection, &self.target.peer, binding);
             let has_base = found.is_unchanged == Some(true) && base.is_some();
             (None, if has_base { copy.changes().await? } else { copy.all().await? })
         } else {
-            self.mirror(&selection, here, found).await?
+            self.reconcile(&selection, here, found).await?
         };
         let taken = selection.snapshot.created.0;
         // The base advances even if the target cannot read some versions.
@@ -241,7 +243,7 @@ impl Round<'_> {
                 return Err(Error::Unproven);
             }
             let checked = env.clock.now().0;
-            self.link.value.base = Some(Base { here, there, round: binding.round, taken, checked, sum });
+            self.link.value.base = Some(Base { here, there, round: binding.round, taken, checked, set_digest });
             (self.link.value.error, self.link.value.failures) = (None, failures.clone());
             self.link.save(store).await?;
         }
@@ -318,7 +320,7 @@ impl Round<'_> {
     }
 
     /// Replicates to another Stonecrop. Returns the target's new snapshot if it has all records, and the failures.
-    async fn mirror(
+    async fn reconcile(
         &self,
         source: &Selection<'_>,
         here: SnapshotPin,
@@ -326,19 +328,19 @@ impl Round<'_> {
     ) -> Result<(Option<SnapshotPin>, Failures)> {
         let base = self.link.value.base.as_ref().and_then(|base| base.there);
         let (env, target, binding) = (&self.sites.env, &self.target.peer, self.link.value.binding);
-        let mirror = Mirror { env, source, target, binding, base };
+        let reconciler = Reconciler { env, source, target, binding, base };
         self.release_there().await?;
-        let mut failures = mirror.send().await?;
+        let mut failures = reconciler.send().await?;
         // The round that creates a base relies on bytes that it has not sent, so the target reads them once.
         let is_unread = found.is_unverified && 0 < failures.count;
         let readability = match target.readability_status().await? {
-            _ if found.is_unverified && !is_unread => mirror.repair(Depth::Bytes).await?.readability,
-            readability if readability.is_repairable() => mirror.repair(Depth::Index).await?.readability,
+            _ if found.is_unverified && !is_unread => reconciler.repair(Depth::Bytes).await?.readability,
+            readability if readability.is_repairable() => reconciler.repair(Depth::Index).await?.readability,
             readability => readability,
         };
         let there = SnapshotPin::new(binding.holder(), env.random_u128());
         target.pin(there, Duration::from_secs(self.connection.site.options.hold_seconds)).await?;
-        let tally = mirror.differences(there).await?;
+        let tally = reconciler.differences(there).await?;
         if tally.left == 0 && !is_unread {
             self.note_divergence(source, (here, there), tally.kept).await?;
             return Ok((Some(there), readability.into_failures()));

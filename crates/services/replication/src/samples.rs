@@ -2,7 +2,7 @@
 
 use replication_client::Failures;
 use replication_wire::protocol::{FencingToken, SnapshotPin};
-use replication_wire::{Local, Name, Object, Record, Retention, Sum};
+use replication_wire::{Local, Name, Object, Record, Retention, SetDigest};
 use store::bucket::BucketId;
 
 use crate::link::{Base, Existing, Link};
@@ -21,7 +21,7 @@ pub(crate) fn link() -> Link {
         binding: FencingToken { source: 6, round: 8 },
         has_acquired: true,
         kept_under: None,
-        base: Some(Base { here, there, round: 7, taken: 400, checked: 500, sum: Sum::default() }),
+        base: Some(Base { here, there, round: 7, taken: 400, checked: 500, set_digest: SetDigest::default() }),
         error: Some("error".into()),
         failures: Failures { count: 9, named: vec![("key".into(), "reason".into())] },
     }
@@ -30,7 +30,8 @@ pub(crate) fn link() -> Link {
 pub(crate) fn pair() -> Pair {
     let (snapshot, name) = (SnapshotPin { holder: 2, tag: 3 }, Name { key: "key".into(), id: Some((600, 2)) });
     let failed = vec![Undelivered { name: name.clone(), base: None, reason: "reason".into() }];
-    let last = BySide::new(None, Some(Ended { snapshot, taken: 400, ended: 500, sum: Sum::default(), failed }));
+    let last =
+        BySide::new(None, Some(Ended { snapshot, taken: 400, ended: 500, set_digest: SetDigest::default(), failed }));
     let keeping = BySide::new(Some((snapshot, 900)), None);
     let progress =
         Progress { turn: Side::Here, open: Some((snapshot, 700)), keeping, last, earlier: None, site_round: 8 };

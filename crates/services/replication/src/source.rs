@@ -7,7 +7,7 @@ use env::Env;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use replication_client::{Bytestream, Error, ReadabilityStatus, Result, Source};
 use replication_wire::protocol::Excerpt;
-use replication_wire::{Name, Page, Record, Span, Sum};
+use replication_wire::{Name, Page, Record, SetDigest, Span};
 use store::Store;
 use store::bucket::Bucket;
 
@@ -70,14 +70,14 @@ impl Rules {
 
 impl Selection<'_> {
     /// Returns the set digest of the whole selection, given the digest of the base.
-    pub(crate) async fn sum(&self, env: &Env, mut sum: Sum) -> Result<Sum> {
+    pub(crate) async fn compute_digest(&self, env: &Env, mut set_digest: SetDigest) -> Result<SetDigest> {
         let mut after = None;
         loop {
             let Page { changes, next } = self.page(after).await?;
-            sum.add(&env.blocking(move || Sum::of(&changes)).await);
+            set_digest.add(&env.blocking(move || SetDigest::of(&changes)).await);
             after = next;
             if after.is_none() {
-                return Ok(sum);
+                return Ok(set_digest);
             }
         }
     }

@@ -5,7 +5,7 @@ use futures_util::future::try_join_all;
 use replication_client::{Peer, ReadabilityStatus};
 use replication_wire::protocol::{Pairing, SnapshotPin};
 use replication_wire::settings::{DENIALS_DEFERRED, DENIALS_MISSING};
-use replication_wire::{Change, Digest, Record, Span, Sum};
+use replication_wire::{Change, Digest, Record, SetDigest, Span};
 use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetStatus};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::Bucket;
@@ -62,7 +62,7 @@ impl Sites {
         let is_there =
             found.as_ref().is_ok_and(|found| found.is_unchanged == Some(true) || Bug::SiteUnasked.is_planted())
                 && pending == Pending::default();
-        let last = link.base.as_ref().map(|base| arrived(&base.sum, base.taken, base.checked));
+        let last = link.base.as_ref().map(|base| arrived(&base.set_digest, base.taken, base.checked));
         let error = found
             .err()
             .filter(|_| !has_moved)
@@ -267,8 +267,8 @@ fn qualify(status: &mut TargetStatus, side: &str, readability: ReadabilityStatus
     status.notes.push(format!("{side} {note}"));
 }
 
-pub(crate) fn arrived(sum: &Sum, taken: u64, checked: u64) -> Arrived {
-    let Digest { digest, versions, bytes, skipped } = sum.digest();
+pub(crate) fn arrived(set_digest: &SetDigest, taken: u64, checked: u64) -> Arrived {
+    let Digest { digest, versions, bytes, skipped } = set_digest.digest();
     let [taken, checked] = [taken, checked].map(|millis| iso_8601(UnixMillis(millis)));
     Arrived { taken, checked, digest, versions, bytes, skipped }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use replication_client::{Failures, Peer};
 use replication_wire::protocol::{Excerpt, READ_SIZE_MAX, SnapshotPin, batches};
-use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum, message};
+use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span, message};
 
 use crate::bodies::Bodies;
 use crate::error::Result;
@@ -35,7 +35,7 @@ pub(crate) struct BucketWriter<'a, 'b> {
     open: BTreeMap<Name, Entry>,
     salvage: Salvage,
     pub(crate) pages: Vec<PageLink>,
-    pub(crate) sum: Sum,
+    pub(crate) set_digest: SetDigest,
     pub(crate) failures: Failures,
 }
 
@@ -47,9 +47,10 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         last: Option<&Index>,
         salvage: Salvage,
     ) -> Self {
-        let (old, sum) = last.map(|last| (last.pages.clone().into(), last.sum.clone())).unwrap_or_default();
+        let (old, set_digest) =
+            last.map(|last| (last.pages.clone().into(), last.set_digest.clone())).unwrap_or_default();
         let (open, pages, failures) = Default::default();
-        Self { output, source, pin, old, reached: None, open, salvage, pages, sum, failures }
+        Self { output, source, pin, old, reached: None, open, salvage, pages, set_digest, failures }
     }
 
     /// Applies the changes since the snapshot of the last backup. Unchanged pages are reused without being read.
@@ -125,7 +126,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
             match record {
                 Some(record) if Bodies::id_of(&record).is_none_or(|id| seen.insert(id)) => first.push(record),
                 Some(record) => others.push(record),
-                None => self.open.remove(&name).iter().for_each(|old| self.sum.remove(&old.record)),
+                None => self.open.remove(&name).iter().for_each(|old| self.set_digest.remove(&old.record)),
             }
         }
         for records in [first, others] {
@@ -145,8 +146,8 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
                 self.failures.add(&name.key, &format!("cannot be read, so {outcome}: {reason}"));
             }
             for (name, entry) in entries {
-                self.sum.insert(&entry.record);
-                self.open.insert(name, entry).iter().for_each(|old| self.sum.remove(&old.record));
+                self.set_digest.insert(&entry.record);
+                self.open.insert(name, entry).iter().for_each(|old| self.set_digest.remove(&old.record));
             }
         }
         Ok(())

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use replication_wire::protocol::{Settings, SnapshotPin, Versioning};
-use replication_wire::{Digest, Name, Piece, Record, Sum};
+use replication_wire::{Digest, Name, Piece, Record, SetDigest};
 use serde::{Deserialize, Serialize};
 
 use crate::pack::{Blob, PackId};
@@ -42,7 +42,7 @@ pub struct SavedBucket {
 pub(crate) struct Index {
     pub(crate) versioning: Versioning,
     pub(crate) settings: Settings,
-    pub(crate) sum: Sum,
+    pub(crate) set_digest: SetDigest,
     /// The pages, in name order.
     pub(crate) pages: Vec<PageLink>,
 }

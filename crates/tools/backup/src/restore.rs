@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use replication_client::{Bytestream, Failures, Mirror, Peer, ReadabilityStatus, Repaired, Source, ask_cluster};
+use replication_client::{Bytestream, Failures, Peer, ReadabilityStatus, Reconciler, Repaired, Source, ask_cluster};
 use replication_wire::protocol::{
     Acquire, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Versioning,
 };
@@ -115,8 +115,9 @@ impl Repository {
     ) -> Result<RestoreReport> {
         let index = &self.read::<Index>(&saved.index).await?;
         create(bucket, index, target).await?;
-        let is_whole =
-            async || Ok::<_, Error>(bucket.sum(Span::default()).await?.digest().digest == saved.digest.digest);
+        let is_whole = async || {
+            Ok::<_, Error>(bucket.compute_digest(Span::default()).await?.digest().digest == saved.digest.digest)
+        };
         let (source, expected) = (u128::from(self.holder), bucket.describe().await?.binding);
         let is_free = match expected {
             Some(found) => found.source == source,
@@ -140,11 +141,11 @@ impl Repository {
         if target != Target::Copy {
             bucket.order(&Receive::Protect(index.settings.clone())).await?;
         }
-        let mirror = Mirror { env: &self.env, source: &copy, target: bucket, binding, base: None };
-        let mut failures = mirror.send().await?;
+        let reconciler = Reconciler { env: &self.env, source: &copy, target: bucket, binding, base: None };
+        let mut failures = reconciler.send().await?;
         // The versions of this attempt were verified on arrival. Those of an earlier one may be damaged by now.
         let readability =
-            mirror.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.readability;
+            reconciler.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.readability;
         let restored = if readability == ReadabilityStatus::Readable { Restored::Proven } else { Restored::Compared };
         let unreadable = readability.into_failures();
         if 0 < unreadable.count || !is_whole().await? {
@@ -170,7 +171,7 @@ impl Saved<'_> {
         let bucket = self.bucket;
         let (found, source) = (bucket.describe().await?, u128::from(self.repository.holder) | REPAIR_SOURCE);
         let binding = FencingToken { source, round: 1 };
-        let mirror = Mirror { env: &self.repository.env, source: self, target: bucket, binding, base: None };
+        let reconciler = Reconciler { env: &self.repository.env, source: self, target: bucket, binding, base: None };
         // An interrupted restore may have left settings set aside. This request reinstates them, and applies no others.
         if found.binding.is_none() && bucket.compare_settings().await?.is_some_and(|it| !it.differences.is_empty()) {
             bucket.order(&Receive::Promote).await?;
@@ -178,7 +179,7 @@ impl Saved<'_> {
         let mut count = 0;
         // The bucket has this binding if an earlier repair was interrupted.
         if found.binding != Some(binding) {
-            let in_place = mirror.repair(depth).await?;
+            let in_place = reconciler.repair(depth).await?;
             if !in_place.needs_binding || found.binding.is_some() {
                 return Ok(in_place);
             }
@@ -186,7 +187,7 @@ impl Saved<'_> {
             let acquire = Acquire { expected: None, binding, versioning: Versioning::Never, overwrites: true };
             bucket.order(&Receive::ClaimForRestore(acquire, None, LifecycleRules::Kept)).await?;
         }
-        let replaced = mirror.repair(depth).await;
+        let replaced = reconciler.repair(depth).await;
         bucket.order(&Receive::Promote).await?;
         Ok(replaced.map(|replaced| Repaired { count: count + replaced.count, ..replaced })?)
     }

@@ -231,8 +231,8 @@ impl<'a> Output<'a> {
             Some(base) if source.is_unchanged(base).await?.is_some() => writer.follow(base).await?,
             _ => writer.compare().await?,
         }
-        let BucketWriter { pages, sum, failures, .. } = writer;
-        let (digest, index) = (sum.digest(), Index { versioning, settings, sum, pages });
+        let BucketWriter { pages, set_digest, failures, .. } = writer;
+        let (digest, index) = (set_digest.digest(), Index { versioning, settings, set_digest, pages });
         let index = match last.filter(|_| last_index.as_ref() == Some(&index)) {
             Some(last) => last.index,
             None => self.pages.append(&message::encode(&index)).await?,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use replication_wire::Sum;
+use replication_wire::SetDigest;
 
 use crate::error::{Error, Result};
 use crate::pack::{Chunk, PackId};
@@ -75,21 +75,24 @@ impl Repository {
 impl Verifier<'_> {
     async fn bucket(&mut self, name: &str, saved: &SavedBucket) -> Result<()> {
         let (repository, index) = (self.repository, self.repository.read::<Index>(&saved.index).await?);
-        let (mut sum, before): (Sum, _) =
-            self.intact.get(name).map(|it| (it.sum.clone(), it.pages.clone())).unwrap_or_default();
+        let (mut set_digest, before): (SetDigest, _) =
+            self.intact.get(name).map(|it| (it.set_digest.clone(), it.pages.clone())).unwrap_or_default();
         let mut checked = BTreeSet::new();
         for page in lacking(&before, &index.pages) {
             for Entry { record, pieces } in repository.read::<Vec<Entry>>(&page.blob).await? {
-                sum.remove(&record);
+                set_digest.remove(&record);
                 checked.extend(pieces.into_values().flatten());
             }
         }
         for page in lacking(&index.pages, &before) {
             let entries: Vec<Entry> = repository.read(&page.blob).await?;
-            entries.iter().for_each(|entry| sum.insert(&entry.record));
+            entries.iter().for_each(|entry| set_digest.insert(&entry.record));
             self.page(page, &entries, &checked).await?;
         }
-        if sum != index.sum || sum.digest() != saved.digest || !index.pages.is_sorted_by(|a, b| a.last < b.last) {
+        if set_digest != index.set_digest
+            || set_digest.digest() != saved.digest
+            || !index.pages.is_sorted_by(|a, b| a.last < b.last)
+        {
             return Err(Error::damaged("a record"));
         }
         self.intact.insert(name.to_owned(), index);

@@ -97,8 +97,8 @@ fn messages_between_clusters_are_as_they_were() {
     let description =
         Description { fingerprint: "1-2".to_owned(), binding: Some(binding), versioning: Versioning::Suspended };
     samples.add_postcard(5, "Page", &page);
-    samples.add_postcard(5, "Digest", &Sum::of(&page.changes).digest());
-    samples.add(5, "hash-of-Sum", *blake3::hash(&message::encode(&Sum::of(&page.changes))).as_bytes());
+    samples.add_postcard(5, "Digest", &SetDigest::of(&page.changes).digest());
+    samples.add(5, "hash-of-Sum", *blake3::hash(&message::encode(&SetDigest::of(&page.changes))).as_bytes());
     samples.add(5, "message-of-Description", message::encode_with(&description, &["payload".into()]));
     let swap = Swap {
         name: name(),

@@ -11,7 +11,7 @@ use replication_client::{Bytestream, Failed, Peer, Sender, write_batches};
 use replication_wire::protocol::{
     BATCH_COUNT_MAX, Excerpt, FencingToken, Lookup, PairAcquire, Pairing, Receive, SnapshotPin, Versioning, Write,
 };
-use replication_wire::{Name, Page, Span, Sum};
+use replication_wire::{Name, Page, SetDigest, Span};
 use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
 use store::object::RetentionMode;
 use store::replication::{Payload, Records};
@@ -154,14 +154,14 @@ impl<'a> Buckets<'a> {
     }
 
     /// Returns the set digest of all changes in a span.
-    pub(super) async fn sum(&self, side: Side, mut span: Span) -> Result<Sum> {
+    pub(super) async fn compute_digest(&self, side: Side, mut span: Span) -> Result<SetDigest> {
         if side == Side::There {
-            return Ok(self.there.sum(span).await?);
+            return Ok(self.there.compute_digest(span).await?);
         }
-        let mut total = Sum::default();
+        let mut total = SetDigest::default();
         loop {
-            let (sum, next) = self.records().sum(self.here, span.clone()).await?;
-            total.add(&sum);
+            let (set_digest, next) = self.records().compute_digest(self.here, span.clone()).await?;
+            total.add(&set_digest);
             span.after = next;
             if span.after.is_none() {
                 return Ok(total);

@@ -27,7 +27,7 @@ mod side;
 mod status;
 
 use replication_wire::protocol::{FencingToken, Receive, SnapshotPin, Versioning};
-use replication_wire::{Name, Record, Sum};
+use replication_wire::{Name, Record, SetDigest};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
 
@@ -94,7 +94,7 @@ pub(crate) struct Ended {
     pub(crate) taken: u64,
     /// The completion time; zero if the pass was abandoned. `failed` then omits the versions that have a receipt.
     pub(crate) ended: u64,
-    pub(crate) sum: Sum,
+    pub(crate) set_digest: SetDigest,
     /// The versions of the snapshot that the other side has not applied.
     pub(crate) failed: Vec<Undelivered>,
 }
@@ -124,7 +124,7 @@ impl Progress {
     /// Returns the last pass of each side if their snapshots are equal, ignoring SSE-C versions, which are not sent.
     fn agreed(&self) -> Option<BySide<&Ended>> {
         let (here, there) = self.last[Side::Here].as_ref().zip(self.last[Side::There].as_ref())?;
-        (here.sum.readable() == there.sum.readable()).then_some(BySide::new(here, there))
+        (here.set_digest.readable() == there.set_digest.readable()).then_some(BySide::new(here, there))
     }
 
     pub(crate) fn failed(&self) -> impl Iterator<Item = &Undelivered> {

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use env::Bug;
 use replication_wire::protocol::{FencingToken, Lookup, SnapshotPin, Swap, Write};
-use replication_wire::{Change, Loser, Merged, Name, Page, Record, Span, Sum, merge};
+use replication_wire::{Change, Loser, Merged, Name, Page, Record, SetDigest, Span, merge};
 
 use super::buckets::Buckets;
 use super::failures::Failures;
@@ -65,7 +65,7 @@ struct Step {
 #[derive(Clone)]
 pub(super) struct Unfinished {
     pub(super) snapshot: SnapshotPin,
-    pub(super) sum: Sum,
+    pub(super) set_digest: SetDigest,
     /// The binding of the pass's target. The receipts do not change while that bucket has this round.
     pub(super) binding: FencingToken,
 }
@@ -87,7 +87,7 @@ pub(super) struct Pass<'a> {
     /// The names that failed in the last two passes. Those of the last pass have their own merge base.
     retried: BTreeMap<Name, Option<Option<Record>>>,
     /// The set digest of the base plus the differences found so far.
-    reached: Sum,
+    reached: SetDigest,
     written: u64,
     failed: Failures,
     /// The bodies that the source cannot read.
@@ -107,7 +107,7 @@ impl<'a> Pass<'a> {
             retried.extend(last.failed.iter().map(|it| (it.name.clone(), Some(it.base.clone()))));
         }
         let (source, base) = (progress.turn, progress.base().map(|base| base.snapshot));
-        let reached = progress.base().map(|base| base.sum.clone()).unwrap_or_default();
+        let reached = progress.base().map(|base| base.set_digest.clone()).unwrap_or_default();
         let last = progress.last[source].as_ref().map(|last| last.snapshot);
         let previous = last.zip(progress.earlier).map(|(own, other)| match source {
             Side::Here => BySide::new(own, other),
@@ -138,7 +138,7 @@ impl<'a> Pass<'a> {
         let previous = last(Side::Here).zip(last(Side::There)).map(|(here, there)| BySide::new(here, there));
         let (source, base, returns) = (self.source.other(), Some(unfinished.snapshot), Some(unfinished.binding));
         let losses = self.buckets.losses(source);
-        Self { source, base, previous, returns, reached: unfinished.sum, losses, ..self }
+        Self { source, base, previous, returns, reached: unfinished.set_digest, losses, ..self }
     }
 
     /// Makes a return pass record merge bases instead of delivering: each base that the unfinished pass's snapshot
@@ -147,11 +147,12 @@ impl<'a> Pass<'a> {
         Self { task: Task::Carry, ..self }
     }
 
-    /// Merges the whole snapshot, whose set digest is `sum`. Returns the number of versions written and the failures.
-    pub(super) async fn run(mut self, sum: &Sum) -> Result<(u64, Failures)> {
+    /// Merges the whole snapshot, whose set digest is `set_digest`. Returns the number of versions written and the
+    /// failures.
+    pub(super) async fn run(mut self, set_digest: &SetDigest) -> Result<(u64, Failures)> {
         if self.previous.is_some() {
             self.compare(Scope::Changed).await?;
-            if self.reached.readable() == sum.readable() {
+            if self.reached.readable() == set_digest.readable() {
                 return Ok((self.written, self.failed));
             }
             self.failed = Failures::new(self.buckets);
@@ -190,8 +191,8 @@ impl<'a> Pass<'a> {
 
     /// Returns whether the site's versions in a range differ from `ours`. Only a digest is transferred.
     async fn differs(&self, range: &Span, ours: Vec<Change>) -> Result<bool> {
-        let ours = self.buckets.sites.env.blocking(move || Sum::of(&ours)).await;
-        Ok(self.buckets.sum(Side::There, range.clone()).await?.readable() != ours.readable())
+        let ours = self.buckets.sites.env.blocking(move || SetDigest::of(&ours)).await;
+        Ok(self.buckets.compute_digest(Side::There, range.clone()).await?.readable() != ours.readable())
     }
 
     /// Pages through the site's changes in one range, and examines each page with the matching part of `ours`.
@@ -220,7 +221,7 @@ impl<'a> Pass<'a> {
     /// Delivers those candidates that the source has changed.
     async fn examine(&mut self, candidates: Candidates) -> Result<()> {
         let (mut news, differences) = self.find_news(candidates).await?;
-        self.reached.add(&self.buckets.sites.env.blocking(move || Sum::of(&differences)).await);
+        self.reached.add(&self.buckets.sites.env.blocking(move || SetDigest::of(&differences)).await);
         if self.task == Task::Carry {
             return self.carry(news).await;
         }

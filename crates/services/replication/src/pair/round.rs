@@ -10,7 +10,7 @@ use env::Bug;
 use http::HeaderMap;
 use replication_client::{ReadabilityStatus, Remedy};
 use replication_wire::protocol::{FencingToken, PairAcquire, SnapshotPin};
-use replication_wire::{Span, Sum};
+use replication_wire::{SetDigest, Span};
 
 use super::buckets::{Buckets, Found};
 use super::failures::Failures;
@@ -168,7 +168,7 @@ impl Round<'_> {
 
     async fn pass(&mut self, found: &Found) -> Result<()> {
         let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
-        let (target, sum) = (source.other(), self.sum(source, snapshot).await?);
+        let (target, set_digest) = (source.other(), self.compute_digest(source, snapshot).await?);
         // The site is claimed first, so that the local bucket stays unpaired if the site refuses.
         let there = self.acquire(Side::There, found, found.binding(Side::There), snapshot).await?;
         let mut bindings =
@@ -177,12 +177,13 @@ impl Round<'_> {
             self.save().await?;
         }
         let receipts = self.buckets.pairing(target).await?.receipts;
-        let (written, failed) = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).run(&sum).await?;
+        let (written, failed) =
+            Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).run(&set_digest).await?;
         bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
         if failed.fit() {
             self.pair.value.error.take_if(|error| !error.starts_with(UNREADABLE));
             return self
-                .end(source, Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed }, bindings)
+                .end(source, Ended { snapshot, taken, ended: self.now(), set_digest, failed: failed.listed }, bindings)
                 .await;
         }
         self.pin_for_return(target, bindings).await?;
@@ -226,26 +227,33 @@ impl Round<'_> {
     ) -> Result<()> {
         let target = self.pair.value.progress.turn;
         let (source, snapshot) = (target.other(), return_snapshot(bindings[target.other()]));
-        let unfinished = Unfinished { snapshot: open, sum: self.sum(target, open).await?, binding: bindings[source] };
-        let sum = self.sum(source, snapshot).await?;
+        let unfinished = Unfinished {
+            snapshot: open,
+            set_digest: self.compute_digest(target, open).await?,
+            binding: bindings[source],
+        };
+        let set_digest = self.compute_digest(source, snapshot).await?;
         bindings[target] = self.acquire(target, found, Some(bindings[target]), snapshot).await?;
         let receipts = self.buckets.pairing(target).await?.receipts;
         let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished.clone());
-        let (written, failed) = pass.run(&sum).await?;
+        let (written, failed) = pass.run(&set_digest).await?;
         if failed.fit() {
             bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written).await?;
-            let ended = Ended { snapshot, taken, ended: self.now(), sum, failed: failed.listed };
+            let ended = Ended { snapshot, taken, ended: self.now(), set_digest, failed: failed.listed };
             return self.end(source, ended, bindings).await;
         }
         let pass = Pass::new(&self.buckets, self.pair, snapshot, bindings[target]).against(unfinished.clone());
-        let (marked, carried) = pass.carrying().run(&sum).await?;
+        let (marked, carried) = pass.carrying().run(&set_digest).await?;
         bindings[target] = self.close(target, found, (bindings[target], snapshot), receipts + written + marked).await?;
         if !carried.fit() {
             let (key, reason) = failed.first();
             return Err(Error::TooManyFailures { key, reason });
         }
         self.pin_for_return(target, bindings).await?;
-        self.advance(target, Ended { snapshot: open, taken, ended: 0, sum: unfinished.sum, failed: carried.listed });
+        self.advance(
+            target,
+            Ended { snapshot: open, taken, ended: 0, set_digest: unfinished.set_digest, failed: carried.listed },
+        );
         self.note_return((snapshot, taken), bindings, failed).await?;
         self.release(bindings, &[snapshot, return_snapshot(bindings[target])]).await
     }
@@ -321,12 +329,13 @@ impl Round<'_> {
     }
 
     /// Returns the set digest of a side's snapshot, computed incrementally from its last pass.
-    async fn sum(&self, side: Side, snapshot: SnapshotPin) -> Result<Sum> {
+    async fn compute_digest(&self, side: Side, snapshot: SnapshotPin) -> Result<SetDigest> {
         let last = &self.pair.value.progress.last[side];
         let from = last.as_ref().map(|last| last.snapshot.name());
-        let mut sum = self.buckets.sum(side, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;
-        last.iter().for_each(|last| sum.add(&last.sum));
-        Ok(sum)
+        let mut set_digest =
+            self.buckets.compute_digest(side, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;
+        last.iter().for_each(|last| set_digest.add(&last.set_digest));
+        Ok(set_digest)
     }
 
     /// Deletes the snapshots that no pass needs. Those of `open` passes stay.

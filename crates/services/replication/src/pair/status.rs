@@ -57,7 +57,9 @@ impl Sites {
         let mut failures = Failures::default();
         pair.progress.failed().filter(|_| agreed.is_none()).for_each(|it| failures.add(&it.name.key, &it.reason));
         let state = match agreed {
-            Some(last) if Side::BOTH.into_iter().any(|side| last[side].sum != last[side].sum.readable()) => {
+            Some(last)
+                if Side::BOTH.into_iter().any(|side| last[side].set_digest != last[side].set_digest.readable()) =>
+            {
                 TargetState::Incomplete
             }
             Some(_) => TargetState::Proven,
@@ -66,7 +68,7 @@ impl Sites {
         };
         let whole = |last: &&Ended| last.failed.is_empty() && last.ended != 0;
         let [sent, received] =
-            Side::BOTH.map(|side| last(side).filter(whole).map(|it| arrived(&it.sum, it.taken, it.ended)));
+            Side::BOTH.map(|side| last(side).filter(whole).map(|it| arrived(&it.set_digest, it.taken, it.ended)));
         let two_way = Some(TwoWayStatus { received, site_has_changes, conflicts: pair.conflicts.count });
         let (site, bucket, failed, failures) = (pair.site, pair.target, failures.count, failures.named);
         let (exact, last, notes, diverged) = (true, sent, Vec::new(), Vec::new());

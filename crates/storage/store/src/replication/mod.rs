@@ -20,7 +20,7 @@ use futures_util::stream;
 use meta::record::BucketRecord;
 use meta::{View, level, query};
 use replication_wire::protocol::{Description, Excerpt, FencingToken, SnapshotPin, Versioning};
-use replication_wire::{Change, Name, Page, Piece, Record, Span, Sum};
+use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span};
 
 pub use self::payload::Payload;
 pub(crate) use self::scan::Scans;
@@ -129,21 +129,21 @@ impl Records<'_> {
     /// # Errors
     ///
     /// As [`Records::changes`].
-    pub async fn sum(self, bucket: &Bucket, mut span: Span) -> Result<(Sum, Option<Name>)> {
+    pub async fn compute_digest(self, bucket: &Bucket, mut span: Span) -> Result<(SetDigest, Option<Name>)> {
         let id = bucket.id;
-        let sum = move |view: &dyn View| {
-            let mut sum = Sum::default();
+        let set_digest = move |view: &dyn View| {
+            let mut set_digest = SetDigest::default();
             for _ in 0..SUMMED_PAGES_MAX {
                 let Page { changes, next } = page(view, id, &span)?;
-                sum.add(&Sum::of(&changes));
+                set_digest.add(&SetDigest::of(&changes));
                 span.after = next;
                 if span.after.is_none() {
                     break;
                 }
             }
-            Ok((sum, span.after))
+            Ok((set_digest, span.after))
         };
-        self.store.metadata().query(move |view| Ok(sum(view))).await?
+        self.store.metadata().query(move |view| Ok(set_digest(view))).await?
     }
 
     /// Returns the record of one version in a snapshot.

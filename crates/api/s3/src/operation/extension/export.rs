@@ -49,7 +49,7 @@ pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
         Export::Hold(pin, millis) => answer(&records.pin(bucket, pin, millis).await?),
         Export::Release(holder, kept) => answer(&records.release(bucket, holder, kept).await?),
         Export::Changes(span) => answer(&records.changes(bucket, span).await?),
-        Export::Sum(span) => answer(&records.sum(bucket, span).await?),
+        Export::Sum(span) => answer(&records.compute_digest(bucket, span).await?),
         Export::Read(pin, excerpts) => read_all(&frontend.store, bucket, pin, excerpts).await?,
         Export::Pairing => {
             records.require_pairs()?;

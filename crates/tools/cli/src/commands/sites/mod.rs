@@ -209,16 +209,16 @@ impl Replication<'_> {
         let all_of = |snapshot| Span { to: Some(snapshot), ..Span::default() };
         if let Some((bucket, snapshot)) = peer.bucket.rsplit_once("--at-") {
             return Ok(Peer { bucket: bucket.to_owned(), ..peer.clone() }
-                .sum(all_of(snapshot.to_owned()))
+                .compute_digest(all_of(snapshot.to_owned()))
                 .await?
                 .digest());
         }
         // A digest takes several requests. A pinned snapshot gives all of them the same state.
         let pin = SnapshotPin::new((self.0.env.random_u128() >> 64) as u64, 0);
         peer.pin(pin, DIGEST_PIN_TIME).await?;
-        let sum = peer.sum(all_of(pin.name())).await;
+        let set_digest = peer.compute_digest(all_of(pin.name())).await;
         peer.release(pin.holder, None).await?;
-        Ok(sum?.digest())
+        Ok(set_digest?.digest())
     }
 
     async fn ask_sites<T: DeserializeOwned>(&self, method: Method, more: &str, body: Vec<u8>) -> Result<T> {

@@ -1,4 +1,4 @@
-//! [`Sum`]: the set digest, a homomorphic hash of a set of records.
+//! [`SetDigest`]: the set digest, a homomorphic hash of a set of records.
 //!
 //! This is LtHash with 1024 lanes of 16 bits (Lewi et al., "Securing Update Propagation with Homomorphic Hashing",
 //! 2019). A sum of 256-bit hashes would be smaller, but any client with write access could construct collisions.
@@ -11,7 +11,7 @@ const CONTEXT: &str = "stonecrop canonical record 1";
 
 /// The sum of the hashes of added records minus those of removed ones. Counts wrap, as a difference may be negative.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sum {
+pub struct SetDigest {
     lanes: Box<[[u16; 32]; 32]>,
     versions: u64,
     bytes: u64,
@@ -31,15 +31,15 @@ pub struct Digest {
     pub skipped: u64,
 }
 
-impl Sum {
+impl SetDigest {
     /// Returns the amount by which `changes` alter the set digest of a bucket.
     pub fn of(changes: &[Change]) -> Self {
-        let mut sum = Self::default();
+        let mut set_digest = Self::default();
         for Change { before, after } in changes {
-            before.iter().for_each(|record| sum.remove(record));
-            after.iter().for_each(|record| sum.insert(record));
+            before.iter().for_each(|record| set_digest.remove(record));
+            after.iter().for_each(|record| set_digest.insert(record));
         }
-        sum
+        set_digest
     }
 
     /// Adds a record.

@@ -1,4 +1,4 @@
-//! [`Mirror`]: the reconciler. It compares a source with a replica range by range, and sends the differences.
+//! [`Reconciler`] compares a source with a replica range by range, and sends the differences.
 //!
 //! Both sides list their changes since a *base*: two snapshots that were verified to match, or two empty buckets. Each
 //! page of the source's changes defines a range of names. If the replica's changes in that range have the same set
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use env::Env;
 use futures_util::stream::BoxStream;
 use replication_wire::protocol::{Excerpt, FencingToken, SnapshotPin, Write};
-use replication_wire::{Change, Name, Page, Record, Span, Sum};
+use replication_wire::{Change, Name, Page, Record, SetDigest, Span};
 
 use crate::error::{Failures, Result};
 use crate::peer::Peer;
@@ -54,7 +54,7 @@ pub trait Source: Sync {
 }
 
 /// Reconciles a replica with a source.
-pub struct Mirror<'a, S> {
+pub struct Reconciler<'a, S> {
     /// The clock and the thread pool for blocking work.
     pub env: &'a Env,
     /// The state to copy.
@@ -85,7 +85,7 @@ enum Pass {
     Prove(SnapshotPin),
 }
 
-impl<S: Source> Mirror<'_, S> {
+impl<S: Source> Reconciler<'_, S> {
     /// Sends the differences. Removals come last, so that the replica keeps a renamed object until the write of its new
     /// name has been attempted.
     ///
@@ -116,8 +116,8 @@ impl<S: Source> Mirror<'_, S> {
         loop {
             let Page { changes, next } = self.source.page(span.after.clone()).await?.filtered(Record::is_readable);
             span.until = next;
-            let (sum, changes) = self.env.blocking(move || (Sum::of(&changes), changes)).await;
-            if self.target.sum(span.clone()).await? != sum {
+            let (set_digest, changes) = self.env.blocking(move || (SetDigest::of(&changes), changes)).await;
+            if self.target.compute_digest(span.clone()).await? != set_digest {
                 self.range(pass, span.clone(), changes, (&mut tally, failures)).await?;
             }
             span.after = span.until.take();
@@ -127,7 +127,7 @@ impl<S: Source> Mirror<'_, S> {
         }
     }
 
-    /// Runs [`Mirror::pass`] for one range whose digests differ.
+    /// Runs [`Reconciler::pass`] for one range whose digests differ.
     async fn range(
         &self,
         pass: Pass,
