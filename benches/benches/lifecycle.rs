@@ -72,7 +72,7 @@ impl World {
     }
 
     fn stamp(&self) -> LogStamp {
-        LogStamp { index: self.index, time: UnixMillis(1_790_000_000_000 + self.index), proven: None }
+        LogStamp { index: self.index, time: UnixMillis(1_790_000_000_000 + self.index), confirmed: None }
     }
 
     fn apply(&mut self, command: &Command) -> Reply {

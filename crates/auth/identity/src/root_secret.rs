@@ -26,7 +26,7 @@ fn hexadecimal_hmac(key: &str, message: &str) -> String {
 
 impl Directory {
     /// Returns this node's root secret if `proof` is its [`rotation_proof`]. Compares in constant time.
-    pub fn proven_root_secret(&self, proof: &str, new: &SecretKey) -> Option<SecretKey> {
+    pub fn verified_root_secret(&self, proof: &str, new: &SecretKey) -> Option<SecretKey> {
         let current = self.root().credential.secret_key.clone();
         let key = hmac::Key::new(hmac::HMAC_SHA256, current.expose().as_bytes());
         hmac::verify(&key, new.expose().as_bytes(), &hex::decode(proof).ok()?).ok().map(|()| current)
@@ -47,10 +47,10 @@ impl Directory {
     ///
     /// # Errors
     ///
-    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) if `proven` is no longer the valid secret;
+    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) if `verified` is no longer the valid secret;
     /// [`Error::Meta`](crate::Error::Meta).
-    pub async fn commit_rotation(&self, proven: &SecretKey, new: &SecretKey) -> Result<()> {
-        self.documents.rewrap(proven, new).await
+    pub async fn commit_rotation(&self, verified: &SecretKey, new: &SecretKey) -> Result<()> {
+        self.documents.rewrap(verified, new).await
     }
 
     /// Accepts only `new` as the root secret on this node from now on. Returns whether the node had another secret.

@@ -82,7 +82,7 @@ enum Pass {
     Put,
     Remove,
     /// Only counts the differences in this snapshot of the replica.
-    Prove(SnapshotPin),
+    Verify(SnapshotPin),
 }
 
 impl<S: Source> Reconciler<'_, S> {
@@ -106,11 +106,11 @@ impl<S: Source> Reconciler<'_, S> {
     ///
     /// Fails if either side cannot be read.
     pub async fn differences(&self, snapshot: SnapshotPin) -> Result<Tally> {
-        self.pass(Pass::Prove(snapshot), &mut Failures::default()).await
+        self.pass(Pass::Verify(snapshot), &mut Failures::default()).await
     }
 
     async fn pass(&self, pass: Pass, failures: &mut Failures) -> Result<Tally> {
-        let to = if let Pass::Prove(snapshot) = pass { Some(snapshot.name()) } else { None };
+        let to = if let Pass::Verify(snapshot) = pass { Some(snapshot.name()) } else { None };
         let (mut span, mut tally) =
             (Span { from: self.base.map(SnapshotPin::name), to, ..Span::default() }, Tally::default());
         loop {

@@ -25,9 +25,9 @@ struct Participant {
     turn: Mutex<()>,
 }
 
-/// An operator's request to replace the root secret `proven` with `secret`.
+/// An operator's request to replace the root secret `verified` with `secret`.
 struct Request {
-    proven: SecretKey,
+    verified: SecretKey,
     secret: SecretKey,
     outcome: oneshot::Sender<anyhow::Result<Rotation>>,
 }
@@ -49,10 +49,10 @@ pub(crate) fn rotator(group: &mut Group, keyring: Keyring, directory: Arc<Direct
     }));
     let (requests, received) = mpsc::channel(1);
     group.start("rotation", |stop| participant.coordinate(received, stop));
-    Arc::new(move |proven, secret| {
+    Arc::new(move |verified, secret| {
         let (requests, (outcome, receiver)) = (requests.clone(), oneshot::channel());
         async move {
-            requests.send(Request { proven, secret, outcome }).await.map_err(|error| error.to_string())?;
+            requests.send(Request { verified, secret, outcome }).await.map_err(|error| error.to_string())?;
             receiver.await.map_err(|error| error.to_string())?.map_err(|error| format!("{error:#}"))
         }
         .boxed()
@@ -73,21 +73,21 @@ impl Participant {
     /// Runs the requested rotations until `stop` is cancelled, and then finishes those in progress.
     async fn coordinate(self: Arc<Self>, mut requests: mpsc::Receiver<Request>, stop: CancellationToken) {
         let requests = stream::poll_fn(|context| requests.poll_recv(context)).take_until(stop.cancelled());
-        let run = |Request { proven, secret, outcome }| {
+        let run = |Request { verified, secret, outcome }| {
             let coordinator = self.clone();
             // The client may have disconnected.
-            async move { drop(outcome.send(coordinator.rotate(&proven, &secret).await)) }
+            async move { drop(outcome.send(coordinator.rotate(&verified, &secret).await)) }
         };
         requests.for_each_concurrent(None, run).await;
     }
 
-    async fn rotate(&self, proven: &SecretKey, secret: &SecretKey) -> anyhow::Result<Rotation> {
+    async fn rotate(&self, verified: &SecretKey, secret: &SecretKey) -> anyhow::Result<Rotation> {
         for NodeRotation { node, error, .. } in self.take_step_everywhere(None).await {
             if let Some(error) = error {
                 bail!("the root secret is unchanged, because node {node} cannot take part: {error}");
             }
         }
-        self.directory.commit_rotation(proven, secret).await.context("the rotation may not have been committed")?;
+        self.directory.commit_rotation(verified, secret).await.context("the rotation may not have been committed")?;
         Ok(Rotation { nodes: self.take_step_everywhere(Some(secret)).await })
     }
 

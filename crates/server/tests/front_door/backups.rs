@@ -65,7 +65,7 @@ impl Backups {
     async fn restored_versions(&self, point: &Point) -> Vec<Version> {
         let bucket = format!("copy-{:x}", self.random.random_u128());
         let restored = self.restore(point, &bucket).await;
-        assert!(matches!(restored, Ok(Restored::Proven)), "point {}: {restored:?}", point.number);
+        assert!(matches!(restored, Ok(Restored::Verified)), "point {}: {restored:?}", point.number);
         self.door.versions(&bucket).await
     }
 
@@ -162,7 +162,7 @@ async fn a_new_cluster_is_not_saved_until_the_backup_is_restored_into_it() {
     assert!(matches!(backups.run_from(&network, incremental()).await, Err(Error::Replaced { .. })));
 
     let restored = backups.restore_to(&network, &point, "bucket", Target::Original(LifecycleRules::Kept)).await;
-    assert!(matches!(restored, Ok(Restored::Proven)), "{restored:?}");
+    assert!(matches!(restored, Ok(Restored::Verified)), "{restored:?}");
     let versions = new.versions("bucket").await;
     assert_eq!((versions.len(), versions), (5, backups.door.versions("bucket").await));
     new.store("b", "the restored bucket is writable").await;
@@ -198,7 +198,7 @@ async fn an_interrupted_run_or_restore_can_be_repeated() {
         backups.network.cut_after(count);
         let restored = backups.restore(&point, "copy").await;
         if !backups.network.reconnect() {
-            assert!(matches!(restored, Ok(Restored::Proven | Restored::AlreadyThere)), "{restored:?}");
+            assert!(matches!(restored, Ok(Restored::Verified | Restored::AlreadyThere)), "{restored:?}");
             break;
         }
         assert!(restored.is_err(), "cut after {count} requests: {restored:?}");
@@ -225,7 +225,7 @@ async fn a_damaged_pack_fails_verification_and_is_never_restored_as_verified() {
         }
     }
     assert_eq!(backups.problems().await, [""; 0]);
-    assert!(matches!(backups.restore(&point, "copy").await, Ok(Restored::Proven)));
+    assert!(matches!(backups.restore(&point, "copy").await, Ok(Restored::Verified)));
     assert_eq!(backups.door.versions("copy").await, [Version::null("a", "1")]);
 }
 

@@ -29,7 +29,7 @@ pub enum Error {
     Occupied(&'static str),
     /// Verification failed after all changes were sent. No action is needed: the next round does a full comparison.
     #[error("the target differs after all changes were sent; the next round runs a full comparison")]
-    Unproven,
+    Unverified,
     /// A bucket cannot take part in a pair. The message states the remedy.
     #[error("{bucket} {problem}")]
     Unpaired {

@@ -240,7 +240,7 @@ impl Round<'_> {
         if failures.count == 0 || there.is_some() {
             if !self.target.is_plain && there.is_none() {
                 self.link.value.base = None;
-                return Err(Error::Unproven);
+                return Err(Error::Unverified);
             }
             let checked = env.clock.now().0;
             self.link.value.base = Some(Base { here, there, round: binding.round, taken, checked, set_digest });

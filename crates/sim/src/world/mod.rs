@@ -287,7 +287,7 @@ fn step(sim: &mut turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> Result<bool, V
     let latest =
         clock::EPOCH_MILLIS + u64::try_from(sim.elapsed().as_millis()).expect("simulations are short") + ERROR_MILLIS;
     for machine in machines {
-        if machine.node().is_some_and(|node| latest < node.cluster.proven_time().0) {
+        if machine.node().is_some_and(|node| latest < node.cluster.confirmed_time().0) {
             return Err(Violation(format!("the confirmed time of {} is in the future", machine.name)));
         }
         if machine.given_up().is_some_and(|(at, _)| at + RESTART_PAUSE < sim.elapsed()) {

@@ -98,7 +98,7 @@ impl Cluster {
     /// address.
     pub async fn create_join_token(&self, valid_for: Duration) -> Result<String> {
         let env = Env { clock: self.clock(), ..self.env.clone() };
-        let token = create_token(&env, self.cluster_id, &self.consensus(), valid_for, self.proven_time()).await?;
+        let token = create_token(&env, self.cluster_id, &self.consensus(), valid_for, self.confirmed_time()).await?;
         Ok(token.to_string())
     }
 
@@ -159,8 +159,8 @@ impl Cluster {
     }
 
     /// Returns the confirmed time, which has certainly passed. Anything that is due by then may expire.
-    pub fn proven_time(&self) -> UnixMillis {
-        self.consensus.times().proven
+    pub fn confirmed_time(&self) -> UnixMillis {
+        self.consensus.times().confirmed
     }
 
     /// Returns the clock for client requests: the local clock, corrected if the majority of nodes disagrees with it.

@@ -69,7 +69,7 @@ impl MemoryView {
     pub fn accept_groups(&mut self, count: u32) -> Result<Outcome> {
         let fence = |group| GroupFence { group: GroupId(group), epoch: Epoch(1), accepted_from: Epoch(1) };
         let command = SetTable { based_on: 0, table: Vec::new(), fences: (0..count).map(fence).collect() };
-        self.apply(&Command::SetTable(command), LogStamp { index: 1, time: UnixMillis(0), proven: None })
+        self.apply(&Command::SetTable(command), LogStamp { index: 1, time: UnixMillis(0), confirmed: None })
     }
 
     /// Iterates over the records of a tree, in key order.

@@ -190,7 +190,7 @@ impl Events<'_> {
     ///
     /// Only server errors.
     pub async fn trim_feeds(self) -> Result<bool> {
-        let expired = UnixMillis(self.store.cluster().proven_time().0.saturating_sub(FEED_DAYS * self.day_millis()));
+        let expired = UnixMillis(self.store.cluster().confirmed_time().0.saturating_sub(FEED_DAYS * self.day_millis()));
         let plan = move |view: &dyn View| {
             let feeds = query::feeds(view)?.into_iter();
             feeds.filter_map(|(queue, head)| plan_trim(view, queue, &head, expired).transpose()).collect()

@@ -54,7 +54,7 @@ pub struct RestoreReport {
 #[derive(Debug)]
 pub enum Restored {
     /// The bucket has the digest of the backup, and all its versions can be read.
-    Proven,
+    Verified,
     /// The bucket already matched the backup and was readable.
     AlreadyThere,
     /// The bucket already had the digest of the backup, and this many unreadable versions were repaired.
@@ -146,7 +146,7 @@ impl Repository {
         // The versions of this attempt were verified on arrival. Those of an earlier one may be damaged by now.
         let readability =
             reconciler.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.readability;
-        let restored = if readability == ReadabilityStatus::Readable { Restored::Proven } else { Restored::Compared };
+        let restored = if readability == ReadabilityStatus::Readable { Restored::Verified } else { Restored::Compared };
         let unreadable = readability.into_failures();
         if 0 < unreadable.count || !is_whole().await? {
             failures.merge(unreadable);

@@ -80,7 +80,7 @@ pub(crate) async fn reclaim(State(state): State<AdminState>) -> Answer<Reclaimed
 /// Reports how much space each snapshot retains for data that its bucket no longer contains.
 #[utoipa::path(get, path = "/admin/v2/held", tag = "work", responses((status = 200, body = Held)))]
 pub(crate) async fn held(State(state): State<AdminState>) -> Answer<Held> {
-    let now = state.cluster.proven_time();
+    let now = state.cluster.confirmed_time();
     let told = |store::snapshot::Held { snapshot, bytes }| HeldSnapshot {
         bytes,
         locked_until: snapshot.locked_until.filter(|until| now < *until).map(|until| until.0),

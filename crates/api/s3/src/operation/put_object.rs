@@ -75,8 +75,8 @@ fn append(headers: &HeaderMap) -> Result<Option<Append>> {
 fn check_digest(request: &Request, lock: &VersionLock, expected: &ExpectedBody) -> Result<()> {
     let by_default = request.access().bucket.lock.is_some_and(|lock| lock.default.is_some());
     let declared = matches!(expected.checksum, ChecksumRequest::Expect(_) | ChecksumRequest::Trailer(_));
-    let proven = declared || expected.md5.is_some();
-    if proven || lock.is_empty() && !by_default { Ok(()) } else { Err(lock::digest_missing()) }
+    let has_digest = declared || expected.md5.is_some();
+    if has_digest || lock.is_empty() && !by_default { Ok(()) } else { Err(lock::digest_missing()) }
 }
 
 /// Returns the declared size and checksums of the body of an object or part.

@@ -153,7 +153,7 @@ impl Cluster {
             slots_moving: slots().filter(|slot| matches!(slot, Slot::Moving { .. })).count(),
             slots_rebuilding: slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count(),
             slots_vacant: slots().filter(|slot| matches!(slot, Slot::Vacant)).count(),
-            unproven_seconds: (times.proven.0 != 0).then(|| times.date.0.saturating_sub(times.proven.0) / 1000),
+            unproven_seconds: (times.confirmed.0 != 0).then(|| times.date.0.saturating_sub(times.confirmed.0) / 1000),
         })
     }
 }

@@ -231,7 +231,7 @@ mod tests {
 
     impl Consensus for Decided {
         fn propose(&self, command: Command) -> ConsensusFuture<'_, Outcome> {
-            let stamp = LogStamp { index: 1, time: UnixMillis(0), proven: None };
+            let stamp = LogStamp { index: 1, time: UnixMillis(0), confirmed: None };
             Box::pin(async move { self.0.lock().apply(&command, stamp) })
         }
 

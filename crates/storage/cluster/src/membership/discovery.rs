@@ -253,11 +253,11 @@ async fn ask(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address:
         }
     };
     let signed_state: SignedState = answer.parse(NodeId(0)).ok()?;
-    let is_proven = prove(secret, &nonce, &fingerprint, &signed_state.standing) == signed_state.proof;
-    if !is_proven {
+    let is_authentic = prove(secret, &nonce, &fingerprint, &signed_state.standing) == signed_state.proof;
+    if !is_authentic {
         tracing::warn!(address, "machine at this address has a different cluster secret");
     }
-    is_proven.then_some(Met { standing: signed_state.standing, fingerprint })
+    is_authentic.then_some(Met { standing: signed_state.standing, fingerprint })
 }
 
 /// Creates temporary TLS credentials for discovery. They identify no node of any cluster.

@@ -247,7 +247,7 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
 }
 
 /// Creates a join token that is valid for `valid_for`, and deletes the tokens that had expired by the confirmed time
-/// `proven`. Durable on return.
+/// `confirmed`. Durable on return.
 ///
 /// # Errors
 ///
@@ -257,7 +257,7 @@ pub(crate) async fn create_token(
     cluster_id: u128,
     consensus: &Arc<dyn Consensus>,
     valid_for: Duration,
-    proven: UnixMillis,
+    confirmed: UnixMillis,
 ) -> Result<JoinToken> {
     let reading = consensus.read().await?;
     let CaDocument(authority) = documents::read(reading.view.as_ref(), AUTHORITY)?;
@@ -268,7 +268,7 @@ pub(crate) async fn create_token(
     let token = JoinToken::generate(env, cluster_id, authority.certificate());
     let record = token.record(env, valid_for);
     let remember = |tokens: &mut Tokens| {
-        tokens.records.retain(|token| !token.is_expired(proven));
+        tokens.records.retain(|token| !token.is_expired(confirmed));
         tokens.records.push(record.clone());
         Ok(())
     };

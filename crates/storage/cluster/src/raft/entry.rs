@@ -49,7 +49,7 @@ pub(crate) struct BatchContent {
     /// The confirmed time of the proposal, in milliseconds since 1970. From feature level 2 on, it follows the
     /// commands.
     #[serde(skip)]
-    proven: Option<u64>,
+    confirmed: Option<u64>,
 }
 
 /// The results of a batch's commands, in order. Empty for other entries.
@@ -71,11 +71,11 @@ impl Batch {
     }
 
     /// As [`Batch::new`], with the confirmed time. Requires feature level 2.
-    pub(crate) fn proven(time: UnixMillis, proven: UnixMillis, commands: Vec<(Command, Vec<u8>)>) -> Self {
-        Self::join(time, Some(proven.0), commands)
+    pub(crate) fn confirmed(time: UnixMillis, confirmed: UnixMillis, commands: Vec<(Command, Vec<u8>)>) -> Self {
+        Self::join(time, Some(confirmed.0), commands)
     }
 
-    fn join(time: UnixMillis, proven: Option<u64>, commands: Vec<(Command, Vec<u8>)>) -> Self {
+    fn join(time: UnixMillis, confirmed: Option<u64>, commands: Vec<(Command, Vec<u8>)>) -> Self {
         let payload = Vec::with_capacity(30 + commands.iter().map(|(_, encoded)| encoded.len()).sum::<usize>());
         let mut payload = append(&(time.0, commands.len()), payload);
         let take = |(command, encoded): (Command, Vec<u8>)| {
@@ -83,10 +83,10 @@ impl Batch {
             command
         };
         let commands = commands.into_iter().map(take).collect();
-        if let Some(proven) = proven {
-            payload = append(&proven, payload);
+        if let Some(confirmed) = confirmed {
+            payload = append(&confirmed, payload);
         }
-        Self::of(payload.into(), BatchContent { time: time.0, commands, proven })
+        Self::of(payload.into(), BatchContent { time: time.0, commands, confirmed })
     }
 
     fn of(payload: Bytes, content: BatchContent) -> Self {
@@ -100,7 +100,7 @@ impl Batch {
 
     fn decode(payload: Bytes) -> Result<Self, postcard::Error> {
         let (mut content, rest): (BatchContent, _) = postcard::take_from_bytes(&payload)?;
-        content.proven = if rest.is_empty() { None } else { Some(postcard::from_bytes(rest)?) };
+        content.confirmed = if rest.is_empty() { None } else { Some(postcard::from_bytes(rest)?) };
         Ok(Self::of(payload, content))
     }
 
@@ -122,7 +122,7 @@ impl Batch {
 impl BatchContent {
     /// Returns the log stamp for the batch's commands in entry `index`.
     pub(crate) fn stamp(&self, index: u64) -> LogStamp {
-        LogStamp { index, time: UnixMillis(self.time), proven: self.proven.map(UnixMillis) }
+        LogStamp { index, time: UnixMillis(self.time), confirmed: self.confirmed.map(UnixMillis) }
     }
 }
 
@@ -252,7 +252,8 @@ mod tests {
     fn joined_commands_equal_the_encoding_of_the_whole() {
         for (time, repeat) in [(0, 0), (127, 1), (128, 100), (1_700_000_000_000, 200), (u64::MAX, 1)] {
             let commands: Vec<Command> = (0..repeat).flat_map(|_| commands()).collect();
-            let whole = postcard::to_stdvec(&BatchContent { time, commands: commands.clone(), proven: None }).unwrap();
+            let whole =
+                postcard::to_stdvec(&BatchContent { time, commands: commands.clone(), confirmed: None }).unwrap();
             assert_eq!(batch(time, commands).payload, whole);
         }
     }
@@ -264,7 +265,7 @@ mod tests {
         let payloads = [
             EntryPayload::Blank,
             EntryPayload::Normal(batch(5, commands())),
-            EntryPayload::Normal(Batch::proven(UnixMillis(5), UnixMillis(300), Vec::new())),
+            EntryPayload::Normal(Batch::confirmed(UnixMillis(5), UnixMillis(300), Vec::new())),
             EntryPayload::Membership(members.clone()),
         ];
         for payload in payloads {
@@ -281,13 +282,13 @@ mod tests {
     fn what_has_certainly_passed_stands_behind_the_commands() {
         let (command, time) = (commands().remove(0), UnixMillis(1_700_000_000_000));
         let encoded = postcard::to_stdvec(&command).unwrap();
-        let batch = Batch::proven(time, UnixMillis(300), vec![(command.clone(), encoded)]);
+        let batch = Batch::confirmed(time, UnixMillis(300), vec![(command.clone(), encoded)]);
         assert_eq!(batch.payload[..], [0x80, 0xd0, 0x95, 0xff, 0xbc, 0x31, 1, 1, 0xac, 2, 0xac, 2]);
         let read = Batch::decode(batch.payload.clone()).unwrap();
         assert_eq!(read.content().commands, std::slice::from_ref(&command));
-        assert_eq!(read.content().stamp(9), LogStamp { index: 9, time, proven: Some(UnixMillis(300)) });
+        assert_eq!(read.content().stamp(9), LogStamp { index: 9, time, confirmed: Some(UnixMillis(300)) });
         let old = Batch::decode(batch.payload.slice(..10)).unwrap();
-        assert_eq!(old.content().stamp(9), LogStamp { index: 9, time, proven: None });
+        assert_eq!(old.content().stamp(9), LogStamp { index: 9, time, confirmed: None });
     }
 
     #[test]

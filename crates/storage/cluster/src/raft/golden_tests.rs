@@ -48,7 +48,7 @@ fn entries() -> Vec<(u16, &'static str, Entry)> {
         (1, "batch", EntryPayload::Normal(Batch::new(TIME, deletion()))),
         (1, "membership", EntryPayload::Membership(membership())),
         (2, "raise", EntryPayload::Normal(Batch::new(TIME, raise))),
-        (2, "proven", EntryPayload::Normal(Batch::proven(TIME, UnixMillis(TIME.0 - 300), deletion()))),
+        (2, "proven", EntryPayload::Normal(Batch::confirmed(TIME, UnixMillis(TIME.0 - 300), deletion()))),
     ];
     entries.into_iter().map(|(level, name, payload)| (level, name, Entry { log_id: log_id(300), payload })).collect()
 }

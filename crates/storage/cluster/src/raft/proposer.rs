@@ -14,7 +14,7 @@ use openraft::Raft;
 use super::entry::{Batch, Types};
 use super::fate::{self, Fate};
 use super::heartbeats::Heartbeats;
-use crate::timekeeping::{ERROR_MILLIS, PROVEN_FROM, Timekeeper, Times};
+use crate::timekeeping::{CONFIRMED_FROM, ERROR_MILLIS, Timekeeper, Times};
 
 /// Proposes batches while this node is the leader. Clones share their state.
 #[derive(Clone)]
@@ -32,11 +32,11 @@ impl Proposer {
         if self.heartbeats.step_aside() {
             return Fate::Nothing;
         }
-        let Times { proven, date } = self.times();
-        if PROVEN_FROM <= self.engine.view().level() {
-            return fate::decide(&self.raft, Batch::proven(date, proven, commands)).await;
+        let Times { confirmed, date } = self.times();
+        if CONFIRMED_FROM <= self.engine.view().level() {
+            return fate::decide(&self.raft, Batch::confirmed(date, confirmed, commands)).await;
         }
-        let (commands, held) = match self.hold_back(commands, date, proven).await {
+        let (commands, held) = match self.hold_back(commands, date, confirmed).await {
             Ok(sorted) => sorted,
             Err(error) => return Fate::Failed(error.to_string()),
         };
@@ -60,7 +60,7 @@ impl Proposer {
             let metrics = metrics.borrow();
             metrics.membership_config.voter_ids().eq([metrics.id])
         };
-        self.timekeeper.times(is_only_voter || self.engine.view().level() < PROVEN_FROM)
+        self.timekeeper.times(is_only_voter || self.engine.view().level() < CONFIRMED_FROM)
     }
 
     /// Removes the commands that the log's clock would allow too early. Returns the remaining commands, and the
@@ -69,17 +69,17 @@ impl Proposer {
         &self,
         commands: Vec<(Command, Vec<u8>)>,
         date: UnixMillis,
-        proven: UnixMillis,
+        confirmed: UnixMillis,
     ) -> meta::Result<(Vec<(Command, Vec<u8>)>, Vec<(usize, Outcome)>)> {
         let view = self.engine.view();
         let log = query::last_change(view.as_ref())?.map_or(date, |last| last.max(date));
-        if log.0 <= proven.0.saturating_add(ERROR_MILLIS) {
+        if log.0 <= confirmed.0.saturating_add(ERROR_MILLIS) {
             return Ok((commands, Vec::new()));
         }
         let sort = move || {
             let (mut passed, mut held) = (Vec::with_capacity(commands.len()), Vec::new());
             for (position, (command, encoded)) in commands.into_iter().enumerate() {
-                match early(view.as_ref(), &command, date, proven)? {
+                match early(view.as_ref(), &command, date, confirmed)? {
                     Some(refusal) => held.push((position, Err(refusal))),
                     None => passed.push((command, encoded)),
                 }

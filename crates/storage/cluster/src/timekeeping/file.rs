@@ -65,7 +65,7 @@ mod tests {
     #[test]
     fn a_reading_is_read_as_written_and_damage_is_noticed() {
         let content =
-            (7, Reading { boot: Some(u128::MAX), boot_millis: 5, proven: 1_700_000_000_000, clock: u64::MAX });
+            (7, Reading { boot: Some(u128::MAX), boot_millis: 5, confirmed: 1_700_000_000_000, clock: u64::MAX });
         let bytes = encode(content);
         assert_eq!(decode(&bytes), Some(content));
         for position in 0..bytes.len() {
@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn golden_clock_file() {
         let reading =
-            Reading { boot: Some(1 << 100), boot_millis: 300, proven: 1_700_000_000_000, clock: 1_700_000_000_001 };
+            Reading { boot: Some(1 << 100), boot_millis: 300, confirmed: 1_700_000_000_000, clock: 1_700_000_000_001 };
         let mut samples = golden::Samples::new("file-clock");
         samples.add(2, "clock", encode((300, reading)));
         samples.check();

@@ -1,7 +1,7 @@
 //! Timekeeping. A clock that is or was wrong must not delete data early, or retain it forever.
 //!
-//! 1. `date` is the current time. It is displayed, and periods start at it. `proven` is the confirmed time, which has
-//!    certainly passed. Operations that expire or unlock data wait for it.
+//! 1. `date` is the current time. It is displayed, and periods start at it. `confirmed` is the confirmed time, which
+//!    has certainly passed. Operations that expire or unlock data wait for it.
 //! 2. The log's clock never goes backwards. It is used only to order versions.
 //! 3. The local clock supplies timestamps, but confirms nothing alone, because it may be ahead. On its own, a machine
 //!    never confirms a time that its own clock has not reached.
@@ -11,7 +11,7 @@
 //! 6. Without such a witness, confirmed time advances only while the machine runs or is suspended.
 //! 7. A node without a `clock` file starts from the earlier of its own clock and the log's. A new store therefore
 //!    trusts its clock.
-//! 8. With several voting machines, `proven` is the latest time that a majority of clocks has reached. `date` is the
+//! 8. With several voting machines, `confirmed` is the latest time that a majority of clocks has reached. `date` is the
 //!    earliest time that a majority has not passed. If too few respond, or none was queried yet, no time is confirmed
 //!    and no clock counts as ahead. A sole voter uses another node's clock as a witness.
 //! 9. Neither time keeps a high-water mark. Both are correct as soon as the clock is.
@@ -38,13 +38,13 @@ pub(crate) use others::{ClockHandler, ClockReader};
 pub(crate) const ERROR_MILLIS: u64 = 60_000;
 
 /// The feature level from which log entries carry the confirmed time and nodes query each other's clocks.
-pub(crate) const PROVEN_FROM: FeatureLevel = 2;
+pub(crate) const CONFIRMED_FROM: FeatureLevel = 2;
 
 /// The two timestamps of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
     /// The confirmed time, which has certainly passed. 0 while it is unknown.
-    pub(crate) proven: UnixMillis,
+    pub(crate) confirmed: UnixMillis,
     /// The current time.
     pub(crate) date: UnixMillis,
 }
@@ -52,7 +52,7 @@ pub(crate) struct Times {
 impl Times {
     /// Clamps `clock` to the range that the majority of clocks allows.
     pub(crate) fn nearest(self, clock: UnixMillis) -> UnixMillis {
-        clock.min(self.date).max(self.proven)
+        clock.min(self.date).max(self.confirmed)
     }
 
     /// Returns how far `clock` is ahead of that range, in milliseconds. The result is negative if it is behind.
@@ -109,7 +109,7 @@ struct Reading {
     /// The machine's uptime, in milliseconds.
     boot_millis: u64,
     /// The confirmed time, in milliseconds since 1970.
-    proven: u64,
+    confirmed: u64,
     /// The wall clock, in milliseconds since 1970.
     clock: u64,
 }
@@ -132,12 +132,12 @@ impl Timekeeper {
     /// Returns the current and the confirmed time. With `is_alone`, only this machine's clock is used: either no other
     /// node votes, or the others cannot report their clocks.
     pub(crate) fn times(&self, is_alone: bool) -> Times {
-        let Some(reading) = self.read() else { return Times { proven: UnixMillis(0), date: self.clock.now() } };
-        let own = Times { proven: UnixMillis(reading.proven), date: UnixMillis(reading.clock) };
+        let Some(reading) = self.read() else { return Times { confirmed: UnixMillis(0), date: self.clock.now() } };
+        let own = Times { confirmed: UnixMillis(reading.confirmed), date: UnixMillis(reading.clock) };
         match self.others.lock().as_ref() {
-            _ if Bug::OwnClockProven.is_planted() => Times { proven: own.date, ..own },
+            _ if Bug::OwnClockProven.is_planted() => Times { confirmed: own.date, ..own },
             _ if is_alone => own,
-            None | Some(Others { is_alone: true, .. }) => Times { proven: UnixMillis(0), ..own },
+            None | Some(Others { is_alone: true, .. }) => Times { confirmed: UnixMillis(0), ..own },
             // All voters run on this machine, for example in containers.
             Some(Others { machines: 1, votes: true, .. }) => own,
             Some(others) => {
@@ -153,7 +153,7 @@ impl Timekeeper {
         let witness = others.voting.iter().chain(&others.following).map(|shown| shown.at(boot_millis)).max();
         if let (Some(reading), Some(witness)) = (self.reading.lock().as_mut(), witness) {
             reading.advance(self.clock.as_ref());
-            reading.proven = reading.proven.max(reading.clock.min(witness));
+            reading.confirmed = reading.confirmed.max(reading.clock.min(witness));
         }
         *self.others.lock() = Some(others);
     }
@@ -186,11 +186,11 @@ impl Timekeeper {
 fn of_most(machines: usize, own: u64, mut clocks: Vec<u64>) -> Times {
     clocks.sort_unstable();
     let most = machines / 2 + 1;
-    let (proven, date) = match clocks.len().checked_sub(most) {
+    let (confirmed, date) = match clocks.len().checked_sub(most) {
         Some(position) => (clocks[position], clocks[most - 1]),
         None => (0, clocks.last().copied().unwrap_or(own).max(own)),
     };
-    Times { proven: UnixMillis(proven), date: UnixMillis(date) }
+    Times { confirmed: UnixMillis(confirmed), date: UnixMillis(date) }
 }
 
 impl Reading {
@@ -199,8 +199,8 @@ impl Reading {
         // The uptime is read first. Otherwise confirmed time would lag the clock by the delay between the two reads.
         let boot_millis = millis(clock.boot_time());
         let now = clock.now();
-        let proven = log.map_or(now, |log| log.min(now));
-        Self { boot, boot_millis, proven: proven.0, clock: now.0 }
+        let confirmed = log.map_or(now, |log| log.min(now));
+        Self { boot, boot_millis, confirmed: confirmed.0, clock: now.0 }
     }
 
     /// Carries the reading over to a new start of the process.
@@ -209,7 +209,7 @@ impl Reading {
         let was_started = self.boot.is_some() && boot.is_some();
         let is_same = self.boot == boot && !Bug::RestartIsBoot.is_planted();
         if was_started && !is_same {
-            self.proven = self.proven.max(self.clock.min(clock.now().0));
+            self.confirmed = self.confirmed.max(self.clock.min(clock.now().0));
         }
         if !(was_started && is_same) {
             // The downtime is unknown, so it does not advance the confirmed time.
@@ -225,17 +225,17 @@ impl Reading {
     fn follows(&self, earlier: &Self, span: Duration) -> bool {
         let elapsed = self.boot_millis.saturating_sub(earlier.boot_millis);
         let is_steady = |now: u64, then: u64| now.abs_diff(then.saturating_add(elapsed)) < ERROR_MILLIS;
-        elapsed < millis(span) && is_steady(self.clock, earlier.clock) && is_steady(self.proven, earlier.proven)
+        elapsed < millis(span) && is_steady(self.clock, earlier.clock) && is_steady(self.confirmed, earlier.confirmed)
     }
 
     fn advance(&mut self, clock: &dyn Clock) {
         let boot_millis = millis(clock.boot_time());
         let elapsed = boot_millis.saturating_sub(self.boot_millis);
-        (self.clock, self.proven) = match clock.kernel_time() {
+        (self.clock, self.confirmed) = match clock.kernel_time() {
             Some(UnixMillis(now)) => (now, now),
             None => {
                 let UnixMillis(now) = clock.now();
-                (now, now.min(self.proven.saturating_add(elapsed)))
+                (now, now.min(self.confirmed.saturating_add(elapsed)))
             }
         };
         self.boot_millis = boot_millis;

@@ -10,7 +10,7 @@ use placement::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::{ERROR_MILLIS, Others, PROVEN_FROM, Shown, Times, millis};
+use super::{CONFIRMED_FROM, ERROR_MILLIS, Others, Shown, Times, millis};
 use crate::raft::RaftConsensus;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
 
@@ -91,12 +91,12 @@ impl ClockReader {
         let offset = times.offset(self.env.clock.now());
         self.report(times, offset);
         self.hand_over(offset).await;
-        self.env.clock.sleep(if times.proven.0 == 0 { PERIOD_AT_FIRST } else { PERIOD }).await;
+        self.env.clock.sleep(if times.confirmed.0 == 0 { PERIOD_AT_FIRST } else { PERIOD }).await;
     }
 
     async fn ask(&self) {
         // Release 0.1 does not support the call.
-        if self.consensus.engine().view().level() < PROVEN_FROM {
+        if self.consensus.engine().view().level() < CONFIRMED_FROM {
             return;
         }
         let (voters, members): (BTreeSet<u64>, BTreeSet<u64>) = {
@@ -134,11 +134,11 @@ impl ClockReader {
 
     /// Updates the clock metrics. Warns about a wrong or unconfirmed clock, immediately and then daily.
     fn report(&mut self, times: Times, offset: i64) {
-        let unproven = times.date.0.saturating_sub(times.proven.0);
+        let unconfirmed = times.date.0.saturating_sub(times.confirmed.0);
         metrics::gauge!("stonecrop_clock_offset_seconds").set(seconds(offset));
-        metrics::gauge!("stonecrop_clock_unproven_seconds").set(seconds(unproven.try_into().unwrap_or(i64::MAX)));
+        metrics::gauge!("stonecrop_clock_unproven_seconds").set(seconds(unconfirmed.try_into().unwrap_or(i64::MAX)));
         // A missing quorum is reported elsewhere.
-        let is_confirmed = times.proven.0 == 0 || unproven <= ERROR_MILLIS;
+        let is_confirmed = times.confirmed.0 == 0 || unconfirmed <= ERROR_MILLIS;
         if offset.unsigned_abs() <= ERROR_MILLIS && is_confirmed {
             self.warned_at = None;
             return;
@@ -148,7 +148,7 @@ impl ClockReader {
             self.warned_at = Some(now);
             tracing::warn!(
                 offset_seconds = offset / 1000,
-                unproven_seconds = unproven / 1000,
+                unproven_seconds = unconfirmed / 1000,
                 "this node's clock is wrong or unconfirmed: retention and lifecycle expiry are delayed. See \
                  docs/operate/time.md"
             );

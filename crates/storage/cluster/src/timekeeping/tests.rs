@@ -64,7 +64,7 @@ fn started(kept: Option<Reading>, log: Option<u64>, machine: Machine) -> Reading
 #[test]
 fn a_new_store_takes_its_clocks_word_and_an_old_one_the_earlier_of_clock_and_log() {
     for (log, expected) in [(None, START), (Some(START + 40 * DAY), START), (Some(START - DAY), START - DAY)] {
-        assert_eq!(started(None, log, machine(START, 1, 0)).proven, expected, "{log:?}");
+        assert_eq!(started(None, log, machine(START, 1, 0)).confirmed, expected, "{log:?}");
     }
 }
 
@@ -101,12 +101,12 @@ impl Clock for BusyMachine {
 }
 
 #[test]
-fn what_is_proven_keeps_up_with_the_clock_of_a_busy_machine() {
+fn the_confirmed_time_keeps_up_with_the_clock_of_a_busy_machine() {
     let machine = BusyMachine::default();
     let mut reading = Reading::first(&machine, None);
     for _ in 0..3 {
         reading.advance(&machine);
-        assert_eq!(reading.proven, reading.clock);
+        assert_eq!(reading.confirmed, reading.clock);
     }
 }
 
@@ -114,32 +114,32 @@ fn what_is_proven_keeps_up_with_the_clock_of_a_busy_machine() {
 fn one_boot_with_a_clock_that_is_ahead_proves_nothing_and_a_second_one_does() {
     let kept = started(None, None, machine(START, 1, 0));
     let ahead = started(Some(kept), None, machine(START + 40 * DAY, 2, 0));
-    assert_eq!((ahead.proven, ahead.clock), (START, START + 40 * DAY));
+    assert_eq!((ahead.confirmed, ahead.clock), (START, START + 40 * DAY));
     // Another process of that boot, an hour later.
     let again = started(Some(ahead), None, machine(START + 40 * DAY + HOUR, 2, HOUR));
-    assert_eq!(again.proven, START + HOUR);
+    assert_eq!(again.confirmed, START + HOUR);
     let right = started(Some(again), None, machine(START + 2 * HOUR, 3, 0));
-    assert_eq!(right.proven, START + 2 * HOUR, "the clock before had reached that");
+    assert_eq!(right.confirmed, START + 2 * HOUR, "the clock before had reached that");
     let still_ahead = started(Some(again), None, machine(START + 50 * DAY, 3, 0));
-    assert_eq!(still_ahead.proven, START + 40 * DAY + HOUR, "two boots agree");
+    assert_eq!(still_ahead.confirmed, START + 40 * DAY + HOUR, "two boots agree");
 }
 
 #[test]
-fn the_kernels_word_proves_the_clock_and_a_clock_that_is_behind_lowers_what_is_proven() {
+fn the_kernel_confirms_the_clock_and_a_clock_that_is_behind_lowers_the_confirmed_time() {
     let kept = started(None, None, machine(START, 1, 0));
     let synchronised = Machine { is_synchronised: true, ..machine(START + 40 * DAY, 2, 0) };
-    assert_eq!(started(Some(kept), None, synchronised).proven, START + 40 * DAY);
-    assert_eq!(started(Some(kept), None, machine(0, 2, 0)).proven, 0, "in 1970");
+    assert_eq!(started(Some(kept), None, synchronised).confirmed, START + 40 * DAY);
+    assert_eq!(started(Some(kept), None, machine(0, 2, 0)).confirmed, 0, "in 1970");
 }
 
 #[test]
-fn without_the_number_of_the_boot_only_the_time_that_the_process_runs_is_proven() {
+fn without_the_number_of_the_boot_only_the_time_that_the_process_runs_is_confirmed() {
     let unknown = |clock, boot_millis| Machine { boot: None, ..machine(clock, 0, boot_millis) };
     let kept = started(None, None, unknown(START, 0));
     let mut again = started(Some(kept), None, unknown(START + 40 * DAY, 5 * HOUR));
-    assert_eq!(again.proven, START);
+    assert_eq!(again.confirmed, START);
     again.advance(&unknown(START + 40 * DAY + HOUR, 6 * HOUR));
-    assert_eq!(again.proven, START + HOUR);
+    assert_eq!(again.confirmed, START + HOUR);
 }
 
 #[test]
@@ -168,8 +168,8 @@ fn shown(clocks: &[u64]) -> Vec<Shown> {
     (2..).zip(clocks).map(|(node, &clock)| Shown { node, clock, boot_millis: 0 }).collect()
 }
 
-fn times(proven: u64, date: u64) -> Times {
-    Times { proven: UnixMillis(proven), date: UnixMillis(date) }
+fn times(confirmed: u64, date: u64) -> Times {
+    Times { confirmed: UnixMillis(confirmed), date: UnixMillis(date) }
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn another_nodes_clock_is_a_witness_for_a_machine_that_votes_alone() {
     hear(START + HOUR);
     assert_eq!(timekeeper.times(true), times(START + HOUR, START + 40 * DAY));
     hear(START + 50 * DAY);
-    assert_eq!(timekeeper.times(true).proven, UnixMillis(START + 40 * DAY));
+    assert_eq!(timekeeper.times(true).confirmed, UnixMillis(START + 40 * DAY));
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn a_node_that_does_not_vote_and_reaches_nobody_shows_its_own_clock() {
     let timekeeper = ahead();
     let own = timekeeper.times(true).date;
     timekeeper.hear(Others { is_alone: false, machines: 3, votes: false, voting: Vec::new(), following: Vec::new() });
-    assert_eq!(timekeeper.times(false), Times { proven: UnixMillis(0), date: own });
+    assert_eq!(timekeeper.times(false), Times { confirmed: UnixMillis(0), date: own });
     assert_eq!(timekeeper.times(false).nearest(own), own, "else clients were told that it is 1970");
 }
 
@@ -281,12 +281,12 @@ impl History {
             }
             _ => self.run(HOUR),
         }
-        assert!(self.reading.proven <= self.now, "{} hours too early", (self.reading.proven - self.now) / HOUR);
+        assert!(self.reading.confirmed <= self.now, "{} hours too early", (self.reading.confirmed - self.now) / HOUR);
     }
 }
 
 #[test]
-fn nothing_is_proven_too_early_and_right_clocks_prove_everything() {
+fn nothing_is_confirmed_too_early_and_right_clocks_confirm_everything() {
     for seed in 0..3000 {
         let mut history = History::new(seed);
         (0..100).for_each(|_| history.step());
@@ -294,6 +294,6 @@ fn nothing_is_proven_too_early_and_right_clocks_prove_everything() {
             history.boot(DAY, None);
             history.run(HOUR);
         }
-        assert!(history.now - 2 * DAY < history.reading.proven, "seed {seed}: kept for ever");
+        assert!(history.now - 2 * DAY < history.reading.confirmed, "seed {seed}: kept for ever");
     }
 }

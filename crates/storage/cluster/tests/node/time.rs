@@ -189,7 +189,7 @@ async fn a_leader_whose_clock_is_wrong_dates_nothing_wrongly_and_hands_over() {
     let leader = async |node: &Cluster| node.overview().await.ok().and_then(|overview| overview.leader);
     let wrong = usize::try_from(leader(&nodes[0]).await.unwrap()).unwrap() - 1;
     let other = &nodes[(wrong + 1) % 3];
-    wait_until("the clocks of most", async || nodes.iter().all(|node| node.proven_time().0 != 0)).await;
+    wait_until("the clocks of most", async || nodes.iter().all(|node| node.confirmed_time().0 != 0)).await;
 
     machines.clocks[wrong].set_ahead(Duration::from_millis(40 * DAY));
     let is_right = |time: UnixMillis| time.0.abs_diff(right.now().0) < MINUTE;
@@ -197,7 +197,7 @@ async fn a_leader_whose_clock_is_wrong_dates_nothing_wrongly_and_hands_over() {
     let view = other.consensus().read().await.unwrap().view;
     let created = query::bucket(view.as_ref(), "bucket").unwrap().unwrap().record.created;
     assert!(is_right(created.millis()), "{created:?}");
-    assert!(nodes.iter().all(|node| is_right(node.proven_time()) && is_right(node.clock().now())));
+    assert!(nodes.iter().all(|node| is_right(node.confirmed_time()) && is_right(node.clock().now())));
 
     wait_until("another leader", async || leader(other).await.is_some_and(|leader| leader != wrong as u64 + 1)).await;
     create_bucket(&nodes[wrong], "later").await.unwrap().unwrap();

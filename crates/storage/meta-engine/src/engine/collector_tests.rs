@@ -46,7 +46,7 @@ impl Replica {
 
     fn apply(&mut self, command: Command) -> Reply {
         self.index += 1;
-        let stamp = LogStamp { index: self.index, time: UnixMillis(self.index), proven: None };
+        let stamp = LogStamp { index: self.index, time: UnixMillis(self.index), confirmed: None };
         let reply = self.model.apply(&command, stamp).unwrap().unwrap();
         self.opened.engine.apply_stamped(id(self.index), stamp, &[command]).unwrap();
         reply

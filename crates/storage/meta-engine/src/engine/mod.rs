@@ -239,7 +239,7 @@ impl MetaEngine {
     ///
     /// Fails if the state cannot be read. Nothing is applied in that case, and the node must stop.
     pub fn apply(&self, id: LogId, time: UnixMillis, commands: &[Command]) -> Result<Vec<Outcome>> {
-        self.apply_stamped(id, LogStamp { index: id.index, time, proven: None }, commands)
+        self.apply_stamped(id, LogStamp { index: id.index, time, confirmed: None }, commands)
     }
 
     /// Works like [`MetaEngine::apply`], for entries whose stamp carries the confirmed time.

@@ -701,7 +701,7 @@ fn the_level_rises_within_a_batch_and_is_kept_over_a_restart() {
     let seen = AtomicU64::new(0);
     let decide = |view: &dyn View, command: &Command| {
         seen.store(view.level().into(), Ordering::SeqCst);
-        apply(view, command, LogStamp { index: 1, time: UnixMillis(1), proven: None })
+        apply(view, command, LogStamp { index: 1, time: UnixMillis(1), confirmed: None })
     };
     opened.engine.change(id(1), &[raise(2), raise(1)], decide).unwrap();
     assert_eq!(seen.into_inner(), 2, "the second command is decided at the new level");

@@ -141,7 +141,7 @@ fn whole_chain(live: Vec<Merged>) -> Result<(Vec<Merged>, Sequence)> {
     let acknowledged =
         live.iter().flat_map(|segment| segment.records.values().map(|record| record.header.stamp.acknowledged));
     let begun = live.iter().map(|segment| segment.name.first - 1);
-    let proven = acknowledged.chain(begun).max().unwrap_or(0);
+    let confirmed = acknowledged.chain(begun).max().unwrap_or(0);
     let mut chain: Vec<Merged> = Vec::new();
     let mut next = live.first().map_or(1, |segment| segment.name.first);
     let mut hole = None;
@@ -151,7 +151,7 @@ fn whole_chain(live: Vec<Merged>) -> Result<(Vec<Merged>, Sequence)> {
             next += 1;
         }
         let is_complete = segment.end == Some(next);
-        if !is_complete && next <= proven {
+        if !is_complete && next <= confirmed {
             // Discard the records before a gap. The floor check below fails if they are still needed.
             hole = Some(next);
             chain.clear();

@@ -130,8 +130,8 @@ impl<'a> Draft<'a> {
     }
 
     /// Returns the confirmed time, which has certainly passed. Expiry and the end of locks are decided by it.
-    pub(super) fn proven(&self) -> UnixMillis {
-        self.stamp.proven.unwrap_or(self.now().millis())
+    pub(super) fn confirmed(&self) -> UnixMillis {
+        self.stamp.confirmed.unwrap_or(self.now().millis())
     }
 
     /// Returns the timestamp that clients see and from which periods are measured.
@@ -142,7 +142,7 @@ impl<'a> Draft<'a> {
     pub(super) fn date(&self) -> Hlc {
         let now = self.now();
         let is_right = now.millis().0 <= self.stamp.time.0.saturating_add(DATE_ERROR_MILLIS);
-        if self.stamp.proven.is_none() || is_right { now } else { now.moved_to(self.stamp.time) }
+        if self.stamp.confirmed.is_none() || is_right { now } else { now.moved_to(self.stamp.time) }
     }
 
     /// Returns the timestamp for a record that replaces one with the timestamp `previous`. The result is later than
@@ -150,7 +150,7 @@ impl<'a> Draft<'a> {
     pub(super) fn date_above(&self, previous: Option<Hlc>) -> Hlc {
         let (date, above) = (self.date(), previous.map_or(Hlc::ZERO, Hlc::next_millisecond));
         let is_right = above.millis().0 <= date.millis().0.saturating_add(DATE_ERROR_MILLIS);
-        if self.stamp.proven.is_none() || is_right { date.max(above) } else { date }
+        if self.stamp.confirmed.is_none() || is_right { date.max(above) } else { date }
     }
 
     /// Returns the position of a null version with the timestamp `modified` that becomes noncurrent now. It sorts as
@@ -158,7 +158,7 @@ impl<'a> Draft<'a> {
     pub(super) fn place_below(&self, modified: Hlc) -> Hlc {
         let below = self.now().previous();
         // From feature level 2 on, timestamps may lag behind the log clock and cannot be used for ordering.
-        if self.stamp.proven.is_none() { modified.min(below) } else { below }
+        if self.stamp.confirmed.is_none() { modified.min(below) } else { below }
     }
 
     pub(super) fn read<R: Record>(&self, tree: TreeId, key: &[u8]) -> Result<Option<R>> {

@@ -327,7 +327,7 @@ pub(super) fn enter_old(
 /// Removes an index entry and expires its version or upload, if the rules still require it and no lock prevents it.
 pub(super) fn expire(draft: &mut Draft<'_>, command: &Expire) -> Decision<Reply> {
     let Expire { bucket: id, generation, due_millis, subject } = command;
-    let (due, now) = (UnixMillis(*due_millis), draft.proven());
+    let (due, now) = (UnixMillis(*due_millis), draft.confirmed());
     if now < due {
         return Err(Refusal::NotDue.into());
     }
@@ -352,7 +352,7 @@ pub(super) fn expire(draft: &mut Draft<'_>, command: &Expire) -> Decision<Reply>
 }
 
 fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, name: VersionName) -> Decision<()> {
-    let now = draft.proven();
+    let now = draft.confirmed();
     let Some((tree_key, version)) = query::locate_version(draft.view(), key.bucket, key.name, name)? else {
         return Ok(());
     };
@@ -426,7 +426,7 @@ fn is_over(
     tree_key: &[u8],
     version: &VersionRecord,
 ) -> Decision<bool> {
-    let now = draft.proven();
+    let now = draft.confirmed();
     let expirations = lifecycle.expirations(key.name, version);
     let Some(keep) = expirations.into_iter().filter(|(due, _)| *due <= now).map(|(_, keep)| keep).min() else {
         return Ok(false);

@@ -1,7 +1,7 @@
 //! Object lock: retention periods and legal holds, which protect versions from removal.
 //!
 //! All code that removes a version calls [`check_removal`] first, so no command or sequence of commands can remove a
-//! locked version. Retention is compared with the confirmed time, which has certainly passed ([`Draft::proven`]).
+//! locked version. Retention is compared with the confirmed time, which has certainly passed ([`Draft::confirmed`]).
 
 use super::draft::{Decision, Draft};
 use super::version::Key;
@@ -18,7 +18,7 @@ pub(super) fn check_removal(
     object: &ObjectRecord,
     governance: Governance,
 ) -> std::result::Result<(), Refusal> {
-    let kept = key.has_lock && object.lock.keeps(draft.proven(), governance);
+    let kept = key.has_lock && object.lock.keeps(draft.confirmed(), governance);
     if kept { Err(Refusal::Locked) } else { Ok(()) }
 }
 
@@ -47,7 +47,7 @@ pub(super) fn set_retention(
     next: Option<Retention>,
     governance: Governance,
 ) -> std::result::Result<(), Refusal> {
-    let now = draft.proven();
+    let now = draft.confirmed();
     if lock.retention.is_some_and(|retention| !retention.may_become(next, now, governance)) {
         return Err(Refusal::Locked);
     }

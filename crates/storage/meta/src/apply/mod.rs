@@ -144,20 +144,20 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
 }
 
 /// Checks whether a command would expire or unlock something too early at feature level 1, where the log clock decides.
-/// `time` is the present, and `proven` is the confirmed time. Returns the refusal if the command must wait, and `None`
-/// if it may be proposed.
+/// `time` is the present, and `confirmed` is the confirmed time. Returns the refusal if the command must wait, and
+/// `None` if it may be proposed.
 ///
 /// # Errors
 ///
 /// As [`apply`].
-pub fn early(view: &dyn View, command: &Command, time: UnixMillis, proven: UnixMillis) -> Result<Option<Refusal>> {
-    let at = |proven| apply(view, command, LogStamp { index: 0, time, proven });
+pub fn early(view: &dyn View, command: &Command, time: UnixMillis, confirmed: UnixMillis) -> Result<Option<Refusal>> {
+    let at = |confirmed| apply(view, command, LogStamp { index: 0, time, confirmed });
     let (Ok(_), by_clock) = at(None)? else { return Ok(None) };
-    match at(Some(proven))? {
+    match at(Some(confirmed))? {
         (Err(refusal), _) => Ok(Some(refusal)),
         // The command may expire something under a rule that is not yet due. It also waits if the edits differ only in
         // their timestamps.
-        (Ok(_), by_proven) if matches!(command, Command::Expire(_)) && by_clock != by_proven => {
+        (Ok(_), by_confirmed) if matches!(command, Command::Expire(_)) && by_clock != by_confirmed => {
             Ok(Some(Refusal::NotDue))
         }
         (Ok(_), _) => Ok(None),

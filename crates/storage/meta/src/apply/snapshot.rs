@@ -99,7 +99,7 @@ pub(super) fn drop(draft: &mut Draft<'_>, command: &DropSnapshot) -> Decision<Re
     let bucket: BucketRecord = draft.read(TreeId::Catalog, &keys::bucket(id))?.ok_or(Refusal::NoSuchBucket)?;
     let is_due = match command.reason {
         DropReason::Requested => true,
-        DropReason::Expired => record.is_expired(draft.proven()),
+        DropReason::Expired => record.is_expired(draft.confirmed()),
         DropReason::Unscheduled { configured } => {
             record.kind == SnapshotKind::Scheduled && bucket.configured == configured
         }
@@ -132,7 +132,7 @@ pub(super) fn leave_none(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<bo
 
 /// Deletes a snapshot unless it is locked, and requests a garbage collection scan. All snapshot deletions end here.
 fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decision<()> {
-    if record.is_locked(draft.proven()) {
+    if record.is_locked(draft.confirmed()) {
         return Err(Refusal::SnapshotLocked.into());
     }
     draft.remove(TreeId::Catalog, key);

@@ -175,5 +175,5 @@ pub struct LogStamp {
     pub time: UnixMillis,
     /// The confirmed time, which has certainly passed. Expiry and the end of locks wait for it. Present in entries from
     /// feature level 2 on. In older entries the log clock serves as both the confirmed time and the present.
-    pub proven: Option<UnixMillis>,
+    pub confirmed: Option<UnixMillis>,
 }

@@ -40,7 +40,7 @@ impl Built {
     fn apply(&mut self, command: Command) {
         self.index += 1;
         // Several commands in each millisecond.
-        let stamp = LogStamp { index: self.index, time: UnixMillis(1000 + self.index / 3), proven: None };
+        let stamp = LogStamp { index: self.index, time: UnixMillis(1000 + self.index / 3), confirmed: None };
         self.view.apply(&command, stamp).unwrap().unwrap();
     }
 

@@ -38,14 +38,14 @@ pub enum SnapshotKind {
 }
 
 impl SnapshotRecord {
-    /// Returns whether the snapshot is locked at the confirmed time `proven`.
-    pub fn is_locked(&self, proven: UnixMillis) -> bool {
-        self.locked_until.is_some_and(|until| proven < until)
+    /// Returns whether the snapshot is locked at the confirmed time `confirmed`.
+    pub fn is_locked(&self, confirmed: UnixMillis) -> bool {
+        self.locked_until.is_some_and(|until| confirmed < until)
     }
 
-    /// Returns whether the snapshot has expired at the confirmed time `proven`.
-    pub fn is_expired(&self, proven: UnixMillis) -> bool {
-        self.expires.is_some_and(|expires| expires <= proven)
+    /// Returns whether the snapshot has expired at the confirmed time `confirmed`.
+    pub fn is_expired(&self, confirmed: UnixMillis) -> bool {
+        self.expires.is_some_and(|expires| expires <= confirmed)
     }
 }
 

@@ -82,7 +82,7 @@ impl Expirer {
     async fn expire_due(&self, bucket: BucketId, generation: Hlc) -> Result<()> {
         loop {
             let began = self.store.env().clock.monotonic();
-            let now = self.store.cluster().proven_time();
+            let now = self.store.cluster().confirmed_time();
             let mut due =
                 self.store.metadata().query(move |view| query::due(view, bucket, generation, BATCH_SIZE)).await?;
             due.retain(|entry| entry.due <= now);

@@ -31,7 +31,7 @@ pub(crate) struct SnapshotScheduler {
 /// The plan for one page of buckets.
 struct Round {
     now: UnixMillis,
-    proven: UnixMillis,
+    confirmed: UnixMillis,
     default: Option<Schedule>,
     /// Buckets that the default schedule skips because there are too many snapshots.
     left_out: usize,
@@ -59,10 +59,10 @@ impl SnapshotScheduler {
         let (mut wake, mut rest) = (clock.monotonic() + self.period(), Duration::ZERO);
         let mut next = Some(String::new());
         while let Some(after) = next {
-            let (begun, now, proven) = (clock.monotonic(), cluster.clock().now(), cluster.proven_time());
+            let (begun, now, confirmed) = (clock.monotonic(), cluster.clock().now(), cluster.confirmed_time());
             let default = self.store.config().snapshots.clone();
             let round =
-                Round { now, proven, default, left_out: 0, commands: Vec::new(), pause: PERIOD_MAX, next: None };
+                Round { now, confirmed, default, left_out: 0, commands: Vec::new(), pause: PERIOD_MAX, next: None };
             let round =
                 self.store.metadata().ask(cluster.consensus().newest(), move |view| round.plan(view, &after)).await?;
             rest += clock.monotonic().saturating_sub(begun) * REST_FACTOR;
@@ -101,7 +101,7 @@ impl Round {
     fn plan_bucket(&mut self, view: &dyn View, bucket: &query::Bucket) -> meta::Result<()> {
         let mut snapshots = query::snapshots_by_age(view, bucket.id)?;
         for snapshot in &snapshots {
-            if snapshot.record.is_expired(self.proven) {
+            if snapshot.record.is_expired(self.confirmed) {
                 self.delete(bucket, &snapshot.record, DropReason::Expired);
             }
         }
@@ -138,7 +138,7 @@ impl Round {
     }
 
     fn delete(&mut self, bucket: &query::Bucket, snapshot: &SnapshotRecord, reason: DropReason) {
-        if !snapshot.is_locked(self.proven) {
+        if !snapshot.is_locked(self.confirmed) {
             let command = Command::DropSnapshot(DropSnapshot { snapshot: snapshot.id, reason });
             self.commands.push((bucket.record.name.clone(), command));
         }

@@ -46,8 +46,8 @@ pub(super) async fn run(
     } else {
         terminal::print(&text(&shadow))
     }
-    let is_proven = shadow.state == ShadowState::Complete && shadow.previous.is_some_and(|pass| pass.conflicts == 0);
-    Ok(exit::answer(is_proven || !is_question))
+    let is_verified = shadow.state == ShadowState::Complete && shadow.previous.is_some_and(|pass| pass.conflicts == 0);
+    Ok(exit::answer(is_verified || !is_question))
 }
 
 fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow::Result<Request> {

@@ -293,10 +293,10 @@ impl Backups<'_> {
 
     fn tell_restored(&self, bucket: &str, (number, saved): (u64, &SavedBucket), restored: Restored) -> Result<()> {
         let digest = &saved.digest;
-        let is_proven = !matches!(restored, Restored::Compared);
+        let is_verified = !matches!(restored, Restored::Compared);
         let repaired = if let Restored::Repaired(repaired) = restored { repaired } else { 0 };
         let (status, verb) = match restored {
-            Restored::Proven => ("success", "restored"),
+            Restored::Verified => ("success", "restored"),
             Restored::AlreadyThere => ("unchanged", "found"),
             Restored::Repaired(_) => ("success", "repaired"),
             Restored::Compared => ("success", "compared"),
@@ -327,9 +327,9 @@ impl Backups<'_> {
             }
         };
         let mut event = json!({ "status": status, "bucket": bucket, "digest": digest.digest });
-        (event["proven"], event["repaired"]) = (is_proven.into(), repaired.into());
+        (event["proven"], event["repaired"]) = (is_verified.into(), repaired.into());
         let what = if 0 < repaired { format!("{} of ", count(repaired, "version")) } else { String::new() };
-        let claim = if is_proven {
+        let claim = if is_verified {
             "proven"
         } else {
             "but the cluster runs an older release, which cannot report unreadable versions"

@@ -117,12 +117,12 @@ fn events_lead_a_consumer_to_the_state_wherever_it_is_cut() {
     let mut kinds = BTreeSet::from([EventKind::Post]);
     for seed in 0..4 {
         let (mut writer, view) = (Writer::seeded(4, seed), MemoryView::new());
-        let stamp = LogStamp { index: 0, time: env::UnixMillis(0), proven: None };
+        let stamp = LogStamp { index: 0, time: env::UnixMillis(0), confirmed: None };
         let mut model = Model { view, stamp, known: BTreeMap::new(), cursor: Position::default(), kinds };
         model.view.apply(&Command::RaiseLevel(RaiseLevel { to: 5 }), stamp).unwrap().unwrap();
         for index in 1..2000 {
             let entry = writer.entry(&model.view);
-            model.stamp = LogStamp { index, time: entry.time, proven: entry.proven };
+            model.stamp = LogStamp { index, time: entry.time, confirmed: entry.confirmed };
             entry.commands.iter().for_each(|command| drop(model.view.apply(command, model.stamp).unwrap()));
             model.subscribe_to_new_buckets();
             match writer.below(20) {

@@ -34,21 +34,21 @@ const STEP: usize = 100;
 /// An entry of the log.
 struct Entry {
     time: UnixMillis,
-    proven: Option<UnixMillis>,
+    confirmed: Option<UnixMillis>,
     commands: Vec<Command>,
 }
 
 impl Entry {
     fn encode(&self) -> Vec<u8> {
         let mut payload = postcard::to_stdvec(&(self.time.0, &self.commands)).unwrap();
-        payload.extend(self.proven.iter().flat_map(|proven| postcard::to_stdvec(&proven.0).unwrap()));
+        payload.extend(self.confirmed.iter().flat_map(|confirmed| postcard::to_stdvec(&confirmed.0).unwrap()));
         payload
     }
 
     fn decode(payload: &[u8]) -> Self {
         let ((time, commands), rest) = postcard::take_from_bytes(payload).expect("a command is known for ever");
-        let proven = (!rest.is_empty()).then(|| UnixMillis(postcard::from_bytes(rest).unwrap()));
-        Self { time: UnixMillis(time), proven, commands }
+        let confirmed = (!rest.is_empty()).then(|| UnixMillis(postcard::from_bytes(rest).unwrap()));
+        Self { time: UnixMillis(time), confirmed, commands }
     }
 }
 
@@ -76,7 +76,7 @@ impl Replica {
     fn apply(&mut self, entry: &Entry) {
         self.index += 1;
         let id = LogId { term: 1, node: 1, index: self.index };
-        let stamp = LogStamp { index: self.index, time: entry.time, proven: entry.proven };
+        let stamp = LogStamp { index: self.index, time: entry.time, confirmed: entry.confirmed };
         let outcomes = self.engine.apply_stamped(id, stamp, &entry.commands).unwrap();
         self.note(&entry.commands, &outcomes);
     }

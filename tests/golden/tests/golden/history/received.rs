@@ -83,7 +83,7 @@ struct Expected {
 type Model = BTreeMap<VersionKey, Expected>;
 
 fn apply(view: &mut MemoryView, command: &Command) -> Outcome {
-    let stamp = LogStamp { index: 1, time: UnixMillis(1000), proven: Some(UnixMillis(1000)) };
+    let stamp = LogStamp { index: 1, time: UnixMillis(1000), confirmed: Some(UnixMillis(1000)) };
     let (outcome, edits) = meta::apply(view, command, stamp).unwrap();
     let mut edited = BTreeSet::new();
     for edit in edits {

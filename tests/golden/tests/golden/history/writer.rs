@@ -106,9 +106,9 @@ impl Writer {
             1..10 => self.time - 2000,
             _ => self.time,
         };
-        let proven = (1 < self.level).then_some(UnixMillis(self.time - 5000));
+        let confirmed = (1 < self.level).then_some(UnixMillis(self.time - 5000));
         let commands = if self.count == 1 { self.beginning() } else { self.commands(view) };
-        Entry { time: UnixMillis(time), proven, commands }
+        Entry { time: UnixMillis(time), confirmed, commands }
     }
 
     fn beginning(&mut self) -> Vec<Command> {

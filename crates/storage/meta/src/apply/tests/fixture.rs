@@ -32,7 +32,7 @@ pub(super) struct Fixture {
     pub(super) bucket: BucketId,
     pub(super) time: u64,
     /// The confirmed time in log entries, from feature level 2 on.
-    pub(super) proven: Option<u64>,
+    pub(super) confirmed: Option<u64>,
     index: u64,
     next_write: u128,
     /// Whether the write index still records the location of each reference. Restores and forks do not update it.
@@ -48,14 +48,14 @@ impl Fixture {
     /// Creates the same state at this feature level.
     pub(super) fn at(level: FeatureLevel) -> Self {
         let mut view = MemoryView::new();
-        let stamp = LogStamp { index: 1, time: UnixMillis(0), proven: None };
+        let stamp = LogStamp { index: 1, time: UnixMillis(0), confirmed: None };
         view.apply(&Command::RaiseLevel(RaiseLevel { to: level }), stamp).unwrap().unwrap();
         view.accept_groups(GROUP_COUNT).unwrap().unwrap();
         let mut fixture = Self {
             view,
             bucket: BucketId(0),
             time: 1_000_000,
-            proven: None,
+            confirmed: None,
             index: 1,
             next_write: 1,
             knows_places: true,
@@ -67,8 +67,8 @@ impl Fixture {
     /// Applies a command twice from the same state, compares the results, and checks the invariants.
     pub(super) fn apply(&mut self, command: Command) -> Outcome {
         self.index += 1;
-        let proven = self.proven.map(UnixMillis);
-        let stamp = LogStamp { index: self.index, time: UnixMillis(self.time), proven };
+        let confirmed = self.confirmed.map(UnixMillis);
+        let stamp = LogStamp { index: self.index, time: UnixMillis(self.time), confirmed };
         let (outcome, edits) = apply(&self.view, &command, stamp).unwrap();
         let decoded = postcard::from_bytes(&postcard::to_stdvec(&command).unwrap()).unwrap();
         assert_eq!(command, decoded, "commands survive the log");

@@ -30,15 +30,15 @@ fn dropping(snapshot: BucketId, reason: DropReason) -> Command {
 fn a_clock_that_is_ahead_ends_no_lock_and_expires_nothing() {
     let mut fixture = Fixture::new();
     let begin = fixture.time;
-    fixture.proven = Some(begin);
+    fixture.confirmed = Some(begin);
     let plain = TakeSnapshot::manual(fixture.bucket, "s".to_owned());
     let snapshot = take(&mut fixture, TakeSnapshot { expiry_millis: Some(100), lock_millis: Some(200), ..plain });
     fixture.time += 1_000_000;
     assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Expired)), Refusal::NotDue);
-    fixture.proven = Some(begin + 199);
+    fixture.confirmed = Some(begin + 199);
     assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Expired)), Refusal::SnapshotLocked);
     assert_eq!(fixture.refusal(dropping(snapshot, DropReason::Requested)), Refusal::SnapshotLocked);
-    fixture.proven = Some(begin + 200);
+    fixture.confirmed = Some(begin + 200);
     assert_eq!(fixture.apply(dropping(snapshot, DropReason::Expired)), Ok(Reply::Done));
 }
 
@@ -70,7 +70,7 @@ fn a_bucket_with_as_many_snapshots_as_it_may_have_can_be_restored_but_not_to_tho
     let (bucket, other) = (fixture.bucket, fixture.create_bucket("other"));
     let numbered = |number: u64| TakeSnapshot::manual(bucket, number.to_string());
     let from = take(&mut fixture, numbered(0));
-    let stamp = LogStamp { index: 1, time: UnixMillis(fixture.time), proven: None };
+    let stamp = LogStamp { index: 1, time: UnixMillis(fixture.time), confirmed: None };
     for number in 1..SNAPSHOT_COUNT_MAX {
         fixture.view.apply(&Command::TakeSnapshot(numbered(number)), stamp).unwrap().unwrap();
     }

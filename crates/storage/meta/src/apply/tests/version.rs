@@ -66,7 +66,7 @@ impl Fixture {
     /// Returns the lookups and the number of cursor moves needed to apply a command.
     fn cost(&self, command: &Command) -> (Vec<(TreeId, Vec<u8>)>, usize) {
         let view = CountingView::new(self.view.clone());
-        let stamp = LogStamp { index: 1 << 40, time: UnixMillis(self.time), proven: None };
+        let stamp = LogStamp { index: 1 << 40, time: UnixMillis(self.time), confirmed: None };
         apply(&view, command, stamp).unwrap().0.unwrap();
         (view.lookups(), view.steps())
     }
@@ -108,7 +108,7 @@ fn a_log_whose_clock_is_ahead_orders_versions_and_dates_none() {
     let now = fixture.time;
     fixture.time += 40 * 24 * 3600 * 1000;
     fixture.put_version("ahead");
-    (fixture.time, fixture.proven) = (now, Some(now));
+    (fixture.time, fixture.confirmed) = (now, Some(now));
     fixture.put_version("null");
     assert_eq!(fixture.object("key").unwrap().modified.millis(), UnixMillis(now));
     fixture.set_versioning(Versioning::Enabled);

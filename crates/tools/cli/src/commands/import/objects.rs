@@ -81,13 +81,13 @@ impl Import {
             here.advance().await?;
         }
         // A mistyped address or an unmounted disk looks like an empty bucket.
-        let is_unproven = there.next.is_none() && self.options.is_exact && !self.options.allows_empty_source;
+        let is_unverified = there.next.is_none() && self.options.is_exact && !self.options.allows_empty_source;
         let mut spared = 0;
         while let Some(key) = there.next.iter().chain(&here.next).map(|history| &history.key).min().cloned() {
             let (theirs, ours) = (there.take(&key).await?, here.take(&key).await?);
             let plan = Plan::new(&theirs, &ours);
             let has_work = match pass {
-                Pass::Copy if is_unproven => {
+                Pass::Copy if is_unverified => {
                     spared += ours.len() as u64;
                     false
                 }
