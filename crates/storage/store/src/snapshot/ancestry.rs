@@ -93,7 +93,7 @@ impl Reader<'_> {
         shared.sort();
         let mut snapshots = Vec::new();
         while let Some((version, bucket)) = shared.pop() {
-            let Some((snapshot, contained)) = self.version(bucket, version)? else { return self.stand_in(key) };
+            let Some((snapshot, contained)) = self.version(bucket, version)? else { return self.fallback_base(key) };
             shared.retain(|(version, bucket)| at(contained, *bucket, key) < *version);
             snapshots.push(*snapshot);
         }
@@ -101,7 +101,7 @@ impl Reader<'_> {
     }
 
     /// Returns the fork's first snapshot in place of a lost base of `key`, if the target contains that snapshot.
-    fn stand_in(&mut self, key: &str) -> meta::Result<Option<Ancestors>> {
+    fn fallback_base(&mut self, key: &str) -> meta::Result<Option<Ancestors>> {
         let Some(older) = forked(self.view, self.fork)? else { return Ok(None) };
         let Some((_, inherited)) = self.version(self.fork, older)? else { return Ok(None) };
         let inherited: Vec<_> = inherited.iter().map(|(bucket, versions)| (*bucket, versions.at(key))).collect();
