@@ -177,13 +177,13 @@ fn sentence(problem: &Problem) -> String {
     match problem {
         Problem::Stripe { write_id, stripe, missing, corrupt, unreachable, readable, lost, key } => {
             let name = key.as_deref().map_or("(an unfinished or retired write)".to_owned(), plain);
-            let fate = match (readable, lost) {
+            let outcome = match (readable, lost) {
                 (true, _) => "readable".to_owned(),
                 (false, false) => Tone::Bad.paint("unavailable"),
                 (false, true) => Tone::Bad.paint("LOST"),
             };
             format!(
-                "{name}: stripe {stripe} of write {write_id} is {fate}: shards missing {missing:?}, corrupt \
+                "{name}: stripe {stripe} of write {write_id} is {outcome}: shards missing {missing:?}, corrupt \
                  {corrupt:?}, unreachable {unreachable:?}"
             )
         }

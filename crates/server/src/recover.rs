@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use cli::terminal;
-use cluster::{Standing, StoppedNode};
+use cluster::{LogState, StoppedNode};
 use serde_json::{Value, json};
 
 use crate::arguments::RecoverArguments;
@@ -15,31 +15,31 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     crate::logging::start(None, "error")?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
-    let standing = runtime.block_on(async {
+    let log_state = runtime.block_on(async {
         let node = StoppedNode::open(&env::Env::real(), arguments.disks.clone()).await?;
         let recovered = recover(&node, arguments.take_over).await;
         node.close().await;
         recovered
     })?;
     if arguments.json {
-        terminal::print_json(&json_of(&standing, arguments.take_over))?;
+        terminal::print_json(&json_of(&log_state, arguments.take_over))?;
     } else {
-        terminal::print(&text_of(&standing, arguments.take_over)?);
+        terminal::print(&text_of(&log_state, arguments.take_over)?);
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Performs the takeover if requested, and returns the node's log state from before it.
-async fn recover(node: &StoppedNode, take_over: bool) -> cluster::Result<Standing> {
-    let standing = node.standing()?;
+async fn recover(node: &StoppedNode, take_over: bool) -> cluster::Result<LogState> {
+    let log_state = node.log_state()?;
     if take_over {
         node.take_over().await?;
     }
-    Ok(standing)
+    Ok(log_state)
 }
 
-fn json_of(standing: &Standing, took_over: bool) -> Value {
-    let Standing { node, cluster_id, newest: (term, index), decided, voters, members } = standing;
+fn json_of(log_state: &LogState, took_over: bool) -> Value {
+    let LogState { node, cluster_id, newest: (term, index), decided, voters, members } = log_state;
     let member =
         |(id, address): (&u64, &String)| json!({ "node": id, "address": address, "votes": voters.contains(id) });
     json!({
@@ -52,8 +52,8 @@ fn json_of(standing: &Standing, took_over: bool) -> Value {
     })
 }
 
-fn text_of(standing: &Standing, took_over: bool) -> Result<String, std::fmt::Error> {
-    let Standing { node, cluster_id, newest: (term, index), decided, voters, members } = standing;
+fn text_of(log_state: &LogState, took_over: bool) -> Result<String, std::fmt::Error> {
+    let LogState { node, cluster_id, newest: (term, index), decided, voters, members } = log_state;
     let mut text = String::new();
     writeln!(text, "node {} of cluster {cluster_id:032x}", node.0)?;
     writeln!(text, "last Raft log entry: term {term}, index {index}; last known committed index: {decided}")?;

@@ -41,7 +41,7 @@ use crate::request::{Origin, Request};
 use crate::response::{self, ErrorContext, Response};
 use crate::settings::{Settings, SettingsCache};
 use crate::signed::Signer;
-use crate::storage_full::Insight;
+use crate::storage_full::SnapshotVisibility;
 use crate::target::{Target, is_accelerated, name_of_host};
 use crate::trace::RequestTrace;
 
@@ -275,9 +275,9 @@ impl Frontend {
         if let Some(access) = request.access.as_mut().filter(|access| access.bucket.has_consumers) {
             access.bucket.cause = log.map(|log| Arc::new(log.cause(operation)));
         }
-        let insight = Insight::of(&request);
+        let visibility = SnapshotVisibility::of(&request);
         let mut answer = match operation.run(self, request).await {
-            Err(error) if error.code() == ErrorCode::StorageFull => return Err(insight.storage_full(self).await),
+            Err(error) if error.code() == ErrorCode::StorageFull => return Err(visibility.storage_full(self).await),
             answer => answer.map_err(|error| hide_missing(error, may_list))?,
         };
         if charged {

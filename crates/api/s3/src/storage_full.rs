@@ -10,7 +10,7 @@ use crate::request::Request;
 const NAMED_MAX: usize = 5;
 
 /// The snapshots that may be disclosed to the caller.
-pub(crate) enum Insight {
+pub(crate) enum SnapshotVisibility {
     /// The snapshots of the account with this canonical ID.
     Account(String),
     /// The snapshots of one bucket.
@@ -18,7 +18,7 @@ pub(crate) enum Insight {
     Nothing,
 }
 
-impl Insight {
+impl SnapshotVisibility {
     /// Determines the visible snapshots for an authorized request.
     pub(crate) fn of(request: &Request) -> Self {
         let account = request.caller.account.canonical_id();

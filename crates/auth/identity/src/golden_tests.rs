@@ -9,7 +9,7 @@ use iam::SecretKey;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::given::{Begun, Given};
+use crate::provision_state::{Begun, ProvisionState};
 use crate::record::*;
 use crate::root_secret::session_binding;
 use crate::seal::Seals;
@@ -39,9 +39,9 @@ fn golden_identities() {
     let boundary = Some(text("arn:boundary"));
 
     let begun = Begun { by: text("start"), stamp: text("1.2") };
-    let given = Given { values: vec![Given::digest("value")], begun: Some(begun) };
-    samples.add(3, "given", given.encode());
-    samples.add(3, "given-settled", Given { begun: None, ..given }.encode());
+    let state = ProvisionState { values: vec![ProvisionState::digest("value")], begun: Some(begun) };
+    samples.add(3, "given", state.encode());
+    samples.add(3, "given-settled", ProvisionState { begun: None, ..state }.encode());
     add(&mut samples, "key-owner", &KeyOwner { account: text("123456789012"), user: Some(text("name")) });
     add(&mut samples, "key-owner-root", &KeyOwner { account: text("123456789012"), user: None });
     let account = AccountRecord {

@@ -7,9 +7,9 @@ use iam::{AccessKey, Account, Policy, PolicyLimit, SecretKey};
 
 use crate::directory::Directory;
 use crate::error::{Error, Result};
-use crate::given::Given;
 use crate::grants::{self, HolderKind};
 use crate::name::{self, fold};
+use crate::provision_state::ProvisionState;
 use crate::record::{GroupRecord, KeyOwner, KeyRecord, PolicyRecord, UserRecord, VersionRecord};
 use crate::seal::Seals;
 use crate::transaction::Transaction;
@@ -108,7 +108,7 @@ impl NewIdentity {
     /// Returns the digest of the desired value.
     fn value(&self) -> String {
         match self {
-            Self::Policy { document, .. } => Given::digest(document),
+            Self::Policy { document, .. } => ProvisionState::digest(document),
             _ => THERE.to_owned(),
         }
     }
@@ -189,11 +189,11 @@ impl Directory {
 fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option<String>> {
     let (wanted, account) = (&prepared.wanted, Account::root());
     let (account, title, value) = (account.account_id(), wanted.title(), wanted.value());
-    let name = Given::document_name(&wanted.entry());
-    let mut given: Given = transaction.read(&name)?.unwrap_or_default();
-    if given.values.contains(&value) {
+    let name = ProvisionState::document_name(&wanted.entry());
+    let mut state: ProvisionState = transaction.read(&name)?.unwrap_or_default();
+    if state.values.contains(&value) {
         if let Found::Value(found) = find(transaction, account, wanted)?
-            && let Some(reason) = given.why_not_reverted(&value, Some(&found))
+            && let Some(reason) = state.why_not_reverted(&value, Some(&found))
         {
             return Ok(Some(format!("{title} was not set: {reason}")));
         }
@@ -204,7 +204,7 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
         Found::Value(found) if found == value => None,
         found => {
             let found = if let Found::Value(found) = found { Some(found) } else { None };
-            if found.as_ref() == given.values.last() {
+            if found.as_ref() == state.values.last() {
                 match make(transaction, account, prepared) {
                     Err(error @ (Error::Damaged { .. } | Error::Meta(_))) => return Err(error),
                     // The value is not recorded, so the next start retries it.
@@ -216,8 +216,8 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
             }
         }
     };
-    given.values.push(value);
-    transaction.write(name, &given);
+    state.values.push(value);
+    transaction.write(name, &state);
     Ok(left)
 }
 
@@ -240,7 +240,7 @@ fn find(transaction: &Transaction<'_>, account: &str, wanted: &NewIdentity) -> R
         NewIdentity::Policy { name, .. } => {
             let record: Option<PolicyRecord> = transaction.find(account, &fold(name))?;
             let document = record.and_then(|mut record| record.versions.remove(&record.default));
-            document.map_or(Found::Nothing, |version| Found::Value(Given::digest(&version.document)))
+            document.map_or(Found::Nothing, |version| Found::Value(ProvisionState::digest(&version.document)))
         }
         NewIdentity::Group(name) => there(transaction.find::<GroupRecord>(account, &fold(name))?.is_some()),
         NewIdentity::User(name) => there(transaction.find::<UserRecord>(account, &fold(name))?.is_some()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bucket_config::{BucketPolicy, Document};
 use env::Env;
 use iam::{Account, PublicAccessBlock};
-use identity::{Begun, Directory, Given};
+use identity::{Begun, Directory, ProvisionState};
 use meta::command::{DocumentState, SetDocument, SetDocuments};
 use meta::record::{Record, StateRecord};
 use meta::{Command, Consensus, level, query};
@@ -75,12 +75,12 @@ impl Entry<'_> {
     }
 
     fn value(&self) -> String {
-        self.setting.map_or_else(|| THERE.to_owned(), |setting| Given::digest(&setting.value()))
+        self.setting.map_or_else(|| THERE.to_owned(), |setting| ProvisionState::digest(&setting.value()))
     }
 
     fn note_name(&self) -> String {
         let setting = self.setting.map_or("", Setting::name);
-        Given::document_name(&format!("bucket {} {setting}", self.bucket))
+        ProvisionState::document_name(&format!("bucket {} {setting}", self.bucket))
     }
 }
 
@@ -138,7 +138,7 @@ impl Buckets<'_> {
         };
         let stamp = stamp(&bucket);
         let is_untouched = begun.is_some_and(|begun| begun.stamp == stamp);
-        Ok(Found { has_owner: true, value: value.as_deref().map(Given::digest), stamp, is_untouched })
+        Ok(Found { has_owner: true, value: value.as_deref().map(ProvisionState::digest), stamp, is_untouched })
     }
 
     /// Applies a setting that the caller has found to be safe to set on `bucket`.
@@ -168,8 +168,8 @@ impl Buckets<'_> {
         let policy = document.filter(|it| opens(it)).and_then(|document| Setting::policy(&document, name).ok());
         let Some(policy) = policy else { return Ok(None) };
         let entry = Entry { bucket: name, setting: Some(&policy) };
-        let (version, given) = self.recall(&entry).await?;
-        Ok((given.values.last() == Some(&entry.value())).then_some((bucket, policy, version)))
+        let (version, state) = self.recall(&entry).await?;
+        Ok((state.values.last() == Some(&entry.value())).then_some((bucket, policy, version)))
     }
 
     /// Removes the policy that [`Self::planned_opening`] finds. Any other policy stays.
@@ -179,7 +179,7 @@ impl Buckets<'_> {
         let removed = self.store.buckets().change_configuration(&bucket, kind::<BucketPolicy>(), None).await;
         if attempt(removed)? == Attempt::Done {
             // Resetting the record allows a later plan to make the bucket public again.
-            self.note(&entry, version, &Given::default()).await?;
+            self.note(&entry, version, &ProvisionState::default()).await?;
         }
         Ok(())
     }
@@ -213,17 +213,17 @@ fn attempt(outcome: store::Result<()>) -> Result<Attempt> {
 impl<'a> Place for Buckets<'a> {
     type Entry = Entry<'a>;
 
-    async fn recall(&self, entry: &Entry<'a>) -> Result<(u64, Given)> {
+    async fn recall(&self, entry: &Entry<'a>) -> Result<(u64, ProvisionState)> {
         let (name, reading) = (entry.note_name(), self.consensus.read().await?);
         let found = {
             let name = name.clone();
             self.env.blocking(move || query::document(reading.view.as_ref(), &name)).await?
         };
-        let note = found.as_ref().map(|found| Given::decode(&name, &found.value)).transpose()?;
+        let note = found.as_ref().map(|found| ProvisionState::decode(&name, &found.value)).transpose()?;
         Ok((found.map_or(0, |found| found.version), note.unwrap_or_default()))
     }
 
-    async fn note(&self, entry: &Entry<'a>, version: u64, note: &Given) -> Result<bool> {
+    async fn note(&self, entry: &Entry<'a>, version: u64, note: &ProvisionState) -> Result<bool> {
         let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
         let document = SetDocument { name: entry.note_name(), expected, value: Some(note.encode()) };
         // The compare-and-swap fails if another node has updated the record first.

@@ -6,7 +6,7 @@
 //! protocol in `once`.
 //!
 //! A plan consists of entries, such as a bucket, a bucket setting, a user or a key. Each entry has a value. The store
-//! keeps a provisioning record ("note") of the values that were applied to each entry ([`identity::Given`]).
+//! keeps a provisioning record ("note") of the values that were applied to each entry ([`identity::ProvisionState`]).
 //! 1. A value is applied to an entry at most once, even if it was changed or deleted later.
 //! 2. A new value is applied only if the entry still has the previously applied value or, the first time, does not
 //!    exist. Otherwise the entry was changed manually, and that change is kept.

@@ -69,7 +69,7 @@ impl Sites {
         let connection = self.connect(site).await?;
         let (peer, is_plain) = (connection.peer(target), connection.site.options.plain);
         let Surplus { count, compared, has_more } = self.surplus(bucket, &peer, is_plain).await?;
-        let (unit, fate) = if is_plain {
+        let (unit, outcome) = if is_plain {
             ("objects", "Objects that replication has written will be deleted, and no snapshot keeps them")
         } else {
             (
@@ -78,7 +78,7 @@ impl Sites {
             )
         };
         let scope = if has_more { format!(" among the first {compared}") } else { String::new() };
-        let line = format!("{unit} in {site}/{target} that are not in {}: {count}{scope}. {fate}", bucket.name);
+        let line = format!("{unit} in {site}/{target} that are not in {}: {count}{scope}. {outcome}", bucket.name);
         Ok((0 < count || has_more).then_some(line))
     }
 

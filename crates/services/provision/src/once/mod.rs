@@ -5,7 +5,7 @@
 
 use std::future::Future;
 
-use identity::{Begun, Given};
+use identity::{Begun, ProvisionState};
 
 use crate::error::{Error, Result};
 
@@ -40,10 +40,15 @@ pub(crate) trait Place: Sync {
     type Entry: Sync;
 
     /// Returns the version and the content of an entry's record. The version is 0 if there is no record.
-    fn recall(&self, entry: &Self::Entry) -> impl Future<Output = Result<(u64, Given)>> + Send;
+    fn recall(&self, entry: &Self::Entry) -> impl Future<Output = Result<(u64, ProvisionState)>> + Send;
 
     /// Replaces the record if it still has this version (compare-and-swap). Returns whether it was replaced.
-    fn note(&self, entry: &Self::Entry, version: u64, note: &Given) -> impl Future<Output = Result<bool>> + Send;
+    fn note(
+        &self,
+        entry: &Self::Entry,
+        version: u64,
+        note: &ProvisionState,
+    ) -> impl Future<Output = Result<bool>> + Send;
 
     /// Returns the current state of an entry. `begun` is the start marker in its record.
     fn find(&self, entry: &Self::Entry, begun: Option<&Begun>) -> impl Future<Output = Result<Found>> + Send;
@@ -64,7 +69,7 @@ enum Step {
     Wait,
     Set,
     /// Write this record, then continue. The text, if any, is the reason for skipping the value.
-    Note(Given, Option<&'static str>),
+    Note(ProvisionState, Option<&'static str>),
 }
 
 const GONE: &str = "its bucket no longer exists";
@@ -73,19 +78,19 @@ const DOUBTFUL: &str = "an earlier start was interrupted while applying it, and 
 
 /// Chooses the next action of the server start `me` for an entry whose desired value is `value`. `has_waited` is true
 /// if it has already waited for the start that began the entry.
-fn step(me: &str, value: &str, given: &Given, found: &Found, has_waited: bool) -> Step {
-    let last = given.values.last();
-    let goes_on = given.begun.is_some() && last.is_some_and(|last| last == value);
-    if !goes_on && given.values.iter().any(|given| given == value) {
+fn step(me: &str, value: &str, state: &ProvisionState, found: &Found, has_waited: bool) -> Step {
+    let last = state.values.last();
+    let goes_on = state.begun.is_some() && last.is_some_and(|last| last == value);
+    if !goes_on && state.values.iter().any(|known| known == value) {
         return Step::End;
     }
     let mut before = last;
-    if let Some(begun) = &given.begun {
+    if let Some(begun) = &state.begun {
         let is_mine = begun.by == me;
         if !is_mine && !has_waited {
             return Step::Wait;
         }
-        let settled = Given { begun: None, ..given.clone() };
+        let settled = ProvisionState { begun: None, ..state.clone() };
         if found.value.as_ref() == last || !found.has_owner {
             return Step::Note(settled, None);
         }
@@ -96,9 +101,9 @@ fn step(me: &str, value: &str, given: &Given, found: &Found, has_waited: bool) -
         if is_mine && found.is_untouched && goes_on {
             return Step::Set;
         }
-        before = given.values.iter().rev().nth(1);
+        before = state.values.iter().rev().nth(1);
     }
-    let mut next = given.clone();
+    let mut next = state.clone();
     if !goes_on {
         next.values.push(value.to_owned());
     }
@@ -118,11 +123,11 @@ fn step(me: &str, value: &str, given: &Given, found: &Found, has_waited: bool) -
 pub(crate) async fn give<P: Place>(place: &P, me: &str, entry: &P::Entry, value: &str) -> Result<Option<String>> {
     let (mut reason, mut waited_at) = (None, None);
     for _ in 0..STEPS_MAX {
-        let (version, given) = place.recall(entry).await?;
-        let found = place.find(entry, given.begun.as_ref()).await?;
-        let (attempt, next) = match step(me, value, &given, &found, waited_at == Some(version)) {
+        let (version, state) = place.recall(entry).await?;
+        let found = place.find(entry, state.begun.as_ref()).await?;
+        let (attempt, next) = match step(me, value, &state, &found, waited_at == Some(version)) {
             Step::End => {
-                return Ok(reason.or_else(|| given.why_not_reverted(value, found.value.as_deref()).map(str::to_owned)));
+                return Ok(reason.or_else(|| state.why_not_reverted(value, found.value.as_deref()).map(str::to_owned)));
             }
             Step::Wait => {
                 place.be_patient().await;
@@ -135,7 +140,7 @@ pub(crate) async fn give<P: Place>(place: &P, me: &str, entry: &P::Entry, value:
                 }
                 continue;
             }
-            Step::Set => (place.set(entry, &found).await?, Given { begun: None, ..given }),
+            Step::Set => (place.set(entry, &found).await?, ProvisionState { begun: None, ..state }),
         };
         match attempt {
             Attempt::Overtaken => {}

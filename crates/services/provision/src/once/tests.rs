@@ -17,7 +17,7 @@ type Wanted = (Name, u32);
 #[derive(Default)]
 struct World {
     values: BTreeMap<Name, u32>,
-    notes: BTreeMap<Name, (u64, Given)>,
+    notes: BTreeMap<Name, (u64, ProvisionState)>,
     /// A counter for each bucket that increases with each change. It is not reset when the bucket is recreated.
     configured: BTreeMap<u8, u64>,
     buckets_removed: u64,
@@ -82,12 +82,12 @@ async fn pause() {
 impl Place for Node<'_> {
     type Entry = Wanted;
 
-    async fn recall(&self, (name, _): &Wanted) -> Result<(u64, Given)> {
+    async fn recall(&self, (name, _): &Wanted) -> Result<(u64, ProvisionState)> {
         pause().await;
         Ok(self.world.lock().unwrap().notes.get(name).cloned().unwrap_or_default())
     }
 
-    async fn note(&self, (name, _): &Wanted, version: u64, note: &Given) -> Result<bool> {
+    async fn note(&self, (name, _): &Wanted, version: u64, note: &ProvisionState) -> Result<bool> {
         pause().await;
         let mut world = self.world.lock().unwrap();
         let is_same = world.notes.get(name).map_or(0, |(version, _)| *version) == version;

@@ -62,7 +62,7 @@ struct Question {
 
 #[derive(Serialize, Deserialize)]
 struct SignedState {
-    standing: Standing,
+    state: Standing,
     proof: [u8; 32],
 }
 
@@ -70,14 +70,14 @@ struct SignedState {
 pub(crate) struct Introduction {
     secret: ClusterSecret,
     fingerprint: [u8; 32],
-    standing: Mutex<Standing>,
+    state: Mutex<Standing>,
 }
 
 impl Introduction {
     /// Creates the handler for a cluster member with `credentials`.
     pub(crate) fn of_member(secret: ClusterSecret, credentials: &NodeCredentials) -> Self {
-        let standing = Standing::Member { cluster_id: credentials.cluster_id };
-        Self { secret, fingerprint: fingerprint(&credentials.authority), standing: Mutex::new(standing) }
+        let state = Standing::Member { cluster_id: credentials.cluster_id };
+        Self { secret, fingerprint: fingerprint(&credentials.authority), state: Mutex::new(state) }
     }
 
     fn answer(&self, call: &Call) -> Option<Answer> {
@@ -85,8 +85,8 @@ impl Introduction {
         if !self.secret.has_asked(&nonce, &proof) {
             return None;
         }
-        let standing = *self.standing.lock();
-        Some(Answer::new(&SignedState { standing, proof: prove(&self.secret, &nonce, &self.fingerprint, &standing) }))
+        let state = *self.state.lock();
+        Some(Answer::new(&SignedState { state, proof: prove(&self.secret, &nonce, &self.fingerprint, &state) }))
     }
 }
 
@@ -96,15 +96,15 @@ impl Handler for Introduction {
     }
 }
 
-fn prove(secret: &ClusterSecret, nonce: &[u8; 32], fingerprint: &[u8; 32], standing: &Standing) -> [u8; 32] {
-    let standing = postcard::to_stdvec(standing).expect("plain values always encode");
-    secret.prove(nonce, fingerprint, &standing)
+fn prove(secret: &ClusterSecret, nonce: &[u8; 32], fingerprint: &[u8; 32], state: &Standing) -> [u8; 32] {
+    let state = postcard::to_stdvec(state).expect("plain values always encode");
+    secret.prove(nonce, fingerprint, &state)
 }
 
 /// A verified discovery response from one address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Met {
-    standing: Standing,
+    state: Standing,
     /// The fingerprint of the certificate authority that signed the responder's certificate.
     fingerprint: [u8; 32],
 }
@@ -120,7 +120,7 @@ enum Step {
 /// Returns the ID of the blank machine at the first name, if that name resolves to exactly one address.
 fn first_of(met: &[Vec<Option<Met>>]) -> Option<u128> {
     match met.first()?.as_slice() {
-        [Some(Met { standing: Standing::Blank { machine, .. }, .. })] => Some(*machine),
+        [Some(Met { state: Standing::Blank { machine, .. }, .. })] => Some(*machine),
         _ => None,
     }
 }
@@ -129,11 +129,11 @@ fn first_of(met: &[Vec<Option<Met>>]) -> Option<u128> {
 /// addresses. `before` holds the responses of the previous round.
 fn decide(own: u128, before: &[Vec<Option<Met>>], met: &[Vec<Option<Met>>]) -> Step {
     let mut everybody = met.iter().flatten().copied();
-    let member = everybody.clone().flatten().find_map(|met| match met.standing {
+    let member = everybody.clone().flatten().find_map(|met| match met.state {
         Standing::Member { cluster_id } => Some(Step::Join { cluster_id, fingerprint: met.fingerprint }),
         Standing::Blank { .. } => None,
     });
-    let follows = |met: Option<Met>| match met.map(|met| met.standing) {
+    let follows = |met: Option<Met>| match met.map(|met| met.state) {
         Some(Standing::Blank { machine, first }) => machine == own || first == Some(own),
         _ => false,
     };
@@ -182,7 +182,7 @@ async fn discover(env: &Env, levels: &Arc<FeatureLevels>, address: &str, discove
     let introduction = Arc::new(Introduction {
         secret: discovery.secret.clone(),
         fingerprint: fingerprint(&credentials.authority),
-        standing: Mutex::new(Standing::Blank { machine: own, first: None }),
+        state: Mutex::new(Standing::Blank { machine: own, first: None }),
     });
     let server = Server::new(env.clone(), levels.clone(), Arc::new(Tls::new(env, &credentials)?));
     server.answer(&[Method::Introduce], introduction.clone());
@@ -209,13 +209,13 @@ async fn agree(
         let names = resolve(env, &discovery.listed).await;
         let ask = |address: &String| ask(env, levels, &discovery.secret, address.clone());
         let met = join_all(names.iter().map(|addresses| join_all(addresses.iter().map(ask)))).await;
-        *introduction.standing.lock() = Standing::Blank { machine: own, first: first_of(&met) };
+        *introduction.state.lock() = Standing::Blank { machine: own, first: first_of(&met) };
         match decide(own, &before, &met) {
             Step::Begin => return Entry::Init,
             Step::Join { cluster_id, fingerprint } => {
                 let token = JoinToken { cluster_id, fingerprint, secret: discovery.secret.admission(cluster_id) };
                 let members = names.iter().flatten().zip(met.iter().flatten());
-                let is_member = |met: &Option<Met>| matches!(met, Some(Met { standing: Standing::Member { .. }, .. }));
+                let is_member = |met: &Option<Met>| matches!(met, Some(Met { state: Standing::Member { .. }, .. }));
                 let seeds = members.filter(|(_, met)| is_member(met)).map(|(address, _)| address.clone()).collect();
                 return Entry::Join { seeds, token: token.to_string() };
             }
@@ -253,11 +253,11 @@ async fn ask(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address:
         }
     };
     let signed_state: SignedState = answer.parse(NodeId(0)).ok()?;
-    let is_authentic = prove(secret, &nonce, &fingerprint, &signed_state.standing) == signed_state.proof;
+    let is_authentic = prove(secret, &nonce, &fingerprint, &signed_state.state) == signed_state.proof;
     if !is_authentic {
         tracing::warn!(address, "machine at this address has a different cluster secret");
     }
-    is_authentic.then_some(Met { standing: signed_state.standing, fingerprint })
+    is_authentic.then_some(Met { state: signed_state.state, fingerprint })
 }
 
 /// Creates temporary TLS credentials for discovery. They identify no node of any cluster.
@@ -274,8 +274,8 @@ mod tests {
 
     use super::*;
 
-    fn met(standing: Standing) -> Option<Met> {
-        Some(Met { standing, fingerprint: [0; 32] })
+    fn met(state: Standing) -> Option<Met> {
+        Some(Met { state, fingerprint: [0; 32] })
     }
 
     fn blank(machine: u128, first: u128) -> Option<Met> {
@@ -419,15 +419,15 @@ mod tests {
     fn golden_introductions() {
         let mut samples = golden::Samples::new("calls-introduce");
         samples.add_postcard(3, "question", &Question { nonce: [7; 32], proof: [6; 32] });
-        let standings = golden::variants!(Standing {
+        let states = golden::variants!(Standing {
             Blank: [
                 Standing::Blank { machine: 1 << 100, first: Some(300) },
                 Standing::Blank { machine: 5, first: None }
             ],
             Member: [Standing::Member { cluster_id: 1 << 100 }],
         });
-        for (name, standing) in standings {
-            samples.add_postcard(3, &name, &SignedState { standing, proof: [8; 32] });
+        for (name, state) in states {
+            samples.add_postcard(3, &name, &SignedState { state, proof: [8; 32] });
         }
         samples.check();
     }

@@ -30,7 +30,7 @@ const TERMS: u64 = 1 << 32;
 
 /// The state of a stopped node's Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct LogState {
     /// The node.
     pub node: NodeId,
     /// The cluster ID.
@@ -94,10 +94,10 @@ impl StoppedNode {
     /// # Errors
     ///
     /// [`Error::Meta`], [`Error::Consensus`] when its log cannot be read.
-    pub fn standing(&self) -> Result<Standing> {
+    pub fn log_state(&self) -> Result<LogState> {
         let membership = effective_membership(&self.opened)?;
         let newest = self.opened.log.state().last;
-        Ok(Standing {
+        Ok(LogState {
             node: self.node,
             cluster_id: self.cluster_id,
             newest: newest.map_or((0, 0), |id| (id.term, id.index)),
@@ -112,13 +112,13 @@ impl StoppedNode {
     /// # Errors
     ///
     /// [`Error::NotNeeded`] when it is already the only voter, [`Error::NoMember`] when it is no longer a member;
-    /// otherwise as [`StoppedNode::standing`], and the membership is then unchanged.
+    /// otherwise as [`StoppedNode::log_state`], and the membership is then unchanged.
     pub fn take_over(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(self.vote_alone())
     }
 
     async fn vote_alone(&self) -> Result<()> {
-        let Standing { node, voters, members, newest: (newest_term, _), .. } = self.standing()?;
+        let LogState { node, voters, members, newest: (newest_term, _), .. } = self.log_state()?;
         if voters == BTreeSet::from([node.0]) {
             return Err(Error::NotNeeded { node });
         }

@@ -9,9 +9,9 @@ use meta::{Command, Outcome};
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
-use super::fate::{Fate, settled};
 use super::forward::{Forwarded, ForwardedReply, Refused};
 use super::leader::LeaderWatch;
+use super::outcome::{ProposalOutcome, settled};
 use super::proposer::Proposer;
 use crate::rpc::{Call, Method, Peers};
 
@@ -139,20 +139,20 @@ impl Batcher {
     async fn write(&self, proposals: &[Proposal], expired: impl Future<Output = ()>) -> Decided {
         let copy = |proposal: &Proposal| (proposal.command.clone(), proposal.encoded.clone());
         let commands = proposals.iter().map(copy).collect();
-        let fate = tokio::select! {
+        let outcome = tokio::select! {
             biased;
-            fate = self.proposer.decide(commands) => fate,
+            outcome = self.proposer.decide(commands) => outcome,
             // A leader without a quorum never gets a result. The next leader commits or discards the entry.
             () = expired => return Decided::Unknown,
         };
-        match fate {
-            Fate::Decided(outcomes) if Bug::AnswersSwapped.is_planted() => {
+        match outcome {
+            ProposalOutcome::Decided(outcomes) if Bug::AnswersSwapped.is_planted() => {
                 Decided::Answers(outcomes.into_iter().rev().map(Ok).collect())
             }
-            Fate::Decided(outcomes) => Decided::Answers(outcomes.into_iter().map(Ok).collect()),
-            Fate::Nothing => Decided::Nothing,
-            Fate::Unknown => Decided::Unknown,
-            Fate::Failed(reason) => {
+            ProposalOutcome::Decided(outcomes) => Decided::Answers(outcomes.into_iter().map(Ok).collect()),
+            ProposalOutcome::Nothing => Decided::Nothing,
+            ProposalOutcome::Unknown => Decided::Unknown,
+            ProposalOutcome::Failed(reason) => {
                 tracing::error!(reason, commands = proposals.len(), "Raft rejected a batch of commands");
                 Decided::Answers(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
             }

@@ -13,8 +13,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::batcher::{COMMAND_BYTES_MAX, COMMANDS_MAX};
 use super::entry::{self, Types};
-use super::fate::Fate;
 use super::heartbeats::Heartbeats;
+use super::outcome::ProposalOutcome;
 use super::proposer::Proposer;
 use super::reader::Waiting;
 use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
@@ -100,9 +100,11 @@ impl ConsensusHandler {
             return Some(Answer::new(&ForwardedReply::Decided(refused)));
         }
         let mut outcomes = match self.proposer.decide(accepted).await {
-            Fate::Decided(outcomes) => outcomes.into_iter(),
-            Fate::Nothing => return Some(Answer::refusal()),
-            Fate::Unknown | Fate::Failed(_) => return Some(Answer::new(&ForwardedReply::Unknown)),
+            ProposalOutcome::Decided(outcomes) => outcomes.into_iter(),
+            ProposalOutcome::Nothing => return Some(Answer::refusal()),
+            ProposalOutcome::Unknown | ProposalOutcome::Failed(_) => {
+                return Some(Answer::new(&ForwardedReply::Unknown));
+            }
         };
         let answers = refusals.into_iter().map(|refusal| match refusal {
             Some(refused) => Some(Err(refused)),

@@ -2,8 +2,8 @@
 //!
 //! The caller encodes a command and queues it. `batcher` combines the queued commands into one log entry (group
 //! commit), and `proposer` timestamps and proposes it. `log_store` appends the entry to the log. Once it is durable and
-//! committed, `state_machine` applies it and the results are returned. `fate` determines the outcome of a command that
-//! got no result.
+//! committed, `state_machine` applies it and the results are returned. `outcome` determines the outcome of a command
+//! that got no result.
 //!
 //! `purge` deletes log entries whose effects are durable in the trees. `append` and `heartbeats` keep the leadership
 //! stable when the disks of the leader or its followers are slow. A single node runs the same code as a group with one
@@ -13,7 +13,6 @@ mod append;
 mod batcher;
 mod consensus;
 mod entry;
-mod fate;
 mod forward;
 #[cfg(test)]
 mod golden_tests;
@@ -22,6 +21,7 @@ mod leader;
 mod log_store;
 mod network;
 pub(crate) mod offline;
+mod outcome;
 pub(crate) mod peer_restore;
 mod proposer;
 mod purge;

@@ -12,8 +12,8 @@ use meta_engine::MetaEngine;
 use openraft::Raft;
 
 use super::entry::{Batch, Types};
-use super::fate::{self, Fate};
 use super::heartbeats::Heartbeats;
+use super::outcome::{self, ProposalOutcome};
 use crate::timekeeping::{CONFIRMED_FROM, ERROR_MILLIS, Timekeeper, Times};
 
 /// Proposes batches while this node is the leader. Clones share their state.
@@ -28,27 +28,27 @@ pub(super) struct Proposer {
 
 impl Proposer {
     /// Proposes `commands`, each paired with its encoding, as one entry.
-    pub(super) async fn decide(&self, commands: Vec<(Command, Vec<u8>)>) -> Fate {
+    pub(super) async fn decide(&self, commands: Vec<(Command, Vec<u8>)>) -> ProposalOutcome {
         if self.heartbeats.step_aside() {
-            return Fate::Nothing;
+            return ProposalOutcome::Nothing;
         }
         let Times { confirmed, date } = self.times();
         if CONFIRMED_FROM <= self.engine.view().level() {
-            return fate::decide(&self.raft, Batch::confirmed(date, confirmed, commands)).await;
+            return outcome::decide(&self.raft, Batch::confirmed(date, confirmed, commands)).await;
         }
         let (commands, held) = match self.hold_back(commands, date, confirmed).await {
             Ok(sorted) => sorted,
-            Err(error) => return Fate::Failed(error.to_string()),
+            Err(error) => return ProposalOutcome::Failed(error.to_string()),
         };
         if commands.is_empty() && !held.is_empty() {
-            return Fate::Decided(held.into_iter().map(|(_, refused)| refused).collect());
+            return ProposalOutcome::Decided(held.into_iter().map(|(_, refused)| refused).collect());
         }
-        match fate::decide(&self.raft, Batch::new(date, commands)).await {
-            Fate::Decided(mut outcomes) => {
+        match outcome::decide(&self.raft, Batch::new(date, commands)).await {
+            ProposalOutcome::Decided(mut outcomes) => {
                 held.into_iter().for_each(|(position, refused)| outcomes.insert(position, refused));
-                Fate::Decided(outcomes)
+                ProposalOutcome::Decided(outcomes)
             }
-            fate => fate,
+            outcome => outcome,
         }
     }
 

@@ -456,7 +456,7 @@ async fn a_node_that_was_alone_is_known_by_the_address_that_it_gets() {
     let addressed = ClusterConfig { node: node_at(&address, Entry::Member { seeds: Vec::new() }), ..config(2) };
     world.later().try_open(&addressed).await.unwrap().close().await.unwrap();
     let stopped = StoppedNode::open(&world.later().env(), vec![path(1), path(2)]).await.unwrap();
-    assert_eq!(stopped.standing().unwrap().members, [(1, address)].into(), "else it changes the membership for ever");
+    assert_eq!(stopped.log_state().unwrap().members, [(1, address)].into(), "else it changes the membership for ever");
     stopped.close().await;
 }
 

@@ -41,7 +41,7 @@ impl Operation {
 
 /// Whether a member's copy counts toward acknowledgements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum MemberState {
     /// The member receives new operations, but does not have the older segments yet.
     Joining,
     Counted,
@@ -51,7 +51,7 @@ enum Standing {
 /// One mirror's progress in the stream.
 struct Member {
     mirror: Arc<Mirror>,
-    standing: Standing,
+    state: MemberState,
     /// Number of the member's next operation.
     next: u64,
     durable: Sequence,
@@ -103,19 +103,19 @@ impl Stream {
 
     /// Adds a mirror that has all records so far.
     pub(super) fn add_counted(&mut self, mirror: Arc<Mirror>) -> MemberId {
-        self.add(mirror, Standing::Counted)
+        self.add(mirror, MemberState::Counted)
     }
 
     /// Adds a mirror that starts with the next operation. It counts toward acknowledgements after [`Stream::count`].
     pub(super) fn add_joining(&mut self, mirror: Arc<Mirror>) -> MemberId {
-        self.add(mirror, Standing::Joining)
+        self.add(mirror, MemberState::Joining)
     }
 
-    fn add(&mut self, mirror: Arc<Mirror>, standing: Standing) -> MemberId {
+    fn add(&mut self, mirror: Arc<Mirror>, state: MemberState) -> MemberId {
         let next = self.base + self.operations.len() as u64;
         self.members.push(Member {
             mirror,
-            standing,
+            state,
             next,
             durable: self.acknowledged,
             busy_since: None,
@@ -127,8 +127,8 @@ impl Stream {
     /// Counts a joining member toward acknowledgements. Call it once the member has the older segments.
     pub(super) fn count(&mut self, id: MemberId) {
         let member = &mut self.members[id.0];
-        if member.standing == Standing::Joining {
-            member.standing = Standing::Counted;
+        if member.state == MemberState::Joining {
+            member.state = MemberState::Counted;
         }
     }
 
@@ -147,7 +147,7 @@ impl Stream {
     }
 
     fn counted(&self) -> impl Iterator<Item = &Member> {
-        self.members.iter().filter(|member| member.standing == Standing::Counted)
+        self.members.iter().filter(|member| member.state == MemberState::Counted)
     }
 
     pub(super) fn acknowledged(&self) -> Sequence {
@@ -180,7 +180,7 @@ impl Stream {
 
     /// Returns whether writer `id` should continue: it has not been removed, and the log is not closing.
     pub(super) fn is_wanted(&self, id: MemberId) -> bool {
-        self.members[id.0].standing != Standing::Gone && !self.closing
+        self.members[id.0].state != MemberState::Gone && !self.closing
     }
 
     /// Returns the next batch for `id`: at most `bytes` bytes, or one larger operation. Returns `None` if the writer
@@ -188,7 +188,7 @@ impl Stream {
     pub(super) fn take(&mut self, id: MemberId, bytes: usize, now: Duration) -> Option<Vec<Operation>> {
         let base = self.base;
         let member = &mut self.members[id.0];
-        if member.standing == Standing::Gone {
+        if member.state == MemberState::Gone {
             return None;
         }
         let start = usize::try_from(member.next - base).expect("the queue is bounded");
@@ -214,7 +214,7 @@ impl Stream {
     pub(super) fn complete(&mut self, id: MemberId, count: usize, durable: Option<Sequence>) -> Finished {
         let member = &mut self.members[id.0];
         member.busy_since = None;
-        if member.standing != Standing::Gone {
+        if member.state != MemberState::Gone {
             member.next += count as u64;
             member.durable = durable.unwrap_or(member.durable);
         }
@@ -223,7 +223,7 @@ impl Stream {
 
     /// Removes the member `id`. The others continue without it.
     pub(super) fn remove(&mut self, id: MemberId) -> Finished {
-        self.members[id.0].standing = Standing::Gone;
+        self.members[id.0].state = MemberState::Gone;
         self.settle()
     }
 
@@ -236,9 +236,9 @@ impl Stream {
     /// Goes on without the mirrors that were retired elsewhere. A new mirror is about to begin in `joining`.
     pub(super) fn remove_retired(&mut self, joining: &Path) -> Finished {
         for member in self.members.iter_mut().filter(|member| !member.mirror.in_service()) {
-            let is_pending = member.is_dismissed || member.standing != Standing::Gone;
+            let is_pending = member.is_dismissed || member.state != MemberState::Gone;
             member.is_dismissed = is_pending && member.mirror.directory() != joining;
-            member.standing = Standing::Gone;
+            member.state = MemberState::Gone;
         }
         self.settle()
     }
@@ -252,7 +252,7 @@ impl Stream {
     pub(super) fn stalled(&self, since: Duration) -> Vec<(MemberId, Arc<Mirror>)> {
         let members = self.members.iter().enumerate();
         let stalled = members.filter(|(_, member)| {
-            member.standing != Standing::Gone && member.busy_since.is_some_and(|busy_since| busy_since < since)
+            member.state != MemberState::Gone && member.busy_since.is_some_and(|busy_since| busy_since < since)
         });
         stalled.map(|(number, member)| (MemberId(number), member.mirror.clone())).collect()
     }
@@ -265,7 +265,7 @@ impl Stream {
     /// Drops the operations that all members have executed, advances the acknowledged sequence number, and returns the
     /// callbacks that are now due.
     fn settle(&mut self) -> Finished {
-        let present = self.members.iter().filter(|member| member.standing != Standing::Gone);
+        let present = self.members.iter().filter(|member| member.state != MemberState::Gone);
         let written = present.map(|member| member.next).min().unwrap_or(self.base + self.operations.len() as u64);
         while self.base < written {
             let operation = self.operations.pop_front().expect("members are within the queue");

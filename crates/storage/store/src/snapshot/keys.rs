@@ -38,7 +38,7 @@ pub enum Conflicts {
 
 /// The outcome for a key that differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum KeyOutcome {
     /// The key is copied from the source.
     Copied,
     /// A conflict was resolved in favor of the target.
@@ -68,7 +68,7 @@ pub struct Plan {
     /// The remaining quota of the target.
     headroom: Growth,
     /// The keys that differ, from the target to the source.
-    pub keys: Vec<(ChangedKey, Fate)>,
+    pub keys: Vec<(ChangedKey, KeyOutcome)>,
     /// The key after which the next page starts; `None` at the end.
     pub next: Option<String>,
 }
@@ -104,7 +104,7 @@ impl Snapshots<'_> {
         let (source, target) = (from.id, bucket.clone());
         let plan = self.ask_of([bucket, from], move |view| {
             let ChangePage { changes, next } = query::changed_keys(view, [target.id, source], &selection)?;
-            let keys = changes.into_iter().map(|change| (change, Fate::Copied)).collect();
+            let keys = changes.into_iter().map(|change| (change, KeyOutcome::Copied)).collect();
             Plan::new(view, source, &target, &selection, (keys, next))
         });
         plan.await
@@ -149,14 +149,21 @@ impl Snapshots<'_> {
     /// `NoSuchBucket`, `QuotaExceeded`, `DiskFull`.
     pub async fn carry_out(self, plan: &mut Plan) -> Result<()> {
         let mut phases = [Vec::new(), Vec::new()];
-        for (key, effect) in plan.keys.iter_mut().filter(|(_, fate)| *fate == Fate::Copied).zip(&plan.effects) {
+        for (key, effect) in
+            plan.keys.iter_mut().filter(|(_, outcome)| *outcome == KeyOutcome::Copied).zip(&plan.effects)
+        {
             phases[usize::from(effect.growth.is_positive())].push(key);
         }
         for mut phase in phases {
             for batch in phase.chunks_mut(BATCH_SIZE) {
                 let mut copies = Vec::new();
-                for (change, fate) in batch {
-                    copies.push(self.copy_key([plan.source, plan.target], plan.cause.as_ref(), change.clone(), fate));
+                for (change, outcome) in batch {
+                    copies.push(self.copy_key(
+                        [plan.source, plan.target],
+                        plan.cause.as_ref(),
+                        change.clone(),
+                        outcome,
+                    ));
                 }
                 try_join_all(copies).await?;
             }
@@ -169,13 +176,13 @@ impl Snapshots<'_> {
         [from, bucket]: [BucketId; 2],
         cause: Option<&Cause>,
         change: ChangedKey,
-        fate: &mut Fate,
+        outcome: &mut KeyOutcome,
     ) -> Result<()> {
         let ChangedKey { key, before: target, after: source } = change;
         let command = CopyKey { from, bucket, key, source, target, write_id: self.metadata.new_write_id() };
         let command = Command::CopyKey(Box::new(command)).caused_by(cause);
         match self.metadata.propose(command).await {
-            Err(ProposeError::Refused(Refusal::BaseChanged { .. })) => *fate = Fate::Skipped,
+            Err(ProposeError::Refused(Refusal::BaseChanged { .. })) => *outcome = KeyOutcome::Skipped,
             copied => drop(copied?),
         }
         Ok(())
@@ -201,7 +208,7 @@ impl Snapshots<'_> {
 }
 
 /// The differing keys of a page, and the key after which the next page starts.
-type Page = (Vec<(ChangedKey, Fate)>, Option<String>);
+type Page = (Vec<(ChangedKey, KeyOutcome)>, Option<String>);
 
 impl Plan {
     fn new(
@@ -211,7 +218,7 @@ impl Plan {
         selection: &KeySelection,
         (keys, next): Page,
     ) -> meta::Result<Self> {
-        let copied = keys.iter().filter(|(_, fate)| *fate == Fate::Copied);
+        let copied = keys.iter().filter(|(_, outcome)| *outcome == KeyOutcome::Copied);
         let effects = copied.map(|(change, _)| Effect::of_copy(view, source, target, &change.key));
         let effects = effects.collect::<meta::Result<_>>()?;
         let mut headroom = Growth { bytes: i64::MAX, objects: i64::MAX };
@@ -246,8 +253,8 @@ impl Plan {
         Growth { bytes: excess(|growth| growth.bytes), objects: excess(|growth| growth.objects) }
     }
 
-    pub(super) fn has(&self, wanted: Fate) -> bool {
-        self.keys.iter().any(|(_, fate)| *fate == wanted)
+    pub(super) fn has(&self, wanted: KeyOutcome) -> bool {
+        self.keys.iter().any(|(_, outcome)| *outcome == wanted)
     }
 }
 
@@ -285,21 +292,21 @@ fn merge_page(
             is_untouched = is_untouched && query::is_same_key(view, [*base, target], &key)?;
         }
         for change in query::changed_keys(view, [target, source], &KeySelection::Key(key))?.changes {
-            let fate = if is_untouched { Fate::Copied } else { conflicts.decide(&change) };
-            keys.push((change, fate));
+            let outcome = if is_untouched { KeyOutcome::Copied } else { conflicts.decide(&change) };
+            keys.push((change, outcome));
         }
     }
     Ok((keys, next))
 }
 
 impl Conflicts {
-    fn decide(self, change: &ChangedKey) -> Fate {
+    fn decide(self, change: &ChangedKey) -> KeyOutcome {
         let modified = |side: &Option<ObjectBase>| side.as_ref().map(|object| object.modified);
         match self {
-            Self::Report => Fate::Conflict,
-            Self::Source => Fate::Copied,
-            Self::Newest if modified(&change.before) < modified(&change.after) => Fate::Copied,
-            Self::Target | Self::Newest => Fate::Kept,
+            Self::Report => KeyOutcome::Conflict,
+            Self::Source => KeyOutcome::Copied,
+            Self::Newest if modified(&change.before) < modified(&change.after) => KeyOutcome::Copied,
+            Self::Target | Self::Newest => KeyOutcome::Kept,
         }
     }
 }

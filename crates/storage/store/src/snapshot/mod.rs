@@ -36,7 +36,7 @@ pub use self::held::Held;
 pub(crate) use self::held::HeldCache;
 pub use self::journal::Attempt;
 pub use self::key_usage::KeyUsage;
-pub use self::keys::{Conflicts, Fate, Plan};
+pub use self::keys::{Conflicts, KeyOutcome, Plan};
 pub use self::readable::MissingKeys;
 pub use self::schedule::{Schedule, is_time_name, time_name};
 use crate::bucket::{Bucket, BucketId, NewBucket, SNAPSHOT_SEPARATOR, Usage};

@@ -12,7 +12,7 @@ use super::journal::{Attempt, Journal, undo_snapshot};
 use super::keys::NO_FORK;
 use super::range::KeyRange;
 use super::relatives::base_prefix;
-use super::{Fate, KeySelection, Plan, Snapshot, SnapshotKind, SnapshotTerm, Snapshots, TakeSnapshot};
+use super::{KeyOutcome, KeySelection, Plan, Snapshot, SnapshotKind, SnapshotTerm, Snapshots, TakeSnapshot};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 use crate::lifecycle::Lifecycle;
@@ -163,14 +163,14 @@ impl Snapshots<'_> {
             journal.enter(attempt, snapshots);
         };
         let state = self.update(bucket, enter).await?;
-        if plan.has(Fate::Conflict) && JOURNAL_SIZE_BYTES_MAX < state.journal.encode().len() {
+        if plan.has(KeyOutcome::Conflict) && JOURNAL_SIZE_BYTES_MAX < state.journal.encode().len() {
             return Err(Error::InvalidRequest("Too many conflicts are unresolved. Choose a side with 'conflicts'"));
         }
         // Bases can change without a copy: when a conflict is resolved for the target, or equal objects are restored.
         let mut after = state.journal.clone();
         record_page(&mut after, &state.snapshots, plan, attempt);
         let rewinds = plan.fork.is_none() && after.forks != state.journal.forks;
-        if plan.has(Fate::Copied) || plan.has(Fate::Kept) || rewinds {
+        if plan.has(KeyOutcome::Copied) || plan.has(KeyOutcome::Kept) || rewinds {
             match self.take(TakeSnapshot::undo(bucket, attempt.undo.clone())).await {
                 Ok(()) => self.prolong_undo(bucket, attempt).await?,
                 Err(Error::BucketExists) => {}
@@ -238,7 +238,7 @@ impl Snapshots<'_> {
 
 /// Updates the bases of the keys that `plan` has resolved, and finishes the run after its last page.
 fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attempt: &Attempt) {
-    let left = plan.keys.iter().filter(|(_, fate)| matches!(fate, Fate::Conflict | Fate::Skipped));
+    let left = plan.keys.iter().filter(|(_, outcome)| matches!(outcome, KeyOutcome::Conflict | KeyOutcome::Skipped));
     let settled = Settled { range: &plan.range, except: left.map(|(change, _)| change.key.as_str()).collect() };
     match plan.fork {
         Some(_) => {
@@ -248,7 +248,7 @@ fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attem
         }
         None => journal.forks.values_mut().for_each(|history| history.rewind(plan.source, &settled, newest(snapshots))),
     }
-    if plan.has(Fate::Skipped) {
+    if plan.has(KeyOutcome::Skipped) {
         journal.skip(attempt, snapshots);
     }
     match (&plan.next, plan.fork) {

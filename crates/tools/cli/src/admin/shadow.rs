@@ -36,7 +36,7 @@ pub(super) async fn run(
         if !wanted.wait.wait || shadow.state != ShadowState::Copying {
             break shadow;
         }
-        line.set(standing(&shadow));
+        line.set(progress_line(&shadow));
         session.env.clock.sleep(LOOK_PERIOD).await;
         answer = session.request(Request::get(&path)).await?;
     };
@@ -78,7 +78,7 @@ fn new_shadow(hooks: &ServerHooks, name: &str, from: &str, pace: ShadowPace) -> 
 }
 
 /// Formats the progress line for `--wait`.
-fn standing(Shadow { current, previous, error, .. }: &Shadow) -> String {
+fn progress_line(Shadow { current, previous, error, .. }: &Shadow) -> String {
     let failed = current.failed.max(previous.as_ref().map_or(0, |pass| pass.failed));
     let counts = || format!("{} keys scanned, {} copied, {failed} failed", current.keys, current.copied);
     error.clone().unwrap_or_else(counts)

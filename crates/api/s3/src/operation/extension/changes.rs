@@ -5,7 +5,7 @@ use iam::Action;
 use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
 use s3_wire::timestamp::iso_8601;
 use store::lifecycle::{self, Lifecycle};
-use store::snapshot::{Attempt, ChangedKey, Conflicts, Fate, KeySelection, ObjectBase, Plan};
+use store::snapshot::{Attempt, ChangedKey, Conflicts, KeyOutcome, KeySelection, ObjectBase, Plan};
 
 use crate::access::denial::is_denied;
 use crate::error::{Error, Result};
@@ -126,7 +126,7 @@ async fn carry_out(
         Some(attempt) => (frontend.store.snapshots().apply(&mut plan, &attempt).await?, None),
         None => (None, checked),
     };
-    let changes = plan.keys.into_iter().map(|(change, fate)| encode(change, Some(fate))).collect();
+    let changes = plan.keys.into_iter().map(|(change, key_outcome)| encode(change, Some(key_outcome))).collect();
     let warning = joined([plan.lacks_base.then(|| LOST_BASE.to_owned()), of_encryption]);
     Ok(response::json(&ChangePage { changes, next: plan.next, undo, checked, warning, ..ChangePage::default() }))
 }
@@ -159,7 +159,7 @@ fn selection(request: &Request, others: &[&str]) -> Result<KeySelection> {
     Ok(KeySelection::Page { prefix: text("prefix").unwrap_or_default(), after: text("after"), limit })
 }
 
-fn encode(ChangedKey { key, before, after }: ChangedKey, fate: Option<Fate>) -> Change {
+fn encode(ChangedKey { key, before, after }: ChangedKey, key_outcome: Option<KeyOutcome>) -> Change {
     let change = match (&before, &after) {
         (None, _) => ChangeKind::Added,
         (_, None) => ChangeKind::Deleted,
@@ -170,11 +170,11 @@ fn encode(ChangedKey { key, before, after }: ChangedKey, fate: Option<Fate>) -> 
         etag: etag.to_string(),
         modified: iso_8601(modified.millis()),
     };
-    let outcome = fate.map(|fate| match fate {
-        Fate::Copied => Outcome::Applied,
-        Fate::Kept => Outcome::Kept,
-        Fate::Conflict => Outcome::Conflict,
-        Fate::Skipped => Outcome::Skipped,
+    let outcome = key_outcome.map(|key_outcome| match key_outcome {
+        KeyOutcome::Copied => Outcome::Applied,
+        KeyOutcome::Kept => Outcome::Kept,
+        KeyOutcome::Conflict => Outcome::Conflict,
+        KeyOutcome::Skipped => Outcome::Skipped,
     });
     Change { change, key, before: before.map(side), after: after.map(side), outcome }
 }

@@ -32,7 +32,7 @@ enum Change {
 
 /// Which of a file's pending changes survive a power failure or a failed sync.
 #[derive(Clone, Copy)]
-enum Fate {
+enum Survival {
     Nothing,
     Everything,
     Mixed,
@@ -107,16 +107,16 @@ impl Contents {
     }
 
     fn settle(&mut self, dice: &mut Dice) {
-        let fate = match dice.below(4) {
-            0 => Fate::Nothing,
-            1 => Fate::Everything,
-            _ => Fate::Mixed,
+        let survival = match dice.below(4) {
+            0 => Survival::Nothing,
+            1 => Survival::Everything,
+            _ => Survival::Mixed,
         };
         for change in std::mem::take(&mut self.pending) {
-            match fate {
-                Fate::Nothing => {}
-                Fate::Everything => apply(&mut self.durable, &change),
-                Fate::Mixed => self.settle_change(change, dice),
+            match survival {
+                Survival::Nothing => {}
+                Survival::Everything => apply(&mut self.durable, &change),
+                Survival::Mixed => self.settle_change(change, dice),
             }
         }
     }

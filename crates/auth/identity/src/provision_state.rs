@@ -1,4 +1,4 @@
-//! [`Given`]: the provisioning state, which records the values that provisioning plans have already applied.
+//! [`ProvisionState`]: the provisioning state, which records the values that provisioning plans have already applied.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -8,8 +8,8 @@ use crate::record;
 
 /// The history of one provisioned entry, such as the policy of a bucket. It never contains a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Given {
-    /// The [`Given::digest`] of each provisioned value, oldest first.
+pub struct ProvisionState {
+    /// The [`ProvisionState::digest`] of each provisioned value, oldest first.
     pub values: Vec<String>,
     /// Present while it is unknown whether the last value took effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -25,7 +25,7 @@ pub struct Begun {
     pub stamp: String,
 }
 
-impl Given {
+impl ProvisionState {
     /// Returns the name of the document that stores the state of `entry`.
     pub fn document_name(entry: &str) -> String {
         format!("provision/{}", Self::digest(entry))
@@ -53,7 +53,7 @@ impl Given {
         record::encode(self)
     }
 
-    /// Parses the document `name`, as written by [`Given::encode`].
+    /// Parses the document `name`, as written by [`ProvisionState::encode`].
     ///
     /// # Errors
     ///

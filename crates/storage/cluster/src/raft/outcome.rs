@@ -24,7 +24,7 @@ use openraft::error::{ClientWriteError, RaftError};
 use super::entry::{Batch, Types};
 
 /// The outcome of a batch that was proposed to the local Raft instance.
-pub(super) enum Fate {
+pub(super) enum ProposalOutcome {
     /// The batch was committed, with these results in order.
     Decided(Vec<Outcome>),
     /// The batch had no effect and never will, because this node is not the leader or is stepping down.
@@ -36,17 +36,17 @@ pub(super) enum Fate {
 }
 
 /// Proposes `batch` to the local Raft instance, and waits for the outcome.
-pub(super) async fn decide(raft: &Raft<Types>, batch: Batch) -> Fate {
+pub(super) async fn decide(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome {
     match raft.client_write(batch.clone()).await {
-        Ok(response) => Fate::Decided(response.data.0),
+        Ok(response) => ProposalOutcome::Decided(response.data.0),
         Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
             if !batch.was_logged() {
-                return Fate::Nothing;
+                return ProposalOutcome::Nothing;
             }
             Moment::EntryLost.note();
-            if Bug::LostEntriesForgotten.is_planted() { Fate::Nothing } else { Fate::Unknown }
+            if Bug::LostEntriesForgotten.is_planted() { ProposalOutcome::Nothing } else { ProposalOutcome::Unknown }
         }
-        Err(error) => Fate::Failed(error.to_string()),
+        Err(error) => ProposalOutcome::Failed(error.to_string()),
     }
 }
 
