@@ -70,6 +70,6 @@ async fn answer(frontend: &Frontend, console: Arc<Console>, request: Request) ->
 /// get a page.
 async fn lead_to_console(request: Request, next: Next) -> Response {
     let accepted = request.headers().get("accept").and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let is_visit = request.method() == Method::GET && request.uri() == "/" && accepted.contains("text/html");
-    if is_visit { Redirect::to("/console/").into_response() } else { next.run(request).await }
+    let is_page_request = request.method() == Method::GET && request.uri() == "/" && accepted.contains("text/html");
+    if is_page_request { Redirect::to("/console/").into_response() } else { next.run(request).await }
 }

@@ -16,8 +16,8 @@ use s3_wire::uri::Query;
 
 use crate::failure::{Failure, Result};
 use crate::login::terminal::Grants;
+use crate::page_request::PageRequest;
 use crate::session::Sessions;
-use crate::visit::Visit;
 use crate::{assets, guard, login, pages};
 
 /// Maximum size of a logged-in user's form, in bytes. A form may list the 10,000 parts of an upload.
@@ -73,9 +73,9 @@ impl Console {
         if let Some(asset) = assets::find(head.uri.path()) {
             return guard::harden(asset);
         }
-        let mut visit = Visit::new(self, browser, head);
-        let answer = route(&mut visit, body).await;
-        guard::harden(answer.unwrap_or_else(|failure| failure.answer(&visit)))
+        let mut request = PageRequest::new(self, browser, head);
+        let answer = route(&mut request, body).await;
+        guard::harden(answer.unwrap_or_else(|failure| failure.answer(&request)))
     }
 
     /// Returns 256 random bits in hexadecimal.
@@ -86,35 +86,35 @@ impl Console {
     }
 }
 
-async fn route(visit: &mut Visit, body: Body) -> Result<Response> {
-    guard::check_transport(visit)?;
-    visit.query = Query::parse(visit.head.uri.query().unwrap_or_default())?;
-    visit.session = login::session(visit);
-    if visit.head.method == Method::POST {
-        let size_max = if visit.session.is_some() { FORM_SIZE_MAX } else { LOGIN_FORM_SIZE_MAX };
-        visit.form = read_form(&visit.console.env, body, size_max).await?;
-        return post(visit).await;
+async fn route(request: &mut PageRequest, body: Body) -> Result<Response> {
+    guard::check_transport(request)?;
+    request.query = Query::parse(request.head.uri.query().unwrap_or_default())?;
+    request.session = login::session(request);
+    if request.head.method == Method::POST {
+        let size_max = if request.session.is_some() { FORM_SIZE_MAX } else { LOGIN_FORM_SIZE_MAX };
+        request.form = read_form(&request.console.env, body, size_max).await?;
+        return post(request).await;
     }
-    match (visit.head.method.as_str(), visit.page()) {
-        ("GET" | "HEAD", "login") => Ok(login::show(visit)),
-        ("GET", "oidc") => login::oidc::begin(visit).await,
-        ("GET", "oidc/callback") => login::oidc::finish(visit).await,
-        ("GET" | "HEAD", _) => pages::show(visit).await,
+    match (request.head.method.as_str(), request.page()) {
+        ("GET" | "HEAD", "login") => Ok(login::show(request)),
+        ("GET", "oidc") => login::oidc::begin(request).await,
+        ("GET", "oidc/callback") => login::oidc::finish(request).await,
+        ("GET" | "HEAD", _) => pages::show(request).await,
         ("PUT", "upload") => {
-            guard::check_change(visit, &visit.session()?.token)?;
-            pages::upload::put(visit, body).await
+            guard::check_change(request, &request.session()?.token)?;
+            pages::upload::put(request, body).await
         }
         _ => Err(Failure::new(StatusCode::METHOD_NOT_ALLOWED, "The console does not support this HTTP method.")),
     }
 }
 
-async fn post(visit: &Visit) -> Result<Response> {
-    match visit.page() {
-        "login" => login::submit(visit).await,
-        "terminal/grant" => login::terminal::collect(visit),
+async fn post(request: &PageRequest) -> Result<Response> {
+    match request.page() {
+        "login" => login::submit(request).await,
+        "terminal/grant" => login::terminal::collect(request),
         _ => {
-            guard::check_change(visit, &visit.session()?.token)?;
-            pages::act(visit).await
+            guard::check_change(request, &request.session()?.token)?;
+            pages::act(request).await
         }
     }
 }

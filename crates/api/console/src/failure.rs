@@ -5,9 +5,9 @@ use http::{Method, StatusCode};
 use maud::html;
 use s3_client::printable;
 
+use crate::page_request::PageRequest;
 use crate::view::text::short;
 use crate::view::{Page, url};
-use crate::visit::Visit;
 
 /// API error codes for credentials that are no longer valid.
 const LOGGED_OUT: [&str; 4] = ["InvalidAccessKeyId", "InvalidClientTokenId", "InvalidToken", "ExpiredToken"];
@@ -48,15 +48,15 @@ impl Failure {
 
     /// Builds the error response. The console's script gets plain text to show beside the form, and browsers get a
     /// page.
-    pub(crate) fn answer(&self, visit: &Visit) -> Response {
+    pub(crate) fn answer(&self, request: &PageRequest) -> Response {
         if self.is_logged_out() {
-            if visit.is_scripted() || visit.head.method == Method::PUT {
+            if request.is_scripted() || request.head.method == Method::PUT {
                 let message = "Your session has ended. Reload the page to log in.";
                 return (StatusCode::UNAUTHORIZED, message).into_response();
             }
-            return visit.redirect(&url("login", &[("next", &visit.here())]));
+            return request.redirect(&url("login", &[("next", &request.here())]));
         }
-        if visit.is_scripted() {
+        if request.is_scripted() {
             return (self.status, printable(&self.message).into_owned()).into_response();
         }
         let asks = self.status == StatusCode::PRECONDITION_REQUIRED;
@@ -66,15 +66,15 @@ impl Failure {
                 p { (short(&self.message, 2000)) }
                 @if asks {
                     form method="post" {
-                        @for (name, value) in visit.form.pairs() { input type="hidden" name=(name) value=(value); }
+                        @for (name, value) in request.form.pairs() { input type="hidden" name=(name) value=(value); }
                         button.danger name="confirmed" value="yes" { "Confirm" }
                     }
                 }
-                @if visit.head.method == Method::POST { a href=(visit.here()) { "Go back" } }
+                @if request.head.method == Method::POST { a href=(request.here()) { "Go back" } }
                 @else { a href="/console/" { "Go to the overview" } }
             }
         };
-        (self.status, Page::new(visit, title).render(body)).into_response()
+        (self.status, Page::new(request, title).render(body)).into_response()
     }
 }
 

@@ -6,7 +6,7 @@ use http::{HeaderValue, StatusCode};
 use subtle::ConstantTimeEq;
 
 use crate::failure::{Failure, Result};
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 
 const HEADERS: [(&str, &str); 6] = [
     (
@@ -32,12 +32,12 @@ pub(crate) fn harden(mut response: Response) -> Response {
 
 /// Rejects browsers that would send secrets unencrypted over a network. The check uses the `Host` header, because a
 /// container's port mapping makes a local peer look remote, and a proxy makes a remote peer look local.
-pub(crate) fn check_transport(visit: &Visit) -> Result<()> {
-    let host = visit.header("host");
+pub(crate) fn check_transport(request: &PageRequest) -> Result<()> {
+    let host = request.header("host");
     if host.is_empty() || !host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte)) {
         return Err(Failure::invalid("The Host header is missing or invalid."));
     }
-    if visit.browser.is_secure || https::is_loopback(host) {
+    if request.browser.is_secure || https::is_loopback(host) {
         return Ok(());
     }
     let message = "Logging in from another machine needs TLS. Start the server with --tls-cert or --tls-acme, list \
@@ -46,14 +46,14 @@ pub(crate) fn check_transport(visit: &Visit) -> Result<()> {
 }
 
 /// Rejects a state-changing request unless it comes from this origin and carries the CSRF token `token`.
-pub(crate) fn check_change(visit: &Visit, token: &str) -> Result<()> {
+pub(crate) fn check_change(request: &PageRequest, token: &str) -> Result<()> {
     let refused = |message| Err(Failure::new(StatusCode::FORBIDDEN, message));
-    if !visit.header("origin").eq_ignore_ascii_case(&visit.origin()) {
+    if !request.header("origin").eq_ignore_ascii_case(&request.origin()) {
         return refused(
             "The Origin and Host headers differ. A proxy must preserve Host and be listed in --trusted-proxies.",
         );
     }
-    let sent = visit.form.get("token").unwrap_or_else(|| visit.header("x-console-token"));
+    let sent = request.form.get("token").unwrap_or_else(|| request.header("x-console-token"));
     if token.is_empty() || !bool::from(sent.as_bytes().ct_eq(token.as_bytes())) {
         return refused("This form is out of date. Reload the page.");
     }
@@ -66,26 +66,26 @@ pub(crate) struct Cookie(pub(crate) &'static str);
 
 impl Cookie {
     /// Returns the cookie name. It includes the port, because browsers share cookies between all ports of a host.
-    fn name(self, visit: &Visit) -> String {
-        let prefix = if visit.browser.is_secure { "__Secure-" } else { "" };
-        format!("{prefix}stonecrop-{}{}", self.0, visit.host_and_port().1)
+    fn name(self, request: &PageRequest) -> String {
+        let prefix = if request.browser.is_secure { "__Secure-" } else { "" };
+        format!("{prefix}stonecrop-{}{}", self.0, request.host_and_port().1)
     }
 
     /// Returns the cookie's value. Duplicates are all ignored, because one of them was injected from another port.
-    pub(crate) fn read(self, visit: &Visit) -> Option<&str> {
-        let name = self.name(visit) + "=";
+    pub(crate) fn read(self, request: &PageRequest) -> Option<&str> {
+        let name = self.name(request) + "=";
         let pairs =
-            visit.head.headers.get_all(COOKIE).iter().flat_map(|all| all.as_bytes().split(|byte| *byte == b';'));
+            request.head.headers.get_all(COOKIE).iter().flat_map(|all| all.as_bytes().split(|byte| *byte == b';'));
         let mut values = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().strip_prefix(&name));
         values.next().filter(|value| !value.is_empty() && values.next().is_none())
     }
 
     /// Sets the cookie until the browser closes. An empty value removes it. `SameSite=Lax` lets the browser send it on
     /// the redirect from an identity provider.
-    pub(crate) fn write(self, visit: &Visit, value: &str, mut response: Response) -> Response {
-        let secure = if visit.browser.is_secure { "; Secure" } else { "" };
+    pub(crate) fn write(self, request: &PageRequest, value: &str, mut response: Response) -> Response {
+        let secure = if request.browser.is_secure { "; Secure" } else { "" };
         let end = if value.is_empty() { "; Max-Age=0" } else { "" };
-        let cookie = format!("{}={value}; Path=/console; HttpOnly; SameSite=Lax{secure}{end}", self.name(visit));
+        let cookie = format!("{}={value}; Path=/console; HttpOnly; SameSite=Lax{secure}{end}", self.name(request));
         if let Ok(cookie) = HeaderValue::try_from(cookie) {
             response.headers_mut().append(SET_COOKIE, cookie);
         }

@@ -18,10 +18,10 @@ mod console;
 mod failure;
 mod guard;
 mod login;
+mod page_request;
 mod pages;
 mod session;
 mod view;
-mod visit;
 
 pub use console::{Browser, Config, Console};
 pub use login::terminal::{Grant, TerminalLogin};

@@ -158,7 +158,9 @@ impl Frontend {
         let known = target.as_ref().ok().cloned();
         let answer = match (found, website) {
             (Err(error), _) => Err(error),
-            (_, Some(bucket)) => Ok(self.visit(&bucket, &head, remote, &request_id, &mut log).instrument(span).await),
+            (_, Some(bucket)) => {
+                Ok(self.serve_website(&bucket, &head, remote, &request_id, &mut log).instrument(span).await)
+            }
             (_, None) => self.answer(head, body, target, remote, &mut log).instrument(span).await,
         };
         let mut response = answer.unwrap_or_else(|error| {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use env::Env;
 
 use crate::Error;
-use crate::services::{Services, Surroundings};
+use crate::services::{ClientConfig, Services};
 use crate::terminal::output::Output;
 
 /// The commands and their shared state. Clones share that state.
@@ -19,9 +19,9 @@ pub(crate) struct Shell {
 }
 
 impl Shell {
-    /// Creates a shell that resolves services from the client configuration in `surroundings`.
-    pub(crate) fn new(env: &Env, surroundings: Surroundings, output: Output) -> Self {
-        let services = Arc::new(Services::new(env, surroundings));
+    /// Creates a shell that resolves services from the client configuration in `client_config`.
+    pub(crate) fn new(env: &Env, client_config: ClientConfig, output: Output) -> Self {
+        let services = Arc::new(Services::new(env, client_config));
         Self { env: env.clone(), services, output: Arc::new(output), is_verbose: false }
     }
 

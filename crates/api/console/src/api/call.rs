@@ -62,9 +62,9 @@ impl<'a> Call<'a> {
 
     /// Forwards the named headers, if the browser sent them.
     pub(crate) fn forward(self, names: &[&str]) -> Self {
-        let visit = self.api.visit;
-        let sent = names.iter().filter(|name| !visit.header(name).is_empty());
-        sent.fold(self, |call, name| call.header(name, visit.header(name)))
+        let request = self.api.request;
+        let sent = names.iter().filter(|name| !request.header(name).is_empty());
+        sent.fold(self, |call, name| call.header(name, request.header(name)))
     }
 
     pub(crate) fn body(self, body: String) -> Self {
@@ -82,7 +82,7 @@ impl<'a> Call<'a> {
     }
 
     fn signed(self) -> Result<Request<Body>> {
-        let console = &self.api.visit.console;
+        let console = &self.api.request.console;
         let request = self.head.uri(self.path).body(self.body.clone());
         let request = request.map_err(|_| {
             Failure::invalid("A name or value is too long, or contains characters that are invalid in HTTP.")
@@ -95,7 +95,7 @@ impl<'a> Call<'a> {
         let (body, size) = self.stream.unwrap_or_else(|| (self.body.clone().into(), self.body.len() as u64));
         let mut request = head.map(|()| body);
         request.headers_mut().insert(CONTENT_LENGTH, size.into());
-        *request.extensions_mut() = self.api.visit.browser.extensions.clone();
+        *request.extensions_mut() = self.api.request.browser.extensions.clone();
         Ok(request)
     }
 

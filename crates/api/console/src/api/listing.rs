@@ -5,7 +5,7 @@ use s3_wire::uri::decode;
 
 use super::{Call, Parameters, Xml};
 use crate::failure::Result;
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -35,21 +35,21 @@ pub(crate) struct Listing {
 
 impl Listing {
     /// Calls ListObjects. Its `marker` may be any entry, so an oversized page can be cut at any point.
-    pub(crate) async fn keys(visit: &Visit, parameters: Parameters<'_>) -> Result<Self> {
-        Self::read(visit.api().bucket(Method::GET, visit.required("bucket")?).with(parameters), "ListBucketResult")
+    pub(crate) async fn keys(request: &PageRequest, parameters: Parameters<'_>) -> Result<Self> {
+        Self::read(request.api().bucket(Method::GET, request.required("bucket")?).with(parameters), "ListBucketResult")
             .await
     }
 
     /// Calls ListObjectVersions.
-    pub(crate) async fn versions(visit: &Visit, parameters: Parameters<'_>) -> Result<Self> {
-        Self::read(visit.bucket(Method::GET, "versions")?.with(parameters), "ListVersionsResult").await
+    pub(crate) async fn versions(request: &PageRequest, parameters: Parameters<'_>) -> Result<Self> {
+        Self::read(request.bucket(Method::GET, "versions")?.with(parameters), "ListVersionsResult").await
     }
 
     /// Returns at most `count` versions of `key` that are older than the version `after`, which may be empty.
-    pub(crate) async fn history(visit: &Visit, key: &str, after: &str, count: usize) -> Result<Self> {
+    pub(crate) async fn history(request: &PageRequest, key: &str, after: &str, count: usize) -> Result<Self> {
         let (marker, count) = (if after.is_empty() { "" } else { key }, count.to_string());
         let parameters = [("prefix", key), ("key-marker", marker), ("version-id-marker", after), ("max-keys", &count)];
-        let mut page = Self::versions(visit, &parameters).await?;
+        let mut page = Self::versions(request, &parameters).await?;
         page.has_more &= page.entries.iter().all(|entry| entry.key == key);
         page.entries.retain(|entry| entry.key == key);
         Ok(page)

@@ -12,7 +12,7 @@ use s3_wire::xml::Element;
 use serde::de::DeserializeOwned;
 
 use crate::failure::Result;
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 pub(crate) use call::{Call, endpoint};
 pub(crate) use xml::Xml;
 
@@ -22,7 +22,7 @@ pub(crate) type Parameters<'a> = &'a [(&'a str, &'a str)];
 /// An API client that acts with one user's credentials.
 #[derive(Clone, Copy)]
 pub(crate) struct Api<'a> {
-    pub(crate) visit: &'a Visit,
+    pub(crate) request: &'a PageRequest,
     /// The signing credentials. `None` sends anonymous requests.
     pub(crate) keys: Option<&'a Keys>,
 }
@@ -30,17 +30,17 @@ pub(crate) struct Api<'a> {
 impl<'a> Api<'a> {
     /// Starts a request for a bucket, or for the service root if the name is empty.
     pub(crate) fn bucket(self, method: Method, bucket: &str) -> Call<'a> {
-        Call::new(self, &self.visit.console.config.s3, method, format!("/{}", encode(bucket)))
+        Call::new(self, &self.request.console.config.s3, method, format!("/{}", encode(bucket)))
     }
 
     pub(crate) fn object(self, method: Method, bucket: &str, key: &str) -> Call<'a> {
-        Call::new(self, &self.visit.console.config.s3, method, format!("/{}/{}", encode(bucket), encode_path(key)))
+        Call::new(self, &self.request.console.config.s3, method, format!("/{}/{}", encode(bucket), encode_path(key)))
     }
 
     /// Starts a request for the path with these segments under `/admin/v2`.
     pub(crate) fn admin(self, method: Method, segments: &[&str]) -> Call<'a> {
         let path: String = segments.iter().map(|segment| format!("/{}", encode(segment))).collect();
-        Call::new(self, &self.visit.console.config.admin, method, format!("/admin/v2{path}"))
+        Call::new(self, &self.request.console.config.admin, method, format!("/admin/v2{path}"))
     }
 
     /// Fetches the admin API resource `topic`.
@@ -57,7 +57,7 @@ impl<'a> Api<'a> {
     }
 }
 
-impl Visit {
+impl PageRequest {
     /// Starts a request for a subresource, such as `policy`, of the page's bucket.
     pub(crate) fn bucket(&self, method: Method, subresource: &str) -> Result<Call<'_>> {
         Ok(self.api().bucket(method, self.required("bucket")?).flag(subresource))

@@ -14,9 +14,9 @@ use s3_wire::xml::Element;
 use crate::api::{Api, Parameters, Xml};
 use crate::failure::{Failure, Result, permitted};
 use crate::guard::{self, Cookie};
+use crate::page_request::PageRequest;
 use crate::session::Session;
 use crate::view::{Page, url};
-use crate::visit::Visit;
 
 const SESSION: Cookie = Cookie("session");
 /// The CSRF token of the login form, which has no session yet.
@@ -25,19 +25,19 @@ const FORM: Cookie = Cookie("login");
 const NEXT_SIZE_MAX: usize = 2000;
 
 /// Returns the session of the request's cookie. The login pages never have a session.
-pub(crate) fn session(visit: &Visit) -> Option<Arc<Session>> {
-    let cookie = SESSION.read(visit).filter(|_| !matches!(visit.page(), "login" | "oidc" | "oidc/callback"))?;
-    visit.console.sessions.find(cookie, visit.console.env.clock.monotonic())
+pub(crate) fn session(request: &PageRequest) -> Option<Arc<Session>> {
+    let cookie = SESSION.read(request).filter(|_| !matches!(request.page(), "login" | "oidc" | "oidc/callback"))?;
+    request.console.sessions.find(cookie, request.console.env.clock.monotonic())
 }
 
-pub(crate) fn show(visit: &Visit) -> Response {
-    let token = FORM.read(visit).map_or_else(|| visit.console.random_token(), str::to_owned);
-    let config = &visit.console.config;
+pub(crate) fn show(request: &PageRequest) -> Response {
+    let token = FORM.read(request).map_or_else(|| request.console.random_token(), str::to_owned);
+    let config = &request.console.config;
     let by_key = form(&token, "key", ["Access key", "Secret key", "Log in"]);
     let body = html! {
         section.card {
             @if config.oidc.is_some() {
-                a.button.primary href=(url("oidc", &[("next", next(visit.parameter("next")))])) {
+                a.button.primary href=(url("oidc", &[("next", next(request.parameter("next")))])) {
                     "Log in with single sign-on"
                 }
             }
@@ -50,7 +50,7 @@ pub(crate) fn show(visit: &Visit) -> Response {
             }
         }
     };
-    FORM.write(visit, &token, Page::new(visit, "Log in").render(body))
+    FORM.write(request, &token, Page::new(request, "Log in").render(body))
 }
 
 fn form(token: &str, way: &str, [name, secret, submit]: [&str; 3]) -> Markup {
@@ -64,25 +64,26 @@ fn form(token: &str, way: &str, [name, secret, submit]: [&str; 3]) -> Markup {
     }
 }
 
-pub(crate) async fn submit(visit: &Visit) -> Result<Response> {
-    guard::check_change(visit, FORM.read(visit).unwrap_or_default())?;
-    let (name, secret) = (visit.required("name")?, visit.form.get("secret").unwrap_or_default());
-    if visit.field("do") == "ldap" {
+pub(crate) async fn submit(request: &PageRequest) -> Result<Response> {
+    guard::check_change(request, FORM.read(request).unwrap_or_default())?;
+    let (name, secret) = (request.required("name")?, request.form.get("secret").unwrap_or_default());
+    if request.field("do") == "ldap" {
         let keys =
-            temporary(visit, "AssumeRoleWithLDAPIdentity", &[("LDAPUsername", name), ("LDAPPassword", secret)]).await?;
-        return begin(visit, keys, Some(name), visit.parameter("next")).await;
+            temporary(request, "AssumeRoleWithLDAPIdentity", &[("LDAPUsername", name), ("LDAPPassword", secret)])
+                .await?;
+        return begin(request, keys, Some(name), request.parameter("next")).await;
     }
     let wrong = || Failure::new(StatusCode::FORBIDDEN, "The access key or the secret key is wrong.");
     // The signer panics on characters that are invalid in a header.
     iam::AccessKey::parse(name).map_err(|_| wrong())?;
     let keys = Keys { access_key: name.to_owned(), secret_key: secret.to_owned(), session_token: None };
-    let begun = begin(visit, keys, None, visit.parameter("next")).await;
+    let begun = begin(request, keys, None, request.parameter("next")).await;
     begun.map_err(|failure| if failure.status.is_client_error() { wrong() } else { failure })
 }
 
 /// Calls an STS action and returns the temporary credentials that it issues.
-async fn temporary(visit: &Visit, action: &str, parameters: Parameters<'_>) -> Result<Keys> {
-    let answer: Element = visit.api().iam(action, parameters).await?;
+async fn temporary(request: &PageRequest, action: &str, parameters: Parameters<'_>) -> Result<Keys> {
+    let answer: Element = request.api().iam(action, parameters).await?;
     let text = |name| answer.at(&format!("*/Credentials/{name}")).to_owned();
     Ok(Keys {
         access_key: text("AccessKeyId"),
@@ -92,17 +93,17 @@ async fn temporary(visit: &Visit, action: &str, parameters: Parameters<'_>) -> R
 }
 
 /// Validates the credentials, starts a session and redirects to `wanted`.
-async fn begin(visit: &Visit, keys: Keys, name: Option<&str>, wanted: &str) -> Result<Response> {
-    let (api, console) = (Api { visit, keys: Some(&keys) }, &visit.console);
+async fn begin(request: &PageRequest, keys: Keys, name: Option<&str>, wanted: &str) -> Result<Response> {
+    let (api, console) = (Api { request, keys: Some(&keys) }, &request.console);
     let arn = api.iam("GetCallerIdentity", &[]).await?.at("*/Arn").to_owned();
     let is_operator =
         arn.ends_with(":root") && permitted(api.admin(Method::GET, &["certificates"]).run().await)?.is_some();
     let name = name.or_else(|| arn.rsplit([':', '/']).next()).unwrap_or_default().to_owned();
     let session = Session { keys, arn, name, is_operator, token: console.random_token(), notice: None.into() };
     let cookie = console.random_token();
-    console.sessions.end(SESSION.read(visit).unwrap_or_default());
+    console.sessions.end(SESSION.read(request).unwrap_or_default());
     console.sessions.begin(&cookie, session, console.env.clock.monotonic());
-    Ok(SESSION.write(visit, &cookie, visit.redirect(next(wanted))))
+    Ok(SESSION.write(request, &cookie, request.redirect(next(wanted))))
 }
 
 /// Returns `wanted` if it is a console page, and the overview page otherwise.
@@ -111,7 +112,7 @@ fn next(wanted: &str) -> &str {
     if is_plain && wanted.starts_with("/console/") { wanted } else { "/console/" }
 }
 
-pub(crate) async fn log_out(visit: &Visit) -> Result<Response> {
-    visit.console.sessions.end(SESSION.read(visit).unwrap_or_default());
-    Ok(SESSION.write(visit, "", visit.redirect("/console/login")))
+pub(crate) async fn log_out(request: &PageRequest) -> Result<Response> {
+    request.console.sessions.end(SESSION.read(request).unwrap_or_default());
+    Ok(SESSION.write(request, "", request.redirect("/console/login")))
 }

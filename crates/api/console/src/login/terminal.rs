@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
 use crate::view::{Page, form, url};
-use crate::visit::Visit;
 
 /// How long an uncollected grant is kept. `COUNT_MAX` limits the number of such grants.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -45,8 +45,8 @@ impl TerminalLogin {
     }
 }
 
-fn code(request: &str) -> String {
-    hex::encode_upper(&Sha256::digest(request)[..3])
+fn code(login: &str) -> String {
+    hex::encode_upper(&Sha256::digest(login)[..3])
 }
 
 /// The endpoint and temporary credentials issued to a terminal.
@@ -68,7 +68,7 @@ pub struct Grant {
 #[derive(Default)]
 pub(crate) struct Grants(Mutex<VecDeque<(String, Duration, Grant)>>);
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let fields = html! {
         p {
             "A terminal requests your permissions for up to an hour. Continue only if you have just run "
@@ -77,36 +77,36 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
         (form::required("Code from your terminal", "code", ""))
         (form::primary("allow", "Allow"))
     };
-    Ok(Page::new(visit, "Log in a terminal").render(html! { section.card.narrow { (form::post(visit, fields)) } }))
+    Ok(Page::new(request, "Log in a terminal").render(html! { section.card.narrow { (form::post(request, fields)) } }))
 }
 
-pub(crate) async fn allow(visit: &Visit) -> Result<Response> {
-    let request = visit.parameter("request");
-    if !visit.field("code").eq_ignore_ascii_case(&code(request)) {
+pub(crate) async fn allow(request: &PageRequest) -> Result<Response> {
+    let login = request.parameter("request");
+    if !request.field("code").eq_ignore_ascii_case(&code(login)) {
         return Err(Failure::invalid("The code does not match the code shown in the terminal."));
     }
-    let keys = match visit.session()?.keys.clone() {
+    let keys = match request.session()?.keys.clone() {
         // This call only checks that the credentials have not expired.
-        own if own.session_token.is_some() => visit.api().iam("GetCallerIdentity", &[]).await.map(|_| own)?,
-        _ => super::temporary(visit, "GetSessionToken", &[("DurationSeconds", "3600")]).await?,
+        own if own.session_token.is_some() => request.api().iam("GetCallerIdentity", &[]).await.map(|_| own)?,
+        _ => super::temporary(request, "GetSessionToken", &[("DurationSeconds", "3600")]).await?,
     };
     let grant = Grant {
-        endpoint: visit.s3_url(),
-        region: visit.console.config.region.clone(),
+        endpoint: request.s3_url(),
+        region: request.console.config.region.clone(),
         access_key: keys.access_key,
         secret_key: keys.secret_key,
         session_token: keys.session_token.unwrap_or_default(),
     };
-    let mut grants = visit.console.grants.0.lock();
-    grants.push_front((request.to_owned(), visit.console.env.clock.monotonic() + WAIT_MAX, grant));
+    let mut grants = request.console.grants.0.lock();
+    grants.push_front((login.to_owned(), request.console.env.clock.monotonic() + WAIT_MAX, grant));
     grants.truncate(COUNT_MAX);
-    visit.done_at("/console/", "The terminal is logged in.")
+    request.done_at("/console/", "The terminal is logged in.")
 }
 
-pub(crate) fn collect(visit: &Visit) -> Result<Response> {
-    let request = TerminalLogin { secret: visit.required("secret")?.to_owned() }.request();
-    let (mut grants, now) = (visit.console.grants.0.lock(), visit.console.env.clock.monotonic());
+pub(crate) fn collect(request: &PageRequest) -> Result<Response> {
+    let login = TerminalLogin { secret: request.required("secret")?.to_owned() }.request();
+    let (mut grants, now) = (request.console.grants.0.lock(), request.console.env.clock.monotonic());
     grants.retain(|(_, end, _)| now < *end);
-    let found = grants.iter().position(|(own, ..)| *own == request).and_then(|index| grants.remove(index));
+    let found = grants.iter().position(|(own, ..)| *own == login).and_then(|index| grants.remove(index));
     Ok(found.map_or(StatusCode::NO_CONTENT.into_response(), |(.., grant)| Json(grant).into_response()))
 }

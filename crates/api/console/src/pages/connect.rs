@@ -9,16 +9,16 @@ use s3_wire::xml::Element;
 use super::policy::template;
 use crate::api::Xml;
 use crate::failure::{Failure, Result, permitted};
+use crate::page_request::PageRequest;
 use crate::view::{Page, form, hint, snippet, url};
-use crate::visit::Visit;
 
 const POLICY: &str = "bucket";
 
-pub(super) async fn show(visit: &Visit) -> Result<Response> {
-    let listed = visit.api().bucket(Method::GET, "").with(&[("max-buckets", "200")]).xml("ListAllMyBucketsResult");
+pub(super) async fn show(request: &PageRequest) -> Result<Response> {
+    let listed = request.api().bucket(Method::GET, "").with(&[("max-buckets", "200")]).xml("ListAllMyBucketsResult");
     let buckets = permitted(listed.await)?.unwrap_or_default();
     let names = buckets.texts("Buckets/Bucket/Name");
-    let chosen = if let [only] = names[..] { only } else { visit.parameter("bucket") };
+    let chosen = if let [only] = names[..] { only } else { request.parameter("bucket") };
     let fields = html! {
         (hint("Creates a user for the application, with an access key that is limited to this bucket."))
         (form::required("Application name", "user", ""))
@@ -26,16 +26,17 @@ pub(super) async fn show(visit: &Visit) -> Result<Response> {
         (form::select("Permissions", "rights", "", &[("write", "Read, write and delete"), ("read", "Read only")]))
         (form::primary("create", "Create access key"))
     };
-    Ok(Page::new(visit, "Connect an application").render(html! { section.card.narrow { (form::post(visit, fields)) } }))
+    Ok(Page::new(request, "Connect an application")
+        .render(html! { section.card.narrow { (form::post(request, fields)) } }))
 }
 
-pub(super) async fn create(visit: &Visit) -> Result<Response> {
-    let (api, bucket, user) = (visit.api(), visit.required("bucket")?, ("UserName", visit.required("user")?));
+pub(super) async fn create(request: &PageRequest) -> Result<Response> {
+    let (api, bucket, user) = (request.api(), request.required("bucket")?, ("UserName", request.required("user")?));
     if !s3_wire::is_valid_bucket_name(bucket) {
         return Err(Failure::invalid("The bucket name is not valid."));
     }
-    permitted(visit.bucket(Method::GET, "location")?.run().await)?;
-    let policy = if visit.field("rights") == "write" { template::read_write(bucket) } else { template::read(bucket) };
+    permitted(request.bucket(Method::GET, "location")?.run().await)?;
+    let policy = if request.field("rights") == "write" { template::read_write(bucket) } else { template::read(bucket) };
     api.iam("CreateUser", &[user]).await?;
     let key = async {
         api.iam("PutUserPolicy", &[user, ("PolicyName", POLICY), ("PolicyDocument", &policy)]).await?;
@@ -47,7 +48,7 @@ pub(super) async fn create(visit: &Visit) -> Result<Response> {
         drop(api.iam("DeleteUserPolicy", &[user, ("PolicyName", POLICY)]).await);
         drop(api.iam("DeleteUser", &[user]).await);
     }
-    Ok(reveal(visit, pair(&key?), bucket, &url("user", &[("user", user.1)])))
+    Ok(reveal(request, pair(&key?), bucket, &url("user", &[("user", user.1)])))
 }
 
 /// Extracts the access key and secret key from a CreateAccessKey response.
@@ -56,16 +57,16 @@ pub(super) fn pair(answer: &Element) -> [&str; 2] {
 }
 
 /// Renders the page that shows a new key once. `bucket` may be empty.
-pub(super) fn reveal(visit: &Visit, key: [&str; 2], bucket: &str, next: &str) -> Response {
-    Page::new(visit, "New access key").tools(html! { a.button href=(next) { "Done" } }).render(html! {
+pub(super) fn reveal(request: &PageRequest, key: [&str; 2], bucket: &str, next: &str) -> Response {
+    Page::new(request, "New access key").tools(html! { a.button href=(next) { "Done" } }).render(html! {
         p.notice.fair { "Copy the secret key now. It cannot be shown again." }
         .columns { (snippet("Access key", key[0])) (snippet("Secret key", key[1])) }
-        (settings(visit, key, bucket))
+        (settings(request, key, bucket))
     })
 }
 
-fn settings(visit: &Visit, [access_key, secret_key]: [&str; 2], bucket: &str) -> Markup {
-    let (endpoint, region) = (visit.s3_url(), &visit.console.config.region);
+fn settings(request: &PageRequest, [access_key, secret_key]: [&str; 2], bucket: &str) -> Markup {
+    let (endpoint, region) = (request.s3_url(), &request.console.config.region);
     let variables = format!(
         "AWS_ENDPOINT_URL={endpoint}\nAWS_DEFAULT_REGION={region}\nAWS_ACCESS_KEY_ID={access_key}\n\
          AWS_SECRET_ACCESS_KEY={secret_key}"

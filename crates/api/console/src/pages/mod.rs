@@ -15,7 +15,7 @@ use http::StatusCode;
 
 use crate::failure::{Failure, Result};
 use crate::login::{self, terminal};
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 use bucket::{access, browse, changes, document, list, selection, settings, time};
 use cluster::{accounts, certificates, disk, nodes, trace, work};
 use identity::{grants, groups, keys, policies, users};
@@ -25,17 +25,17 @@ use object::{download, lock, metadata, share, versions};
 /// Declares each page with its render function and the handlers of its form actions.
 macro_rules! pages {
     ($($page:literal => $show:path { $($action:pat => $act:path),* $(,)? })*) => {
-        fn page(visit: &Visit) -> Option<BoxFuture<'_, Result<Response>>> {
-            match visit.page() {
-                $($page => Some(Box::pin($show(visit))),)*
+        fn page(request: &PageRequest) -> Option<BoxFuture<'_, Result<Response>>> {
+            match request.page() {
+                $($page => Some(Box::pin($show(request))),)*
                 _ => None,
             }
         }
 
-        fn action(visit: &Visit) -> Option<BoxFuture<'_, Result<Response>>> {
-            match (visit.page(), visit.field("do")) {
-                (_, "log-out") => Some(Box::pin(login::log_out(visit))),
-                $($(($page, $action) => Some(Box::pin($act(visit))),)*)*
+        fn action(request: &PageRequest) -> Option<BoxFuture<'_, Result<Response>>> {
+            match (request.page(), request.field("do")) {
+                (_, "log-out") => Some(Box::pin(login::log_out(request))),
+                $($(($page, $action) => Some(Box::pin($act(request))),)*)*
                 _ => None,
             }
         }
@@ -102,14 +102,14 @@ pages! {
 }
 
 /// Handles a GET request.
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    visit.session()?;
-    page(visit).ok_or_else(|| missing("page"))?.await
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    request.session()?;
+    page(request).ok_or_else(|| missing("page"))?.await
 }
 
 /// Handles a POST request whose origin and CSRF token have been checked.
-pub(crate) async fn act(visit: &Visit) -> Result<Response> {
-    action(visit).ok_or_else(|| missing("form"))?.await
+pub(crate) async fn act(request: &PageRequest) -> Result<Response> {
+    action(request).ok_or_else(|| missing("form"))?.await
 }
 
 fn missing(what: &str) -> Failure {

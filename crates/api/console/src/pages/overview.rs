@@ -9,35 +9,35 @@ use s3_client::{number, size};
 use super::bucket::list;
 use super::cluster::{grid, health_status};
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::text::{milliseconds, span};
 use crate::view::{Page, card, hint};
-use crate::visit::Visit;
 
 const BUCKETS: usize = 25;
 
-pub(super) async fn show(visit: &Visit) -> Result<Response> {
+pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let mut status = html! {};
     let mut is_available = true;
-    if visit.is_operator() {
-        let cluster: Overview = visit.api().status("cluster").await?;
-        let activity: Activity = visit.api().status("activity").await?;
+    if request.is_operator() {
+        let cluster: Overview = request.api().status("cluster").await?;
+        let activity: Activity = request.api().status("activity").await?;
         is_available = health_status::is_available(&cluster);
         status = html! {
-            div id="verdict" data-live { (health_status::banner(visit, &cluster)) }
+            div id="verdict" data-live { (health_status::banner(request, &cluster)) }
             @if let Some(capacity) = cluster.capacity { (space(capacity, activity.growth)) }
             div id="grid" data-live { (card("Nodes and disks", grid::draw(&cluster))) }
             (requests(&activity))
         };
     }
     let buckets = match is_available {
-        true => list::table_of(visit, BUCKETS).await,
+        true => list::table_of(request, BUCKETS).await,
         false => Ok(hint("Buckets are not listed here while the cluster is unavailable.")),
     };
     let buckets =
         buckets.or_else(|failure| if failure.is_logged_out() { Err(failure) } else { Ok(hint(&failure.message)) })?;
-    Ok(Page::new(visit, "Overview").tools(list::creator(visit)).render(html! {
+    Ok(Page::new(request, "Overview").tools(list::creator(request)).render(html! {
         (status)
-        div id="buckets" data-live[visit.is_operator()] { (card("Buckets", buckets)) }
+        div id="buckets" data-live[request.is_operator()] { (card("Buckets", buckets)) }
         section.card.split {
             div {
                 h2 { "Connect an application" }

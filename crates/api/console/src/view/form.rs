@@ -4,21 +4,21 @@ use maud::{Markup, html};
 
 use super::text::cut;
 use crate::api::Parameters;
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 
 /// Renders a form that posts to the current page, with the CSRF token.
-pub(crate) fn post(visit: &Visit, content: Markup) -> Markup {
-    let token = visit.session.as_ref().map_or("", |session| &session.token);
+pub(crate) fn post(request: &PageRequest, content: Markup) -> Markup {
+    let token = request.session.as_ref().map_or("", |session| &session.token);
     html! { form method="post" { (hidden(&[("token", token)])) (content) } }
 }
 
 /// Renders a form that consists of one button.
-pub(crate) fn action(visit: &Visit, action: &str, label: &str, fields: Parameters<'_>) -> Markup {
-    post(visit, html! { (hidden(fields)) (button(action, label)) })
+pub(crate) fn action(request: &PageRequest, action: &str, label: &str, fields: Parameters<'_>) -> Markup {
+    post(request, html! { (hidden(fields)) (button(action, label)) })
 }
 
 /// Renders a button that opens a form in a dialog.
-pub(crate) fn dialog(visit: &Visit, action: &str, [title, submit]: [&str; 2], fields: Markup) -> Markup {
+pub(crate) fn dialog(request: &PageRequest, action: &str, [title, submit]: [&str; 2], fields: Markup) -> Markup {
     let id = format!("dialog-{action}");
     let buttons = html! {
         button type="button" popovertarget=(id) popovertargetaction="hide" { "Cancel" }
@@ -27,17 +27,17 @@ pub(crate) fn dialog(visit: &Visit, action: &str, [title, submit]: [&str; 2], fi
     html! {
         button type="button" popovertarget=(id) { (title) }
         dialog id=(id) popover aria-label=(title) {
-            (post(visit, html! { h2 { (title) } (fields) .tools { (buttons) } }))
+            (post(request, html! { h2 { (title) } (fields) .tools { (buttons) } }))
         }
     }
 }
 
 /// Renders a form that reloads the page with a new `search` parameter.
-pub(crate) fn search(visit: &Visit, label: &str, kept: Parameters<'_>) -> Markup {
+pub(crate) fn search(request: &PageRequest, label: &str, kept: Parameters<'_>) -> Markup {
     html! {
         form.row role="search" {
             (hidden(kept))
-            input type="search" name="search" value=(visit.parameter("search")) placeholder=(label) aria-label=(label);
+            input type="search" name="search" value=(request.parameter("search")) placeholder=(label) aria-label=(label);
             button { "Find" }
         }
     }
@@ -114,6 +114,6 @@ pub(crate) fn pairs(what: &str, pairs: Parameters<'_>) -> Markup {
     }
 }
 
-pub(crate) fn read_pairs(visit: &Visit) -> Vec<(&str, &str)> {
-    visit.fields("name").zip(visit.fields("value")).filter(|(name, _)| !name.is_empty()).collect()
+pub(crate) fn read_pairs(request: &PageRequest) -> Vec<(&str, &str)> {
+    request.fields("name").zip(request.fields("value")).filter(|(name, _)| !name.is_empty()).collect()
 }

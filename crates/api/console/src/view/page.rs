@@ -6,8 +6,8 @@ use maud::{DOCTYPE, Markup, html};
 use super::text::{cut, short};
 use super::{Icon, form};
 use crate::assets;
+use crate::page_request::PageRequest;
 use crate::session::Session;
-use crate::visit::Visit;
 
 /// A menu entry: label, icon and the pages that belong to it. It links to the first page.
 type Entry = (&'static str, Icon, &'static [&'static str]);
@@ -33,15 +33,15 @@ const OPERATIONS: [Entry; 5] = [
 
 /// The layout of a page, without its content.
 pub(crate) struct Page<'a> {
-    visit: &'a Visit,
+    request: &'a PageRequest,
     title: &'a str,
     tools: Markup,
     tabs: Markup,
 }
 
 impl<'a> Page<'a> {
-    pub(crate) fn new(visit: &'a Visit, title: &'a str) -> Self {
-        Self { visit, title, tools: html! {}, tabs: html! {} }
+    pub(crate) fn new(request: &'a PageRequest, title: &'a str) -> Self {
+        Self { request, title, tools: html! {}, tabs: html! {} }
     }
 
     /// Sets the buttons beside the heading.
@@ -55,8 +55,8 @@ impl<'a> Page<'a> {
     }
 
     pub(crate) fn render(self, content: Markup) -> Response {
-        let session = self.visit.session.as_deref();
-        let notice = session.filter(|_| !self.visit.is_scripted()).and_then(|session| session.notice.lock().take());
+        let session = self.request.session.as_deref();
+        let notice = session.filter(|_| !self.request.is_scripted()).and_then(|session| session.notice.lock().take());
         let page = html! {
             (DOCTYPE)
             html lang="en" {
@@ -84,7 +84,7 @@ impl<'a> Page<'a> {
         let links = |entries: &[Entry]| {
             html! {
                 @for (label, icon, pages) in entries {
-                    @let current = pages.contains(&self.visit.page()).then_some("page");
+                    @let current = pages.contains(&self.request.page()).then_some("page");
                     a href={ "/console/" (pages[0]) } aria-current=[current] { (icon) (label) }
                 }
             }
@@ -95,7 +95,7 @@ impl<'a> Page<'a> {
                 (links(&STORAGE))
                 p { "Identities" } (links(&IDENTITIES))
                 @if session.is_operator { p { "Operations" } (links(&OPERATIONS)) }
-                (form::post(self.visit, html! { (short(&session.name, 64)) (form::button("log-out", "Log out")) }))
+                (form::post(self.request, html! { (short(&session.name, 64)) (form::button("log-out", "Log out")) }))
             }
         }
     }
@@ -114,7 +114,7 @@ fn head(title: &str) -> Markup {
     }
 }
 
-/// Renders the dialog in which the script shows the prompts of [`Visit::confirm`].
+/// Renders the dialog in which the script shows the prompts of [`PageRequest::confirm`].
 fn confirmation() -> Markup {
     html! {
         dialog id="confirm" aria-labelledby="question" {

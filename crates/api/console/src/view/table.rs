@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::url;
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 
 /// Maximum size of the rows of a page, in bytes. This keeps a page under 100 KiB, including the longest keys, the
 /// layout and the assets.
@@ -55,29 +55,34 @@ pub(crate) fn head(columns: &[Column]) -> Markup {
 }
 
 /// Returns the URL of this page with a new `after` parameter.
-pub(crate) fn after(visit: &Visit, after: &str) -> String {
-    let kept = visit.query.pairs().iter().filter(|(name, _)| name != "after");
+pub(crate) fn after(request: &PageRequest, after: &str) -> String {
+    let kept = request.query.pairs().iter().filter(|(name, _)| name != "after");
     let parameters: Vec<_> =
         kept.map(|(name, value)| (name.as_str(), value.as_str())).chain([("after", after)]).collect();
-    url(visit.page(), &parameters)
+    url(request.page(), &parameters)
 }
 
 /// Renders links to the first page and, if `last` is given, to the page after it.
-pub(crate) fn pager(visit: &Visit, last: Option<&str>) -> Markup {
+pub(crate) fn pager(request: &PageRequest, last: Option<&str>) -> Markup {
     html! {
         .tools.pager {
-            @if !visit.parameter("after").is_empty() { a.button href=(after(visit, "")) { "First page" } }
+            @if !request.parameter("after").is_empty() { a.button href=(after(request, "")) { "First page" } }
             @if let Some(last) = last.filter(|last| !last.is_empty()) {
-                a.button href=(after(visit, last)) rel="next" { "Next page" }
+                a.button href=(after(request, last)) rel="next" { "Next page" }
             }
         }
     }
 }
 
 /// Paginates a list that an API returns in full. Returns the rows and the pager. `after` is a row offset.
-pub(crate) fn paged<T>(visit: &Visit, all: &[T], size_max: usize, row: impl Fn(&T) -> Markup) -> (Vec<Markup>, Markup) {
-    let start = visit.parameter("after").parse().unwrap_or(0).min(all.len());
+pub(crate) fn paged<T>(
+    request: &PageRequest,
+    all: &[T],
+    size_max: usize,
+    row: impl Fn(&T) -> Markup,
+) -> (Vec<Markup>, Markup) {
+    let start = request.parameter("after").parse().unwrap_or(0).min(all.len());
     let rows = fitting(all[start..].iter().map(row), size_max);
     let next = Some(start + rows.len()).filter(|end| *end < all.len()).map(|end| end.to_string());
-    (rows, pager(visit, next.as_deref()))
+    (rows, pager(request, next.as_deref()))
 }

@@ -26,13 +26,13 @@ use crate::target::{Target, check_key};
 use page::ErrorPage;
 
 /// A website request.
-struct Visit<'a> {
+struct PageRequest<'a> {
     bucket: &'a str,
     head: &'a Parts,
     origin: Origin,
 }
 
-impl Visit<'_> {
+impl PageRequest<'_> {
     /// Returns the requested resource, before redirects and index documents are applied.
     fn target(&self) -> Target {
         let path = self.head.uri.path();
@@ -56,7 +56,7 @@ impl From<Error> for Failed {
 
 impl Frontend {
     /// Handles a request to the website of `bucket`. Every failure is converted into an error page.
-    pub(crate) async fn visit(
+    pub(crate) async fn serve_website(
         &self,
         bucket: &str,
         head: &Parts,
@@ -65,9 +65,9 @@ impl Frontend {
         log: &mut AccessLog,
     ) -> Response {
         let origin = Origin { remote, is_accelerated: false, context: log.context(), seen_at: None };
-        let mut visit = Visit { bucket, head, origin };
-        log.set_website(visit.target());
-        match self.find_page(&mut visit).await {
+        let mut page_request = PageRequest { bucket, head, origin };
+        log.set_website(page_request.target());
+        match self.find_page(&mut page_request).await {
             Ok(page) => page,
             Err(Failed { error, error_page }) => {
                 log.set_error(&error);
@@ -77,57 +77,63 @@ impl Frontend {
         }
     }
 
-    async fn find_page(&self, visit: &mut Visit<'_>) -> Result<Response, Failed> {
-        check_head(visit.head)?;
-        let method = &visit.head.method;
+    async fn find_page(&self, page_request: &mut PageRequest<'_>) -> Result<Response, Failed> {
+        check_head(page_request.head)?;
+        let method = &page_request.head.method;
         if *method != Method::GET && *method != Method::HEAD {
             let refused = Error::new(ErrorCode::MethodNotAllowed).detail("Method", method.as_str());
             return Err(refused.detail("ResourceType", "OBJECT").header(http::header::ALLOW, "HEAD, GET").into());
         }
-        let access = self.bucket_access(visit.bucket).await?;
-        visit.origin.context.bucket(&access);
-        visit.origin.seen_at = Some(access.bucket.found_at);
-        let missing = || Error::new(ErrorCode::NoSuchWebsiteConfiguration).detail("BucketName", visit.bucket);
+        let access = self.bucket_access(page_request.bucket).await?;
+        page_request.origin.context.bucket(&access);
+        page_request.origin.seen_at = Some(access.bucket.found_at);
+        let missing = || Error::new(ErrorCode::NoSuchWebsiteConfiguration).detail("BucketName", page_request.bucket);
         let website = access.settings.website.as_ref().ok_or_else(missing)?;
-        let path = visit.head.uri.path();
+        let path = page_request.head.uri.path();
         let key = uri::decode(path.strip_prefix('/').unwrap_or(path)).map_err(Error::from)?;
         let pages = match website {
             Website::Here(pages) => pages,
             Website::RedirectAll { host, protocol } => {
                 let (protocol, host) = (*protocol, Some(host.clone()));
                 let target = RedirectTarget { protocol, host, key, status: StatusCode::MOVED_PERMANENTLY };
-                return Ok(redirect(visit, &target)?);
+                return Ok(redirect(page_request, &target)?);
             }
         };
         if let Some(target) = pages.redirect(&key, None) {
-            return Ok(redirect(visit, &target)?);
+            return Ok(redirect(page_request, &target)?);
         }
         let is_folder = key.is_empty() || key.ends_with('/');
         let wanted = if is_folder { format!("{key}{}", pages.index) } else { key.clone() };
-        match self.fetch(visit, method, &wanted, conditions(&visit.head.headers)).await {
+        match self.fetch(page_request, method, &wanted, conditions(&page_request.head.headers)).await {
             Ok(page) => Ok(moved(page)),
-            Err(error) => self.instead(visit, pages, &key, error).await,
+            Err(error) => self.instead(page_request, pages, &key, error).await,
         }
     }
 
     /// Responds when `key` cannot be served. Tries a redirect to the folder of that name, then the routing rules, then
     /// the error document.
-    async fn instead(&self, visit: &Visit<'_>, pages: &Pages, key: &str, error: Error) -> Result<Response, Failed> {
+    async fn instead(
+        &self,
+        page_request: &PageRequest<'_>,
+        pages: &Pages,
+        key: &str,
+        error: Error,
+    ) -> Result<Response, Failed> {
         let status = error.code().status();
         let is_missing = status == StatusCode::NOT_FOUND || status == StatusCode::FORBIDDEN;
         if is_missing && !key.is_empty() && !key.ends_with('/') {
             let index = format!("{key}/{}", pages.index);
-            if self.fetch(visit, &Method::HEAD, &index, HeaderMap::new()).await.is_ok() {
+            if self.fetch(page_request, &Method::HEAD, &index, HeaderMap::new()).await.is_ok() {
                 return Ok(to(StatusCode::FOUND, &format!("/{}/", uri::encode_path(key)))?);
             }
         }
         if let Some(target) = pages.redirect(key, Some(status)) {
-            return Ok(redirect(visit, &target)?);
+            return Ok(redirect(page_request, &target)?);
         }
         let Some(error_key) = pages.error.as_ref().filter(|_| status.is_client_error()) else {
             return Err(error.into());
         };
-        match self.fetch(visit, &visit.head.method, error_key, HeaderMap::new()).await {
+        match self.fetch(page_request, &page_request.head.method, error_key, HeaderMap::new()).await {
             Ok(mut page) => {
                 *page.status_mut() = status;
                 Ok(page)
@@ -137,12 +143,18 @@ impl Frontend {
     }
 
     /// Reads an object as an anonymous caller.
-    async fn fetch(&self, visit: &Visit<'_>, method: &Method, key: &str, headers: HeaderMap) -> Result<Response> {
+    async fn fetch(
+        &self,
+        page_request: &PageRequest<'_>,
+        method: &Method,
+        key: &str,
+        headers: HeaderMap,
+    ) -> Result<Response> {
         check_key(key)?;
         let operation = if *method == Method::HEAD { Operation::HeadObject } else { Operation::GetObject };
         let body = self.body(Body::empty(), Payload::Unsigned, &headers, Arc::default())?;
-        let target = Target::Object { bucket: visit.bucket.to_owned(), key: key.to_owned() };
-        let request = Request::new(operation, target, body, Caller::of(None), visit.origin.clone());
+        let target = Target::Object { bucket: page_request.bucket.to_owned(), key: key.to_owned() };
+        let request = Request::new(operation, target, body, Caller::of(None), page_request.origin.clone());
         self.perform(Request { headers, ..request }, None).await
     }
 }
@@ -162,10 +174,10 @@ fn moved(page: Response) -> Response {
     moved
 }
 
-fn redirect(visit: &Visit<'_>, target: &RedirectTarget) -> Result<Response> {
-    let sent = visit.head.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+fn redirect(page_request: &PageRequest<'_>, target: &RedirectTarget) -> Result<Response> {
+    let sent = page_request.head.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let RedirectTarget { protocol, host, key, status } = target;
-    let protocol = protocol.map_or(visit.origin.remote.scheme(), |protocol| protocol.as_str());
+    let protocol = protocol.map_or(page_request.origin.remote.scheme(), |protocol| protocol.as_str());
     let host = host.as_deref().unwrap_or(sent);
     to(*status, &format!("{protocol}://{host}/{}", uri::encode_path(key)))
 }

@@ -5,9 +5,9 @@
 
 mod counted;
 mod direct;
-mod furnishings;
 mod real;
 mod sim;
+mod system_files;
 
 pub use counted::{CountedFiles, FileCounts};
 pub use real::RealFiles;

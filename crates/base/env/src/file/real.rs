@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rustix::fs::{Advice, AtFlags, FallocateFlags, FlockOperation, StatxFlags};
 
 use super::direct::DirectFile;
-use super::furnishings::is_furnishing;
+use super::system_files::is_system_file;
 use super::{DirectoryId, File, FileLock, Files, OpenMode, Space};
 use crate::buffer::Buffers;
 
@@ -113,7 +113,7 @@ impl Files for RealFiles {
             // Our own names are ASCII; anything else is a stray file that no caller looks for.
             names.push(entry?.file_name().to_string_lossy().into_owned());
         }
-        names.retain(|name| !is_furnishing(name));
+        names.retain(|name| !is_system_file(name));
         names.sort_unstable();
         Ok(names)
     }

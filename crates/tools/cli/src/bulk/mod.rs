@@ -1,15 +1,15 @@
 //! Plans and runs the copies and deletions of many files or objects.
 //!
 //! `tree` lists a folder or a prefix, and `pattern` filters the names. `compare` joins two such listings. `freshness`
-//! and `content` determine whether a copy is up to date. `run` executes the resulting jobs concurrently (`crew`), and
+//! and `content` determine whether a copy is up to date. `run` executes the resulting jobs concurrently (`tasks`), and
 //! `overlap` and `file_name` reject the jobs that would overwrite a source or leave the target folder.
 
 pub(crate) mod compare;
 pub(crate) mod content;
-pub(crate) mod crew;
 pub(crate) mod file_name;
 pub(crate) mod freshness;
 pub(crate) mod overlap;
 pub(crate) mod pattern;
 pub(crate) mod run;
+pub(crate) mod task_pool;
 pub(crate) mod tree;

@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 use s3_client::{count, number, printable, size};
 use serde::Serialize;
 
-use crate::bulk::crew::Crew;
 use crate::bulk::file_name::relative;
 use crate::bulk::freshness::{compare_and_unmark, is_current};
+use crate::bulk::task_pool::TaskPool;
 use crate::bulk::tree::Leaf;
 use crate::services::place::{Place, Remote};
 use crate::terminal::progress::Progress;
@@ -80,7 +80,7 @@ enum Made {
 pub(crate) struct Run {
     shell: Shell,
     mover: Mover,
-    crew: Crew,
+    tasks: TaskPool,
     mode: Mode,
     tally: Arc<Tally>,
     begun: Duration,
@@ -151,7 +151,7 @@ impl Run {
         Self {
             shell: shell.clone(),
             mover: Mover::new(&shell.env, progress, records),
-            crew: Crew::new(&shell.env),
+            tasks: TaskPool::new(&shell.env),
             mode,
             tally: Arc::default(),
             begun: shell.env.clock.monotonic(),
@@ -203,7 +203,7 @@ impl Run {
                 }
             }
         };
-        self.crew.begin(work).await;
+        self.tasks.begin(work).await;
     }
 
     /// Uploads a stream, such as standard input.
@@ -237,7 +237,7 @@ impl Run {
     /// Waits for all copies, then runs the scheduled deletions.
     pub(crate) async fn finish(mut self) -> Result<()> {
         self.mover.progress.plan_ends();
-        self.crew.finish().await;
+        self.tasks.finish().await;
         let mut unwanted = std::mem::take(&mut *self.unwanted.lock());
         if 0 < self.tally.uncopied.load(Relaxed) && !unwanted.is_empty() {
             // A file may have been renamed, so its old name holds the only copy in the target. A file that blocks a

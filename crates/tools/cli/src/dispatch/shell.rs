@@ -29,7 +29,7 @@ use crate::commands::sync::{DeletionLimits, Existing, SyncOptions};
 use crate::commands::undo::UndoOptions;
 use crate::exit::{self, WRONG_USE};
 use crate::hooks::ServerHooks;
-use crate::services::Surroundings;
+use crate::services::ClientConfig;
 use crate::terminal::Consent;
 use crate::terminal::output::{Form, Output};
 use crate::{Error, Result, Shell};
@@ -89,7 +89,7 @@ pub(crate) fn open(hooks: &ServerHooks, service: &ServiceArguments) -> Shell {
         service.clone();
     let ca_bundle = ca_bundle.map(PathBuf::from);
     let kept = kept_keys(hooks, &env, &variables);
-    let surroundings = Surroundings {
+    let client_config = ClientConfig {
         variables,
         endpoint,
         region,
@@ -101,7 +101,7 @@ pub(crate) fn open(hooks: &ServerHooks, service: &ServiceArguments) -> Shell {
         is_anonymous: no_sign_request,
         kept,
     };
-    Shell::new(&env, surroundings, Output::new(if json { Form::Json } else { Form::Text }))
+    Shell::new(&env, client_config, Output::new(if json { Form::Json } else { Form::Text }))
 }
 
 /// Returns the root credentials of the local server, if this user can read them.

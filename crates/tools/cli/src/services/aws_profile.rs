@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use s3_client::Keys;
 
-use super::{Surroundings, read_text, settings_error};
+use super::{ClientConfig, read_text, settings_error};
 use crate::Result;
 
 /// The settings of a profile.
@@ -21,9 +21,9 @@ pub(super) struct Profile {
 /// # Errors
 ///
 /// Fails if a file cannot be read, or if a named profile does not exist. There is no fallback to the default.
-pub(super) fn read(around: &Surroundings, name: Option<&str>) -> Result<Profile> {
+pub(super) fn read(client_config: &ClientConfig, name: Option<&str>) -> Result<Profile> {
     let path = |variable: &str, file: &str| {
-        around.variable(variable).map_or_else(|| around.home().join(".aws").join(file), PathBuf::from)
+        client_config.variable(variable).map_or_else(|| client_config.home().join(".aws").join(file), PathBuf::from)
     };
     let (credentials, config) = (path("AWS_SHARED_CREDENTIALS_FILE", "credentials"), path("AWS_CONFIG_FILE", "config"));
     let wanted = name.unwrap_or("default");

@@ -7,7 +7,7 @@ use env::UserFiles;
 use s3_client::{Endpoint, Keys};
 use serde::Deserialize;
 
-use super::{Alias, Surroundings, read_text, settings_error};
+use super::{Alias, ClientConfig, read_text, settings_error};
 use crate::Result;
 
 #[derive(Deserialize)]
@@ -29,26 +29,26 @@ struct Host {
     session_token: Option<String>,
 }
 
-fn folder(around: &Surroundings) -> PathBuf {
-    around.variable("MC_CONFIG_DIR").map_or_else(|| around.home().join(".mc"), PathBuf::from)
+fn folder(client_config: &ClientConfig) -> PathBuf {
+    client_config.variable("MC_CONFIG_DIR").map_or_else(|| client_config.home().join(".mc"), PathBuf::from)
 }
 
 /// Returns whether `MC_INSECURE` is true, in any spelling that Go accepts.
-pub(super) fn is_insecure(around: &Surroundings) -> bool {
-    matches!(around.variable("MC_INSECURE"), Some("1" | "t" | "T" | "true" | "True" | "TRUE"))
+pub(super) fn is_insecure(client_config: &ClientConfig) -> bool {
+    matches!(client_config.variable("MC_INSECURE"), Some("1" | "t" | "T" | "true" | "True" | "TRUE"))
 }
 
 /// Adds the certificates in `certs/CAs`. Files that contain none are skipped, as `mc` skips them.
-pub(super) fn trust(around: &Surroundings, endpoint: Endpoint) -> Endpoint {
-    let folder = folder(around).join("certs/CAs");
+pub(super) fn trust(client_config: &ClientConfig, endpoint: Endpoint) -> Endpoint {
+    let folder = folder(client_config).join("certs/CAs");
     let names = UserFiles.entries(&folder).unwrap_or_default().into_iter().map(|(name, _)| name);
     let files = names.filter_map(|name| super::read(&folder.join(name)).ok().flatten());
     files.fold(endpoint, |endpoint, certificates| endpoint.clone().trust(&certificates).unwrap_or(endpoint))
 }
 
 /// Returns the path of the configuration file of `mc`, and the aliases in it.
-pub(super) fn read(around: &Surroundings) -> Result<(PathBuf, BTreeMap<String, Alias>)> {
-    let path = folder(around).join("config.json");
+pub(super) fn read(client_config: &ClientConfig) -> Result<(PathBuf, BTreeMap<String, Alias>)> {
+    let path = folder(client_config).join("config.json");
     let Some(text) = read_text(&path)? else { return Ok((path, BTreeMap::new())) };
     let config: Config = serde_json::from_str(&text).map_err(|error| settings_error(&path, &error))?;
     let alias = |(name, Host { url, access_key, secret_key, session_token }): (String, Host)| {

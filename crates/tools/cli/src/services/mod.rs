@@ -32,7 +32,7 @@ const FILE_SIZE_MAX: u64 = 4 << 20;
 
 /// The client configuration: the options and environment variables that define the service `s3://`.
 #[derive(Clone, Default)]
-pub(crate) struct Surroundings {
+pub(crate) struct ClientConfig {
     /// Environment variables.
     pub(crate) variables: BTreeMap<String, String>,
     /// Address of the service.
@@ -68,12 +68,12 @@ pub(crate) struct Alias {
 /// Resolves service names, and caches their clients.
 pub(crate) struct Services {
     env: Env,
-    surroundings: Surroundings,
+    client_config: ClientConfig,
     /// The open clients by alias. The client for `s3://` has the empty name.
     open: Mutex<BTreeMap<String, Service>>,
 }
 
-impl Surroundings {
+impl ClientConfig {
     /// Returns an environment variable, unless it is empty.
     fn variable(&self, name: &str) -> Option<&str> {
         self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
@@ -92,18 +92,18 @@ impl Surroundings {
 }
 
 impl Services {
-    pub(crate) fn new(env: &Env, surroundings: Surroundings) -> Self {
-        Self { env: env.clone(), surroundings, open: Mutex::default() }
+    pub(crate) fn new(env: &Env, client_config: ClientConfig) -> Self {
+        Self { env: env.clone(), client_config, open: Mutex::default() }
     }
 
     /// Returns the folder that records unfinished multipart uploads.
     pub(crate) fn upload_records(&self) -> PathBuf {
-        self.surroundings.folder("XDG_STATE_HOME", ".local/state").join("uploads")
+        self.client_config.folder("XDG_STATE_HOME", ".local/state").join("uploads")
     }
 
     /// Returns Stonecrop's alias file.
     pub(crate) fn alias_file(&self) -> AliasFile {
-        AliasFile::new(&self.surroundings.folder("XDG_CONFIG_HOME", ".config"))
+        AliasFile::new(&self.client_config.folder("XDG_CONFIG_HOME", ".config"))
     }
 
     /// Returns the service `s3://`.
@@ -134,11 +134,11 @@ impl Services {
     /// over that of `mc`.
     pub(crate) fn aliases(&self) -> Result<BTreeMap<String, (Alias, String)>> {
         let mut all = BTreeMap::new();
-        let (path, aliases) = mc_config::read(&self.surroundings)?;
+        let (path, aliases) = mc_config::read(&self.client_config)?;
         all.extend(aliases.into_iter().map(|(name, alias)| (name, (alias, path.display().to_string()))));
         let file = self.alias_file();
         all.extend(file.read()?.into_iter().map(|(name, alias)| (name, (alias, file.path.display().to_string()))));
-        for (variable, value) in &self.surroundings.variables {
+        for (variable, value) in &self.client_config.variables {
             if let Some((name, alias)) = variable.strip_prefix("MC_HOST_").zip(mc_config::read_host(value)) {
                 all.insert(name.to_owned(), (alias, variable.clone()));
             }
@@ -168,16 +168,16 @@ impl Services {
             }
             None => Endpoint::anonymous(url, region).map_err(wrong)?,
         };
-        let endpoint = if self.surroundings.has_opaque_etags { endpoint.with_opaque_etags() } else { endpoint };
-        let around = &self.surroundings;
-        if around.is_insecure || around.is_mc && mc_config::is_insecure(around) {
+        let endpoint = if self.client_config.has_opaque_etags { endpoint.with_opaque_etags() } else { endpoint };
+        let client_config = &self.client_config;
+        if client_config.is_insecure || client_config.is_mc && mc_config::is_insecure(client_config) {
             return Ok(endpoint.insecure());
         }
         if !endpoint.is_encrypted() {
             return Ok(endpoint);
         }
-        let endpoint = if around.is_mc { mc_config::trust(around, endpoint) } else { endpoint };
-        let Some(path) = around.ca_bundle.as_deref().filter(|path| !path.as_os_str().is_empty()) else {
+        let endpoint = if client_config.is_mc { mc_config::trust(client_config, endpoint) } else { endpoint };
+        let Some(path) = client_config.ca_bundle.as_deref().filter(|path| !path.as_os_str().is_empty()) else {
             return Ok(endpoint);
         };
         endpoint.trust(&read(path)?.unwrap_or_default()).map_err(|source| settings_error(path, &source))
@@ -185,13 +185,13 @@ impl Services {
 
     /// Resolves `s3://` from options, environment variables and `~/.aws`.
     fn main_alias(&self) -> Result<Alias> {
-        let around = &self.surroundings;
-        let variable = |names: &[&str]| names.iter().find_map(|name| around.variable(name)).map(str::to_owned);
-        let profile_name = around.profile.clone().or_else(|| variable(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]));
-        let profile = aws_profile::read(around, profile_name.as_deref())?;
-        let url = around.endpoint.clone().or_else(|| variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]));
+        let client_config = &self.client_config;
+        let variable = |names: &[&str]| names.iter().find_map(|name| client_config.variable(name)).map(str::to_owned);
+        let profile_name = client_config.profile.clone().or_else(|| variable(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]));
+        let profile = aws_profile::read(client_config, profile_name.as_deref())?;
+        let url = client_config.endpoint.clone().or_else(|| variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]));
         let url = url.or(profile.endpoint);
-        let region = around.region.clone().or_else(|| variable(&["AWS_REGION", "AWS_DEFAULT_REGION"]));
+        let region = client_config.region.clone().or_else(|| variable(&["AWS_REGION", "AWS_DEFAULT_REGION"]));
         let region = region.or(profile.region);
         let from_variables = || {
             Some(Keys {
@@ -201,8 +201,8 @@ impl Services {
             })
         };
         let is_own_server = url.as_deref().is_none_or(is_on_this_machine);
-        let kept = around.kept.clone().filter(|_| is_own_server);
-        let keys = match (around.is_anonymous, around.profile.is_some()) {
+        let kept = client_config.kept.clone().filter(|_| is_own_server);
+        let keys = match (client_config.is_anonymous, client_config.profile.is_some()) {
             (true, _) => None,
             // An explicit profile takes precedence over other credentials.
             (false, true) => profile.keys,
@@ -211,7 +211,7 @@ impl Services {
             (false, false) => from_variables().or(profile.keys).or(kept),
         };
         let url = url.unwrap_or_else(|| OWN_SERVER.to_owned());
-        if keys.is_none() && !around.is_anonymous {
+        if keys.is_none() && !client_config.is_anonymous {
             return Err(Error::NoCredentials { endpoint: url });
         }
         Ok(Alias { url, keys, region })

@@ -50,7 +50,7 @@ impl Shell {
 
 impl Services {
     fn at_address(&self, url: &str) -> Result<Alias> {
-        let variable = |name| self.surroundings.variable(&format!("STONECROP_SOURCE_{name}")).map(str::to_owned);
+        let variable = |name| self.client_config.variable(&format!("STONECROP_SOURCE_{name}")).map(str::to_owned);
         let keys = Keys::pair(variable("ACCESS_KEY"), variable("SECRET_KEY"), None).map_err(|_| {
             Error::Usage("STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY must be set together")
         })?;

@@ -9,7 +9,7 @@ fn keys(name: &str) -> Keys {
 }
 
 /// Returns a client configuration with these variables and a home directory that contains these files.
-fn around(home: &Path, files: &[(&str, &str)], variables: &[(&str, &str)]) -> Surroundings {
+fn client_config(home: &Path, files: &[(&str, &str)], variables: &[(&str, &str)]) -> ClientConfig {
     for (name, text) in files {
         let path = home.join(name);
         Env::real().files.create_directories(path.parent().unwrap()).unwrap();
@@ -18,11 +18,11 @@ fn around(home: &Path, files: &[(&str, &str)], variables: &[(&str, &str)]) -> Su
     let home = ("HOME", home.to_str().unwrap());
     let variables = variables.iter().copied().chain([home]);
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-    Surroundings { variables, ..Surroundings::default() }
+    ClientConfig { variables, ..ClientConfig::default() }
 }
 
-fn main_alias(around: Surroundings) -> Result<Alias> {
-    Services::new(&Env::real(), around).main_alias()
+fn main_alias(client_config: ClientConfig) -> Result<Alias> {
+    Services::new(&Env::real(), client_config).main_alias()
 }
 
 const PROFILES: [(&str, &str); 2] = [
@@ -37,27 +37,27 @@ const PROFILES: [(&str, &str); 2] = [
 #[test]
 fn keys_come_from_where_the_endpoint_is_known_from() {
     let home = tempfile::tempdir().unwrap();
-    let plain = around(home.path(), &PROFILES, &[]);
+    let plain = client_config(home.path(), &PROFILES, &[]);
     let found = main_alias(plain.clone()).unwrap();
     assert_eq!((found.url.as_str(), found.keys), (OWN_SERVER, Some(keys("D"))));
 
     // On the server's machine, its own credentials take precedence over those of an Amazon account.
-    let beside_server = Surroundings { kept: Some(keys("K")), ..plain.clone() };
+    let beside_server = ClientConfig { kept: Some(keys("K")), ..plain.clone() };
     assert_eq!(main_alias(beside_server.clone()).unwrap().keys, Some(keys("K")));
 
-    let far = Surroundings { profile: Some("far".to_owned()), ..beside_server.clone() };
+    let far = ClientConfig { profile: Some("far".to_owned()), ..beside_server.clone() };
     let found = main_alias(far).unwrap();
     assert_eq!((found.url.as_str(), found.keys), ("https://far.example", Some(keys("F"))));
     assert_eq!(found.region.as_deref(), Some("eu-west-1"));
 
     // The credentials of the local server are never used for another host.
     let empty = tempfile::tempdir().unwrap();
-    let elsewhere = around(empty.path(), &[], &[("AWS_ENDPOINT_URL", "https://localhost.far.example")]);
-    let elsewhere = Surroundings { kept: Some(keys("K")), ..elsewhere };
+    let elsewhere = client_config(empty.path(), &[], &[("AWS_ENDPOINT_URL", "https://localhost.far.example")]);
+    let elsewhere = ClientConfig { kept: Some(keys("K")), ..elsewhere };
     assert!(matches!(main_alias(elsewhere.clone()), Err(Error::NoCredentials { .. })));
-    assert_eq!(main_alias(Surroundings { is_anonymous: true, ..elsewhere }).unwrap().keys, None);
+    assert_eq!(main_alias(ClientConfig { is_anonymous: true, ..elsewhere }).unwrap().keys, None);
 
-    let missing = Surroundings { profile: Some("none".to_owned()), ..plain };
+    let missing = ClientConfig { profile: Some("none".to_owned()), ..plain };
     assert!(main_alias(missing).unwrap_err().to_string().contains("no profile \"none\""));
 }
 
@@ -72,7 +72,7 @@ fn variables_count_before_profiles() {
         ("AWS_ENDPOINT_URL_S3", ""),
         ("AWS_DEFAULT_REGION", "mars-1"),
     ];
-    let found = main_alias(around(home.path(), &PROFILES, &variables)).unwrap();
+    let found = main_alias(client_config(home.path(), &PROFILES, &variables)).unwrap();
     let expected = Keys { session_token: Some("token".to_owned()), ..keys("V") };
     let expected = Alias { url: variables[3].1.to_owned(), keys: Some(expected), region: Some("mars-1".to_owned()) };
     assert_eq!(found, expected);
@@ -86,7 +86,7 @@ fn aliases_of_mc_are_understood() {
         "open": {"url": "https://open.example", "accessKey": "", "secretKey": "", "api": "S3v4", "path": "auto"}}}"#;
     let variables =
         [("MC_HOST_new", "https://N:N-sec/r@t:tok@new.example:1"), ("MC_HOST_open", "https://other.example")];
-    let services = Services::new(&Env::real(), around(home.path(), &[(".mc/config.json", config)], &variables));
+    let services = Services::new(&Env::real(), client_config(home.path(), &[(".mc/config.json", config)], &variables));
     let aliases = services.aliases().unwrap();
     assert_eq!(aliases.keys().collect::<Vec<_>>(), ["new", "old", "open"]);
     assert_eq!(aliases["old"].0.keys, Some(keys("O")));
@@ -105,7 +105,7 @@ fn aliases_of_mc_are_understood() {
 #[test]
 fn our_own_file_is_written_for_its_owner_and_read_as_editors_save_it() {
     let home = tempfile::tempdir().unwrap();
-    let services = Services::new(&Env::real(), around(home.path(), &[], &[]));
+    let services = Services::new(&Env::real(), client_config(home.path(), &[], &[]));
     let file = services.alias_file();
     let alias = Alias { url: "https://a.example".to_owned(), keys: Some(keys("A")), region: Some("r-1".to_owned()) };
     let aliases = BTreeMap::from([("a".to_owned(), alias)]);

@@ -9,18 +9,18 @@ use s3_wire::uri::encode;
 use crate::api::listing::{Entry, Kind, Listing};
 use crate::assets;
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
 use crate::view::text::{date, short};
 use crate::view::{Icon, Tone, form, url};
-use crate::visit::Visit;
 
 const COLUMNS: [Column; 4] =
     [Column::Controls("Selection"), Column::Text("Name"), Column::Number("Size"), Column::Extra("Modified")];
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let folder = [("bucket", visit.required("bucket")?), ("prefix", visit.parameter("prefix"))];
-    let (shows_deleted, is_writable) = (shows_deleted(visit), super::snapshot_of(visit).is_none());
-    let (rows, last) = rows(visit).await?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let folder = [("bucket", request.required("bucket")?), ("prefix", request.parameter("prefix"))];
+    let (shows_deleted, is_writable) = (shows_deleted(request), super::snapshot_of(request).is_none());
+    let (rows, last) = rows(request).await?;
     let empty =
         if is_writable { "No objects. Drop files or folders on this page to upload them." } else { "No objects." };
     let selection = html! {
@@ -33,48 +33,48 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
             }
         }
     };
-    let kept = [folder[0], folder[1], ("deleted", visit.parameter("deleted"))];
+    let kept = [folder[0], folder[1], ("deleted", request.parameter("deleted"))];
     let (other, label) = if shows_deleted { ("", "Hide deleted") } else { ("yes", "Show deleted") };
-    Ok(super::page(visit).tools(html! { @if is_writable { (tools(visit)) } }).render(html! {
+    Ok(super::page(request).tools(html! { @if is_writable { (tools(request)) } }).render(html! {
         @if is_writable { (progress()) }
         section.card {
             .split {
                 (super::crumbs(folder[0].1, folder[1].1))
                 .tools {
-                    (form::search(visit, "Search by prefix", &kept))
+                    (form::search(request, "Search by prefix", &kept))
                     a.button href=(url("objects", &[folder[0], folder[1], ("deleted", other)])) { (label) }
                 }
             }
-            .stack id="listing" { (form::post(visit, selection)) (pager(visit, last.as_deref())) }
+            .stack id="listing" { (form::post(request, selection)) (pager(request, last.as_deref())) }
         }
     }))
 }
 
-fn shows_deleted(visit: &Visit) -> bool {
-    !visit.parameter("deleted").is_empty()
+fn shows_deleted(request: &PageRequest) -> bool {
+    !request.parameter("deleted").is_empty()
 }
 
 /// Returns the rows of this page, and its last key if more pages follow.
-async fn rows(visit: &Visit) -> Result<(Vec<Markup>, Option<String>)> {
-    let (folder, after) = (visit.parameter("prefix"), visit.parameter("after"));
-    let prefix = format!("{folder}{}", visit.parameter("search"));
+async fn rows(request: &PageRequest) -> Result<(Vec<Markup>, Option<String>)> {
+    let (folder, after) = (request.parameter("prefix"), request.parameter("after"));
+    let prefix = format!("{folder}{}", request.parameter("search"));
     let page = |marker| [("prefix", prefix.as_str()), ("delimiter", "/"), ("max-keys", "100"), (marker, after)];
-    let Listing { mut entries, has_more } = match shows_deleted(visit) {
-        true => Listing::versions(visit, &page("key-marker")).await?,
-        false => Listing::keys(visit, &page("marker")).await?,
+    let Listing { mut entries, has_more } = match shows_deleted(request) {
+        true => Listing::versions(request, &page("key-marker")).await?,
+        false => Listing::keys(request, &page("marker")).await?,
     };
     let last = entries.last().filter(|_| has_more).map(|entry| entry.key.clone());
     // An empty object with the folder's own name is only a placeholder.
     entries.retain(|entry| entry.is_latest && (entry.key != folder || 0 < entry.size));
     let size_max = ROWS_SIZE_MAX.saturating_sub(16 * prefix.len());
-    let rows = fitting(entries.iter().enumerate().map(|(index, entry)| row(visit, index, entry)), size_max);
+    let rows = fitting(entries.iter().enumerate().map(|(index, entry)| row(request, index, entry)), size_max);
     let last = if rows.len() < entries.len() { Some(entries[rows.len() - 1].key.clone()) } else { last };
     Ok((rows, last))
 }
 
-fn row(visit: &Visit, index: usize, Entry { kind, key, size: bytes, modified, .. }: &Entry) -> Markup {
-    let (bucket, deleted) = (("bucket", visit.parameter("bucket")), ("deleted", visit.parameter("deleted")));
-    let name = key.strip_prefix(visit.parameter("prefix")).filter(|name| !name.trim().is_empty());
+fn row(request: &PageRequest, index: usize, Entry { kind, key, size: bytes, modified, .. }: &Entry) -> Markup {
+    let (bucket, deleted) = (("bucket", request.parameter("bucket")), ("deleted", request.parameter("deleted")));
+    let name = key.strip_prefix(request.parameter("prefix")).filter(|name| !name.trim().is_empty());
     let (icon, field, link) = match kind {
         Kind::Folder => (Icon::FOLDER, "folder", url("objects", &[bucket, ("prefix", key), deleted])),
         _ => (Icon::FILE, "object", url("object", &[bucket, ("key", key)])),
@@ -82,7 +82,7 @@ fn row(visit: &Visit, index: usize, Entry { kind, key, size: bytes, modified, ..
     html! {
         // The key is percent-encoded, because browsers normalize line breaks in form values.
         td {
-            @if super::snapshot_of(visit).is_none() {
+            @if super::snapshot_of(request).is_none() {
                 input type="checkbox" name=(field) value=(encode(key)) aria-labelledby={ "k" (index) };
             }
         }
@@ -95,9 +95,9 @@ fn row(visit: &Visit, index: usize, Entry { kind, key, size: bytes, modified, ..
     }
 }
 
-fn tools(visit: &Visit) -> Markup {
+fn tools(request: &PageRequest) -> Markup {
     html! {
-        (form::dialog(visit, "folder", ["New folder", "Create"], form::required("Folder name", "name", "")))
+        (form::dialog(request, "folder", ["New folder", "Create"], form::required("Folder name", "name", "")))
         label.button { "Upload a folder" input.unseen type="file" webkitdirectory; }
         label.button.primary { "Upload files" input.unseen type="file" multiple; }
     }
@@ -116,12 +116,12 @@ fn progress() -> Markup {
     }
 }
 
-pub(crate) async fn create_folder(visit: &Visit) -> Result<Response> {
-    let bucket = visit.required("bucket")?;
-    let prefix = format!("{}{}/", visit.parameter("prefix"), visit.required("name")?.trim_end_matches('/'));
-    let created = visit.api().object(Method::PUT, bucket, &prefix).header("if-none-match", "*").body(String::new());
+pub(crate) async fn create_folder(request: &PageRequest) -> Result<Response> {
+    let bucket = request.required("bucket")?;
+    let prefix = format!("{}{}/", request.parameter("prefix"), request.required("name")?.trim_end_matches('/'));
+    let created = request.api().object(Method::PUT, bucket, &prefix).header("if-none-match", "*").body(String::new());
     match created.run().await {
         Err(failure) if failure.code != "PreconditionFailed" => Err(failure),
-        _ => Ok(visit.redirect(&url("objects", &[("bucket", bucket), ("prefix", &prefix)]))),
+        _ => Ok(request.redirect(&url("objects", &[("bucket", bucket), ("prefix", &prefix)]))),
     }
 }

@@ -8,10 +8,10 @@ use s3_client::printable;
 use s3_wire::xml::{Element, Writer};
 
 use crate::failure::{Result, optional, permitted};
+use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::ROWS_SIZE_MAX;
 use crate::view::{Tone, card, form, hint, snippet, url};
-use crate::visit::Visit;
 
 struct Document {
     subresource: &'static str,
@@ -71,28 +71,30 @@ const EXPIRIES: [(&str, &str, &str); 3] = [
 ];
 
 impl Document {
-    fn of(visit: &Visit) -> Result<&'static Self> {
-        ALL.iter().find(|document| document.subresource == visit.parameter("setting")).ok_or_else(|| missing("setting"))
+    fn of(request: &PageRequest) -> Result<&'static Self> {
+        ALL.iter()
+            .find(|document| document.subresource == request.parameter("setting"))
+            .ok_or_else(|| missing("setting"))
     }
 
     /// Returns the XML document, or `None` if it is not set.
-    async fn read(&self, visit: &Visit) -> Result<Option<String>> {
-        let text = optional(visit.bucket(Method::GET, self.subresource)?.text().await)?;
+    async fn read(&self, request: &PageRequest) -> Result<Option<String>> {
+        let text = optional(request.bucket(Method::GET, self.subresource)?.text().await)?;
         Ok(text.filter(|text| !Element::parse(text.as_bytes(), self.root).is_ok_and(|root| root.is_empty())))
     }
 
-    async fn write(&self, visit: &Visit, text: String) -> Result<Response> {
-        visit.bucket(Method::PUT, self.subresource)?.body(text).run().await?;
-        visit.done("The rules were saved.")
+    async fn write(&self, request: &PageRequest, text: String) -> Result<Response> {
+        request.bucket(Method::PUT, self.subresource)?.body(text).run().await?;
+        request.done("The rules were saved.")
     }
 }
 
 /// Renders a link to each rule list, with its state.
-pub(super) async fn list(visit: &Visit) -> Result<Markup> {
-    let bucket = ("bucket", visit.required("bucket")?);
+pub(super) async fn list(request: &PageRequest) -> Result<Markup> {
+    let bucket = ("bucket", request.required("bucket")?);
     Ok(html! {
         @for document in &ALL {
-            @let state = match permitted(document.read(visit).await)? {
+            @let state = match permitted(document.read(request).await)? {
                 Some(Some(_)) => Tone::Good.badge("Set"),
                 Some(None) => Tone::Plain.badge("Not set"),
                 None => Tone::Plain.badge("Access denied"),
@@ -104,9 +106,9 @@ pub(super) async fn list(visit: &Visit) -> Result<Markup> {
     })
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let document @ Document { subresource, title, root, about, example } = Document::of(visit)?;
-    let text = document.read(visit).await?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let document @ Document { subresource, title, root, about, example } = Document::of(request)?;
+    let text = document.read(request).await?;
     let editor = form::editor("Rules (XML)", &indent(text.as_deref().unwrap_or_default()));
     let fields = html! {
         (hint(about))
@@ -121,40 +123,40 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
         .row { (form::input("Key prefix", "prefix", "")) (form::number("Age in days", "age", "30")) }
         (form::button("rule", "Add rule"))
     };
-    Ok(super::page(visit).render(html! {
+    Ok(super::page(request).render(html! {
         .columns {
-            (card(title, form::post(visit, fields)))
+            (card(title, form::post(request, fields)))
             .stack {
-                @if *subresource == LIFECYCLE.subresource { (card("New rule", form::post(visit, rule))) }
+                @if *subresource == LIFECYCLE.subresource { (card("New rule", form::post(request, rule))) }
                 @if !example.is_empty() { (snippet("Example", &indent(&format!("<{root}>{example}</{root}>")))) }
             }
         }
     }))
 }
 
-pub(crate) async fn save(visit: &Visit) -> Result<Response> {
-    Document::of(visit)?.write(visit, visit.required("document")?.to_owned()).await
+pub(crate) async fn save(request: &PageRequest) -> Result<Response> {
+    Document::of(request)?.write(request, request.required("document")?.to_owned()).await
 }
 
-pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
-    let Document { subresource, title, root, .. } = Document::of(visit)?;
-    visit.confirm(format!("{title}: remove all rules?"))?;
+pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
+    let Document { subresource, title, root, .. } = Document::of(request)?;
+    request.confirm(format!("{title}: remove all rules?"))?;
     let call = match *subresource {
-        "acl" => visit.bucket(Method::PUT, subresource)?.header("x-amz-acl", "private"),
-        "logging" => visit.bucket(Method::PUT, subresource)?.body(Writer::new(root).finish()),
-        _ => visit.bucket(Method::DELETE, subresource)?,
+        "acl" => request.bucket(Method::PUT, subresource)?.header("x-amz-acl", "private"),
+        "logging" => request.bucket(Method::PUT, subresource)?.body(Writer::new(root).finish()),
+        _ => request.bucket(Method::DELETE, subresource)?,
     };
     call.run().await?;
-    visit.done("The rules were removed.")
+    request.done("The rules were removed.")
 }
 
-pub(crate) async fn add_rule(visit: &Visit) -> Result<Response> {
-    let found = EXPIRIES.into_iter().find(|(_, element, _)| *element == visit.field("what"));
+pub(crate) async fn add_rule(request: &PageRequest) -> Result<Response> {
+    let found = EXPIRIES.into_iter().find(|(_, element, _)| *element == request.field("what"));
     let (label, element, days) = found.ok_or_else(|| missing("rule"))?;
-    let (prefix, age) = (visit.form.get("prefix").unwrap_or_default(), visit.required("age")?);
+    let (prefix, age) = (request.form.get("prefix").unwrap_or_default(), request.required("age")?);
     let scope =
         if prefix.is_empty() { "in the whole bucket".to_owned() } else { format!("with the prefix “{prefix}”") };
-    visit
+    request
         .confirm(format!("{label} {scope} will be deleted after {age} days, including existing ones. Add the rule?"))?;
     let mut rule = Writer::without_namespace("Rule");
     rule.open("Filter");
@@ -163,9 +165,9 @@ pub(crate) async fn add_rule(visit: &Visit) -> Result<Response> {
     rule.text("Status", "Enabled");
     rule.open(element);
     rule.text(days, age);
-    let rules = LIFECYCLE.read(visit).await?.unwrap_or_else(|| Writer::new(LIFECYCLE.root).finish());
+    let rules = LIFECYCLE.read(request).await?.unwrap_or_else(|| Writer::new(LIFECYCLE.root).finish());
     let (before, end) = rules.split_at(rules.rfind("</").unwrap_or_default());
-    LIFECYCLE.write(visit, format!("{before}{}{end}", without_declaration(&rule.finish()))).await
+    LIFECYCLE.write(request, format!("{before}{}{end}", without_declaration(&rule.finish()))).await
 }
 
 fn without_declaration(xml: &str) -> &str {

@@ -10,29 +10,29 @@ use s3_wire::xml::Element;
 use super::{AT, settings, time};
 use crate::api::Xml;
 use crate::failure::{Failure, Result, permitted};
+use crate::page_request::PageRequest;
 use crate::view::table::{Column, pager, table};
 use crate::view::text::date;
 use crate::view::{Icon, Page, form, hint, url};
-use crate::visit::Visit;
 
 const PAGE_SIZE: usize = 50;
 const NONE: &str = "No buckets.";
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let buckets = table_of(visit, PAGE_SIZE).await?;
-    let content = html! { section.card { (form::search(visit, "Search by prefix", &[])) (buckets) } };
-    Ok(Page::new(visit, "Buckets").tools(creator(visit)).render(content))
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let buckets = table_of(request, PAGE_SIZE).await?;
+    let content = html! { section.card { (form::search(request, "Search by prefix", &[])) (buckets) } };
+    Ok(Page::new(request, "Buckets").tools(creator(request)).render(content))
 }
 
 /// Renders a page of at most `limit` buckets. Sizes come from the admin API, so only operators see them.
-pub(crate) async fn table_of(visit: &Visit, limit: usize) -> Result<Markup> {
-    if visit.is_operator() { with_usage(visit, limit).await } else { with_names(visit, limit).await }
+pub(crate) async fn table_of(request: &PageRequest, limit: usize) -> Result<Markup> {
+    if request.is_operator() { with_usage(request, limit).await } else { with_names(request, limit).await }
 }
 
-async fn with_usage(visit: &Visit, limit: usize) -> Result<Markup> {
+async fn with_usage(request: &PageRequest, limit: usize) -> Result<Markup> {
     let one_more = (limit + 1).to_string();
-    let page = [("prefix", visit.parameter("search")), ("after", visit.parameter("after")), ("limit", &one_more)];
-    let Buckets { buckets } = visit.api().admin(Method::GET, &["buckets"]).with(&page).json().await?;
+    let page = [("prefix", request.parameter("search")), ("after", request.parameter("after")), ("limit", &one_more)];
+    let Buckets { buckets } = request.api().admin(Method::GET, &["buckets"]).with(&page).json().await?;
     let last = (limit < buckets.len()).then(|| buckets[limit - 1].bucket.as_str());
     let columns = [
         Column::Text("Name"),
@@ -42,7 +42,7 @@ async fn with_usage(visit: &Visit, limit: usize) -> Result<Markup> {
         Column::Extra("Quota"),
     ];
     let rows: Vec<_> = buckets.iter().take(limit).map(row).collect();
-    Ok(html! { (table(&columns, &rows, NONE)) (pager(visit, last)) })
+    Ok(html! { (table(&columns, &rows, NONE)) (pager(request, last)) })
 }
 
 fn row(ListedBucket { bucket, usage, quota, public, .. }: &ListedBucket) -> Markup {
@@ -68,14 +68,14 @@ fn link(bucket: &str) -> Markup {
     html! { td { a.entry href=(url("objects", &[("bucket", bucket)])) { (Icon::BUCKET) (bucket) } } }
 }
 
-async fn with_names(visit: &Visit, limit: usize) -> Result<Markup> {
+async fn with_names(request: &PageRequest, limit: usize) -> Result<Markup> {
     let limit = limit.to_string();
     let page = [
-        ("prefix", visit.parameter("search")),
-        ("continuation-token", visit.parameter("after")),
+        ("prefix", request.parameter("search")),
+        ("continuation-token", request.parameter("after")),
         ("max-buckets", &limit),
     ];
-    let listed = visit.api().bucket(Method::GET, "").with(&page).xml("ListAllMyBucketsResult").await;
+    let listed = request.api().bucket(Method::GET, "").with(&page).xml("ListAllMyBucketsResult").await;
     let Some(listed) = permitted(listed)? else {
         return Ok(html! {
             (hint("You do not have permission to list buckets. Open a bucket by name."))
@@ -89,37 +89,37 @@ async fn with_names(visit: &Visit, limit: usize) -> Result<Markup> {
     let row = |bucket: &Element| html! { (link(bucket.at("Name"))) td { (date(bucket.at("CreationDate"))) } };
     let rows: Vec<_> = listed.all("Buckets/Bucket").into_iter().map(row).collect();
     let columns = [Column::Text("Name"), Column::Text("Created")];
-    Ok(html! { (table(&columns, &rows, NONE)) (pager(visit, Some(listed.at("ContinuationToken")))) })
+    Ok(html! { (table(&columns, &rows, NONE)) (pager(request, Some(listed.at("ContinuationToken")))) })
 }
 
-pub(crate) fn creator(visit: &Visit) -> Markup {
+pub(crate) fn creator(request: &PageRequest) -> Markup {
     let fields = html! {
         (form::required("Bucket name", "bucket", ""))
         (hint("3 to 63 lowercase letters, digits, dots and hyphens."))
         (form::checkbox("Enable versioning, so that deletions can be undone", "versioning", false))
         (form::checkbox("Enable object lock (also enables versioning)", "lock", false))
     };
-    form::dialog(visit, "create", ["New bucket", "Create"], fields)
+    form::dialog(request, "create", ["New bucket", "Create"], fields)
 }
 
-pub(crate) async fn create(visit: &Visit) -> Result<Response> {
-    let bucket = visit.required("bucket")?;
+pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
+    let bucket = request.required("bucket")?;
     // CreateBucket may succeed for an existing bucket of the same owner, whose versioning would then be changed.
-    if visit.api().bucket(Method::HEAD, bucket).run().await.is_ok() {
+    if request.api().bucket(Method::HEAD, bucket).run().await.is_ok() {
         return Err(Failure::invalid("A bucket with this name already exists."));
     }
-    let call = visit.api().bucket(Method::PUT, bucket);
-    if visit.form.has("lock") { call.header("x-amz-bucket-object-lock-enabled", "true") } else { call }.run().await?;
-    if visit.form.has("versioning") {
-        settings::VERSIONING.set(visit, "Enabled").await?;
+    let call = request.api().bucket(Method::PUT, bucket);
+    if request.form.has("lock") { call.header("x-amz-bucket-object-lock-enabled", "true") } else { call }.run().await?;
+    if request.form.has("versioning") {
+        settings::VERSIONING.set(request, "Enabled").await?;
     }
-    visit.done_at(&url("objects", &[("bucket", bucket)]), format!("The bucket {bucket} was created."))
+    request.done_at(&url("objects", &[("bucket", bucket)]), format!("The bucket {bucket} was created."))
 }
 
-pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
-    let bucket = visit.required("bucket")?;
+pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
+    let bucket = request.required("bucket")?;
     let warning = bucket.rsplit_once(AT).map_or("", |(_, snapshot)| time::deletion_warning(snapshot));
-    visit.confirm(format!("{warning}Delete the bucket {bucket} and its settings?"))?;
-    visit.api().bucket(Method::DELETE, bucket).run().await?;
-    visit.done_at("/console/buckets", format!("The bucket {bucket} was deleted."))
+    request.confirm(format!("{warning}Delete the bucket {bucket} and its settings?"))?;
+    request.api().bucket(Method::DELETE, bucket).run().await?;
+    request.done_at("/console/buckets", format!("The bucket {bucket} was deleted."))
 }

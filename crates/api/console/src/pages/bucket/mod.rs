@@ -11,9 +11,9 @@ pub(super) mod time;
 
 use maud::{Markup, html};
 
+use crate::page_request::PageRequest;
 use crate::view::text::short;
 use crate::view::{Page, Tone, url};
-use crate::visit::Visit;
 
 /// The label of each tab, and the pages that belong to it.
 const TABS: [(&str, &[&str]); 4] = [
@@ -29,16 +29,16 @@ const CRUMBS_MAX: usize = 5;
 const CRUMBS_SIZE_MAX: usize = 1024;
 
 /// Returns the bucket name and snapshot name if the page shows a snapshot.
-pub(super) fn snapshot_of(visit: &Visit) -> Option<(&str, &str)> {
-    visit.parameter("bucket").rsplit_once(AT)
+pub(super) fn snapshot_of(request: &PageRequest) -> Option<(&str, &str)> {
+    request.parameter("bucket").rsplit_once(AT)
 }
 
 /// Returns a page layout with the bucket's name and tabs.
-pub(super) fn page(visit: &Visit) -> Page<'_> {
-    let snapshot = snapshot_of(visit);
-    let bucket = snapshot.map_or(visit.parameter("bucket"), |(bucket, _)| bucket);
-    let current = if snapshot.is_some() { "time" } else { visit.page() };
-    Page::new(visit, bucket).tabs(html! {
+pub(super) fn page(request: &PageRequest) -> Page<'_> {
+    let snapshot = snapshot_of(request);
+    let bucket = snapshot.map_or(request.parameter("bucket"), |(bucket, _)| bucket);
+    let current = if snapshot.is_some() { "time" } else { request.page() };
+    Page::new(request, bucket).tabs(html! {
         nav.tabs aria-label="Bucket" {
             @for (label, pages) in TABS {
                 @let current = pages.contains(&current).then_some("page");
@@ -46,7 +46,7 @@ pub(super) fn page(visit: &Visit) -> Page<'_> {
             }
         }
         @if let Some((_, name)) = snapshot {
-            @let scope = ["prefix", "key"].map(|name| (name, visit.parameter(name)));
+            @let scope = ["prefix", "key"].map(|name| (name, request.parameter(name)));
             p.notice.fair {
                 "You are viewing the snapshot " strong { (short(name, 64)) } ", which is read-only. "
                 a href=(url("changes", &[("bucket", bucket), ("snapshot", name), scope[0], scope[1]])) {

@@ -10,8 +10,8 @@ use s3_wire::uri::decode;
 
 use crate::api::listing::{Kind, Listing};
 use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
 use crate::pages::object::versions;
-use crate::visit::Visit;
 
 /// Number of keys that are changed concurrently, so that they share commits.
 const BATCH_SIZE: usize = 64;
@@ -30,9 +30,9 @@ struct Selection {
 }
 
 impl Selection {
-    fn of(visit: &Visit) -> Result<Self> {
+    fn of(request: &PageRequest) -> Result<Self> {
         let keys =
-            |name| visit.fields(name).filter(|key| !key.is_empty()).map(decode).collect::<s3_wire::Result<Vec<_>>>();
+            |name| request.fields(name).filter(|key| !key.is_empty()).map(decode).collect::<s3_wire::Result<Vec<_>>>();
         let (objects, folders) = (keys("object")?, keys("folder")?);
         if objects.is_empty() && folders.is_empty() {
             return Err(Failure::invalid("Select an object or a folder first."));
@@ -41,24 +41,24 @@ impl Selection {
     }
 }
 
-pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
-    let selection = Selection::of(visit)?;
+pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
+    let selection = Selection::of(request)?;
     let what = match (selection.objects.len() as u64, selection.folders.len() as u64) {
         (objects, 0) => count(objects, "object"),
         (0, folders) => format!("everything in {}", count(folders, "folder")),
         (objects, folders) => format!("{} and everything in {}", count(objects, "object"), count(folders, "folder")),
     };
-    versions::confirm_deletion(visit, &what).await?;
-    Run { visit, change: Change::Delete, changed: 0 }.report(&selection).await
+    versions::confirm_deletion(request, &what).await?;
+    Run { request, change: Change::Delete, changed: 0 }.report(&selection).await
 }
 
-pub(crate) async fn undelete(visit: &Visit) -> Result<Response> {
-    Run { visit, change: Change::Undelete, changed: 0 }.report(&Selection::of(visit)?).await
+pub(crate) async fn undelete(request: &PageRequest) -> Result<Response> {
+    Run { request, change: Change::Undelete, changed: 0 }.report(&Selection::of(request)?).await
 }
 
 /// A bulk deletion or undeletion in progress.
 struct Run<'a> {
-    visit: &'a Visit,
+    request: &'a PageRequest,
     change: Change,
     changed: u64,
 }
@@ -69,11 +69,11 @@ impl Run<'_> {
         let verb = if self.change == Change::Delete { "Deleted" } else { "Undeleted" };
         let done = format!("{verb} {}.", count(self.changed, "object"));
         outcome.map_err(|failure| Failure { message: format!("{done} {}", failure.message), ..failure })?;
-        self.visit.done(done)
+        self.request.done(done)
     }
 
     async fn change_all(&mut self, selection: &Selection) -> Result<()> {
-        let clock = &self.visit.console.env.clock;
+        let clock = &self.request.console.env.clock;
         let deadline = clock.monotonic() + TIME_MAX;
         self.change_keys(&selection.objects).await?;
         for folder in &selection.folders {
@@ -94,11 +94,12 @@ impl Run<'_> {
     async fn change_page(&mut self, folder: &str, after: &str) -> Result<Option<String>> {
         let (page, kind) = match self.change {
             Change::Delete => {
-                (Listing::keys(self.visit, &[("prefix", folder), ("marker", after)]).await?, Kind::Object)
+                (Listing::keys(self.request, &[("prefix", folder), ("marker", after)]).await?, Kind::Object)
             }
-            Change::Undelete => {
-                (Listing::versions(self.visit, &[("prefix", folder), ("key-marker", after)]).await?, Kind::DeleteMarker)
-            }
+            Change::Undelete => (
+                Listing::versions(self.request, &[("prefix", folder), ("key-marker", after)]).await?,
+                Kind::DeleteMarker,
+            ),
         };
         let last = page.entries.last().filter(|_| page.has_more).map(|entry| entry.key.clone());
         let keys: Vec<_> = page
@@ -123,10 +124,14 @@ impl Run<'_> {
 
     async fn change_key(&self, key: &str) -> Result<bool> {
         match self.change {
-            Change::Delete => {
-                self.visit.api().object(Method::DELETE, self.visit.required("bucket")?, key).run().await.map(|_| true)
-            }
-            Change::Undelete => versions::undelete(self.visit, key).await,
+            Change::Delete => self
+                .request
+                .api()
+                .object(Method::DELETE, self.request.required("bucket")?, key)
+                .run()
+                .await
+                .map(|_| true),
+            Change::Undelete => versions::undelete(self.request, key).await,
         }
     }
 }

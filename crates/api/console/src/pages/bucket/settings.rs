@@ -11,10 +11,10 @@ use serde_json::json;
 use super::document;
 use crate::api::{Parameters, Xml};
 use crate::failure::{Failure, Result, optional};
+use crate::page_request::PageRequest;
 use crate::pages::object::lock::MODES;
 use crate::pages::{missing, tags};
 use crate::view::{self, form, hint};
-use crate::visit::Visit;
 
 /// A setting with a fixed set of values.
 pub(crate) struct Choice {
@@ -84,70 +84,70 @@ const ENCRYPTION: &str = "ServerSideEncryptionConfiguration";
 const LOCK: &str = "ObjectLockConfiguration";
 
 impl Choice {
-    pub(crate) async fn get(&self, visit: &Visit) -> Result<String> {
-        Ok(read(visit, self.subresource, self.path[0]).await?.at(&self.path[1..].join("/")).to_owned())
+    pub(crate) async fn get(&self, request: &PageRequest) -> Result<String> {
+        Ok(read(request, self.subresource, self.path[0]).await?.at(&self.path[1..].join("/")).to_owned())
     }
 
-    pub(super) async fn set(&self, visit: &Visit, word: &str) -> Result<Response> {
+    pub(super) async fn set(&self, request: &PageRequest, word: &str) -> Result<Response> {
         let (mut document, last) = (Writer::new(self.path[0]), self.path.len() - 1);
         self.path[1..last].iter().for_each(|name| document.open(name));
         document.text(self.path[last], word);
-        write(visit, self.subresource, document).await
+        write(request, self.subresource, document).await
     }
 
-    pub(super) async fn card(&self, visit: &Visit) -> Markup {
+    pub(super) async fn card(&self, request: &PageRequest) -> Markup {
         let fields = |word: String| {
             html! {
                 (form::hidden(&[("setting", self.subresource)]))
                 .row { (form::select(self.label, "choice", &word, self.options)) (form::button("choose", "Save")) }
             }
         };
-        card(visit, self.title, self.get(visit).await.map(fields))
+        card(request, self.title, self.get(request).await.map(fields))
     }
 }
 
 /// Reads a setting. Returns an empty element if it is not set.
-pub(super) async fn read(visit: &Visit, subresource: &str, root: &str) -> Result<Element> {
-    Ok(optional(visit.bucket(Method::GET, subresource)?.xml(root).await)?.unwrap_or_default())
+pub(super) async fn read(request: &PageRequest, subresource: &str, root: &str) -> Result<Element> {
+    Ok(optional(request.bucket(Method::GET, subresource)?.xml(root).await)?.unwrap_or_default())
 }
 
-pub(super) async fn write(visit: &Visit, subresource: &str, document: Writer) -> Result<Response> {
-    visit.bucket(Method::PUT, subresource)?.body(document.finish()).run().await?;
-    visit.done("The setting was saved.")
+pub(super) async fn write(request: &PageRequest, subresource: &str, document: Writer) -> Result<Response> {
+    request.bucket(Method::PUT, subresource)?.body(document.finish()).run().await?;
+    request.done("The setting was saved.")
 }
 
 /// Renders the form of a setting, or the error from reading it. Each setting has its own permission.
-pub(super) fn card(visit: &Visit, title: &str, fields: Result<Markup>) -> Markup {
-    view::card(title, fields.map_or_else(|failure| hint(&failure.message), |fields| form::post(visit, fields)))
+pub(super) fn card(request: &PageRequest, title: &str, fields: Result<Markup>) -> Markup {
+    view::card(title, fields.map_or_else(|failure| hint(&failure.message), |fields| form::post(request, fields)))
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let documents = document::list(visit).await?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let documents = document::list(request).await?;
     let deletion =
         html! { (hint("The bucket must contain no objects or versions.")) (form::button("delete", "Delete bucket")) };
     let content = html! {
         .columns {
-            (VERSIONING.card(visit).await)
-            (tags::editor(visit, visit.bucket(Method::GET, "tagging")?).await)
-            (card(visit, "Encryption", encryption(visit).await))
-            (card(visit, "Object lock", retention(visit).await))
-            @if visit.is_operator() { (card(visit, "Quota", quota(visit).await)) }
+            (VERSIONING.card(request).await)
+            (tags::editor(request, request.bucket(Method::GET, "tagging")?).await)
+            (card(request, "Encryption", encryption(request).await))
+            (card(request, "Object lock", retention(request).await))
+            @if request.is_operator() { (card(request, "Quota", quota(request).await)) }
             (view::card("Rules", documents))
-            @for choice in &RARE { (choice.card(visit).await) }
+            @for choice in &RARE { (choice.card(request).await) }
         }
-        (card(visit, "Delete this bucket", Ok(deletion)))
+        (card(request, "Delete this bucket", Ok(deletion)))
     };
-    Ok(super::page(visit).render(content))
+    Ok(super::page(request).render(content))
 }
 
-pub(crate) async fn choose(visit: &Visit) -> Result<Response> {
+pub(crate) async fn choose(request: &PageRequest) -> Result<Response> {
     let choice =
-        RARE.iter().chain([&VERSIONING, &OWNERSHIP]).find(|choice| choice.subresource == visit.field("setting"));
-    choice.ok_or_else(|| missing("setting"))?.set(visit, visit.required("choice")?).await
+        RARE.iter().chain([&VERSIONING, &OWNERSHIP]).find(|choice| choice.subresource == request.field("setting"));
+    choice.ok_or_else(|| missing("setting"))?.set(request, request.required("choice")?).await
 }
 
-async fn quota(visit: &Visit) -> Result<Markup> {
-    let call = visit.api().admin(Method::GET, &["buckets", visit.required("bucket")?, "quota"]);
+async fn quota(request: &PageRequest) -> Result<Markup> {
+    let call = request.api().admin(Method::GET, &["buckets", request.required("bucket")?, "quota"]);
     let BucketQuota { quota, usage, .. } = call.json().await?;
     let (bytes, objects) = (size(usage.bytes), count(usage.objects, "object"));
     // Use the largest unit that needs no rounding.
@@ -164,17 +164,17 @@ async fn quota(visit: &Visit) -> Result<Markup> {
     })
 }
 
-pub(crate) async fn limit(visit: &Visit) -> Result<Response> {
-    let unit = 1 << (10 * visit.number("unit")?.unwrap_or(0).min(4));
+pub(crate) async fn limit(request: &PageRequest) -> Result<Response> {
+    let unit = 1 << (10 * request.number("unit")?.unwrap_or(0).min(4));
     let bytes = |size: u64| size.checked_mul(unit).ok_or_else(|| Failure::invalid("The size is too large."));
-    let quota = NewQuota { bytes: visit.number("size")?.map(bytes).transpose()?, objects: visit.number("count")? };
-    let call = visit.api().admin(Method::PUT, &["buckets", visit.required("bucket")?, "quota"]);
+    let quota = NewQuota { bytes: request.number("size")?.map(bytes).transpose()?, objects: request.number("count")? };
+    let call = request.api().admin(Method::PUT, &["buckets", request.required("bucket")?, "quota"]);
     call.body(json!(quota).to_string()).run().await?;
-    visit.done("The quota was saved.")
+    request.done("The quota was saved.")
 }
 
-async fn encryption(visit: &Visit) -> Result<Markup> {
-    let set = read(visit, "encryption", ENCRYPTION).await?;
+async fn encryption(request: &PageRequest) -> Result<Markup> {
+    let set = read(request, "encryption", ENCRYPTION).await?;
     let kinds =
         [("", "No default encryption"), ("AES256", "Server-managed key (SSE-S3)"), ("aws:kms", "Named key (SSE-KMS)")];
     Ok(html! {
@@ -186,11 +186,11 @@ async fn encryption(visit: &Visit) -> Result<Markup> {
     })
 }
 
-pub(crate) async fn encrypt(visit: &Visit) -> Result<Response> {
-    let (algorithm, key) = (visit.field("algorithm"), visit.field("name"));
-    if algorithm.is_empty() && !visit.form.has("block") {
-        visit.bucket(Method::DELETE, "encryption")?.run().await?;
-        return visit.done("New objects are no longer encrypted by default.");
+pub(crate) async fn encrypt(request: &PageRequest) -> Result<Response> {
+    let (algorithm, key) = (request.field("algorithm"), request.field("name"));
+    if algorithm.is_empty() && !request.form.has("block") {
+        request.bucket(Method::DELETE, "encryption")?.run().await?;
+        return request.done("New objects are no longer encrypted by default.");
     }
     let mut document = Writer::new(ENCRYPTION);
     document.open("Rule");
@@ -201,17 +201,17 @@ pub(crate) async fn encrypt(visit: &Visit) -> Result<Response> {
             document.text("KMSMasterKeyID", key);
         }
         document.close();
-        document.value("BucketKeyEnabled", visit.field("bucket-key") == "true");
+        document.value("BucketKeyEnabled", request.field("bucket-key") == "true");
     }
-    if visit.form.has("block") {
+    if request.form.has("block") {
         document.open("BlockedEncryptionTypes");
         document.text("EncryptionType", "SSE-C");
     }
-    write(visit, "encryption", document).await
+    write(request, "encryption", document).await
 }
 
-async fn retention(visit: &Visit) -> Result<Markup> {
-    let set = read(visit, "object-lock", LOCK).await?;
+async fn retention(request: &PageRequest) -> Result<Markup> {
+    let set = read(request, "object-lock", LOCK).await?;
     let unit = if set.at("Rule/*/Years").is_empty() { "Days" } else { "Years" };
     Ok(html! {
         .row {
@@ -224,15 +224,15 @@ async fn retention(visit: &Visit) -> Result<Markup> {
     })
 }
 
-pub(crate) async fn lock(visit: &Visit) -> Result<Response> {
+pub(crate) async fn lock(request: &PageRequest) -> Result<Response> {
     let mut document = Writer::new(LOCK);
     document.text("ObjectLockEnabled", "Enabled");
-    if !visit.field("mode").is_empty() {
+    if !request.field("mode").is_empty() {
         document.open("Rule");
         document.open("DefaultRetention");
-        document.text("Mode", visit.field("mode"));
-        document.text(if visit.field("unit") == "Years" { "Years" } else { "Days" }, visit.required("period")?);
+        document.text("Mode", request.field("mode"));
+        document.text(if request.field("unit") == "Years" { "Years" } else { "Days" }, request.required("period")?);
     }
-    visit.confirm("Object lock cannot be disabled later. Retention in compliance mode cannot be shortened. Save?")?;
-    write(visit, "object-lock", document).await
+    request.confirm("Object lock cannot be disabled later. Retention in compliance mode cannot be shortened. Save?")?;
+    write(request, "object-lock", document).await
 }

@@ -7,28 +7,28 @@ use replication_wire::protocol::SnapshotPin;
 use s3_wire::snapshots::{Snapshot, SnapshotList};
 
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::table::{ROWS_SIZE_MAX, paged};
 use crate::view::text::date;
 use crate::view::{Tone, card, form, hint, url};
-use crate::visit::Visit;
 
 /// Returns the bucket's snapshots, newest first.
-pub(super) async fn snapshots(visit: &Visit) -> Result<SnapshotList> {
-    let mut list: SnapshotList = visit.bucket(Method::GET, "stonecrop-snapshots")?.json().await?;
+pub(super) async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
+    let mut list: SnapshotList = request.bucket(Method::GET, "stonecrop-snapshots")?.json().await?;
     list.snapshots.reverse();
     Ok(list)
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let SnapshotList { snapshots, schedule, .. } = snapshots(visit).await?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let SnapshotList { snapshots, schedule, .. } = snapshots(request).await?;
     let (points, pager) =
-        paged(visit, &snapshots, ROWS_SIZE_MAX, |snapshot| point(visit.parameter("bucket"), snapshot));
+        paged(request, &snapshots, ROWS_SIZE_MAX, |snapshot| point(request.parameter("bucket"), snapshot));
     let name = html! { (form::input("Snapshot name", "name", "")) (hint("The default name is the creation time.")) };
     let schedule = html! {
         .row { (form::input("Rules", "rules", &schedule.unwrap_or_default())) (form::button("schedule", "Save")) }
         (hint("For example, hourly:24 daily:30 keeps a snapshot of each of the last 24 hours and 30 days."))
     };
-    Ok(super::page(visit).tools(form::dialog(visit, "take", ["Take a snapshot", "Take"], name)).render(html! {
+    Ok(super::page(request).tools(form::dialog(request, "take", ["Take a snapshot", "Take"], name)).render(html! {
         section.card {
             @if points.is_empty() {
                 p.empty {
@@ -39,7 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
             }
             (pager)
         }
-        (card("Schedule", form::post(visit, schedule)))
+        (card("Schedule", form::post(request, schedule)))
     }))
 }
 
@@ -75,17 +75,17 @@ pub(super) fn deletion_warning(name: &str) -> &'static str {
      and wait for “stonecrop replicate status” to succeed first. "
 }
 
-pub(crate) async fn take(visit: &Visit) -> Result<Response> {
-    let call = visit.bucket(Method::POST, "stonecrop-snapshots")?.with(&[("name", visit.field("name"))]);
-    visit.done(format!("The snapshot {} was created.", call.json::<Snapshot>().await?.name))
+pub(crate) async fn take(request: &PageRequest) -> Result<Response> {
+    let call = request.bucket(Method::POST, "stonecrop-snapshots")?.with(&[("name", request.field("name"))]);
+    request.done(format!("The snapshot {} was created.", call.json::<Snapshot>().await?.name))
 }
 
-pub(crate) async fn schedule(visit: &Visit) -> Result<Response> {
-    let rules = visit.required("rules").unwrap_or("off");
+pub(crate) async fn schedule(request: &PageRequest) -> Result<Response> {
+    let rules = request.required("rules").unwrap_or("off");
     if rules != "off" {
-        visit
+        request
             .confirm(format!("Scheduled snapshots that “{rules}” does not keep will be deleted. Save the schedule?"))?;
     }
-    visit.bucket(Method::POST, "stonecrop-schedule")?.with(&[("rules", rules)]).run().await?;
-    visit.done("The schedule was saved.")
+    request.bucket(Method::POST, "stonecrop-schedule")?.with(&[("rules", rules)]).run().await?;
+    request.done("The schedule was saved.")
 }

@@ -7,44 +7,46 @@ use maud::html;
 use serde_json::json;
 
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::pages::connect;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{moment, name};
 use crate::view::{Page, form};
-use crate::visit::Visit;
 
 const COLUMNS: [Column; 4] =
     [Column::Text("Name"), Column::Text("Account ID"), Column::Extra("Created"), Column::Controls("Actions")];
 
-pub(crate) async fn list(visit: &Visit) -> Result<Response> {
-    let Accounts { mut accounts } = visit.api().status("accounts").await?;
+pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
+    let Accounts { mut accounts } = request.api().status("accounts").await?;
     accounts.retain(|account| account.name != iam::Account::root().display_name());
     let row = |account: &Account| {
         html! {
             td { (name(&account.name)) small { (name(account.email.as_deref().unwrap_or_default())) } }
             td { code { (account.account_id) } }
             td.extra { (moment(account.created)) }
-            td { (form::action(visit, "delete", "Remove", &[("name", &account.name)])) }
+            td { (form::action(request, "delete", "Remove", &[("name", &account.name)])) }
         }
     };
-    let (rows, pager) = paged(visit, &accounts, ROWS_SIZE_MAX, row);
+    let (rows, pager) = paged(request, &accounts, ROWS_SIZE_MAX, row);
     let fields = html! { (form::required("Name", "name", "")) (form::input("Email (optional)", "email", "")) };
     let empty = "No additional accounts. Each account has its own buckets and users.";
-    let page = Page::new(visit, "Accounts").tools(form::dialog(visit, "create", ["New account", "Create"], fields));
+    let page = Page::new(request, "Accounts").tools(form::dialog(request, "create", ["New account", "Create"], fields));
     Ok(page.render(html! { section.card { (table(&COLUMNS, &rows, empty)) (pager) } }))
 }
 
-pub(crate) async fn create(visit: &Visit) -> Result<Response> {
-    let new =
-        NewAccount { name: visit.required("name")?.to_owned(), email: visit.required("email").ok().map(str::to_owned) };
+pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
+    let new = NewAccount {
+        name: request.required("name")?.to_owned(),
+        email: request.required("email").ok().map(str::to_owned),
+    };
     let created: CreatedAccount =
-        visit.api().admin(Method::POST, &["accounts"]).body(json!(new).to_string()).json().await?;
-    Ok(connect::reveal(visit, [&created.access_key, &created.secret_key], "", &visit.here()))
+        request.api().admin(Method::POST, &["accounts"]).body(json!(new).to_string()).json().await?;
+    Ok(connect::reveal(request, [&created.access_key, &created.secret_key], "", &request.here()))
 }
 
-pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
-    let name = visit.required("name")?;
-    visit.confirm(format!("Remove the account {name}?"))?;
-    visit.api().admin(Method::DELETE, &["accounts", name]).run().await?;
-    visit.done("The account was removed.")
+pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
+    let name = request.required("name")?;
+    request.confirm(format!("Remove the account {name}?"))?;
+    request.api().admin(Method::DELETE, &["accounts", name]).run().await?;
+    request.done("The account was removed.")
 }

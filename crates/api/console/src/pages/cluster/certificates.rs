@@ -5,19 +5,19 @@ use axum::response::Response;
 use maud::{Markup, html};
 
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{moment, short, span};
 use crate::view::{Page, Tone, card, hint, snippet};
-use crate::visit::Visit;
 
 const COLUMNS: [Column; 4] =
     [Column::Text("Names"), Column::Text("State"), Column::Extra("Expires"), Column::Extra("Renewal")];
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let Certificates { certificates } = visit.api().status("certificates").await?;
-    let now = visit.console.env.clock.now().0;
-    let (rows, pager) = paged(visit, &certificates, ROWS_SIZE_MAX, |certificate| row(certificate, now));
-    Ok(Page::new(visit, "Certificates").render(html! {
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let Certificates { certificates } = request.api().status("certificates").await?;
+    let now = request.console.env.clock.now().0;
+    let (rows, pager) = paged(request, &certificates, ROWS_SIZE_MAX, |certificate| row(certificate, now));
+    Ok(Page::new(request, "Certificates").render(html! {
         (card("Server certificates", html! {
             (table(&COLUMNS, &rows, "This node serves plain HTTP. To enable TLS, use one of these commands."))
             (pager)

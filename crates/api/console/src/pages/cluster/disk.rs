@@ -9,10 +9,10 @@ use serde_json::json;
 
 use super::{grid, nodes};
 use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::text::short;
 use crate::view::{Page, Tone, form, hint};
-use crate::visit::Visit;
 
 pub(super) fn link(id: &str) -> String {
     format!("/console/disk?disk={id:.12}")
@@ -34,16 +34,16 @@ pub(super) fn directory_field() -> Markup {
     }
 }
 
-fn find<'a>(visit: &Visit, cluster: &'a Overview) -> Result<&'a Disk> {
-    let id = visit.required("disk")?;
+fn find<'a>(request: &PageRequest, cluster: &'a Overview) -> Result<&'a Disk> {
+    let id = request.required("disk")?;
     cluster.disks.iter().find(|disk| disk.id.starts_with(id)).ok_or_else(|| missing("disk"))
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let cluster: Overview = visit.api().status("cluster").await?;
-    let disk = find(visit, &cluster)?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let cluster: Overview = request.api().status("cluster").await?;
+    let disk = find(request, &cluster)?;
     let (tone, word) = state(disk);
-    Ok(Page::new(visit, &format!("Disk {:.8}", disk.id)).render(html! {
+    Ok(Page::new(request, &format!("Disk {:.8}", disk.id)).render(html! {
         section.card id="disk" data-live {
             dl {
                 dt { "State" } dd { (tone.badge(word)) }
@@ -54,11 +54,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Response> {
             }
             (grid::work(&cluster))
         }
-        section.card id="steps" data-live { h2 { "Actions" } (steps(visit, disk)) }
+        section.card id="steps" data-live { h2 { "Actions" } (steps(request, disk)) }
     }))
 }
 
-fn steps(visit: &Visit, disk: &Disk) -> Markup {
+fn steps(request: &PageRequest, disk: &Disk) -> Markup {
     let state = &disk.state;
     let (drain, undrain, remove) = (("drain", "Drain"), ("undrain", "Undrain"), ("delete", "Remove"));
     let (advice, actions): (_, &[_]) = match state {
@@ -85,64 +85,64 @@ fn steps(visit: &Visit, disk: &Disk) -> Markup {
     html! {
         p { (advice) }
         .tools {
-            @if is_replaceable { (form::dialog(visit, "replace", ["Replace", "Add and drain"], directory_field())) }
-            @for (action, label) in actions { (form::action(visit, action, label, &[])) }
+            @if is_replaceable { (form::dialog(request, "replace", ["Replace", "Add and drain"], directory_field())) }
+            @for (action, label) in actions { (form::action(request, action, label, &[])) }
         }
     }
 }
 
 /// Asks for confirmation before a store without parity takes more disks.
-pub(super) fn confirm_more_disks(visit: &Visit, cluster: &Overview, question: &str) -> Result<()> {
+pub(super) fn confirm_more_disks(request: &PageRequest, cluster: &Overview, question: &str) -> Result<()> {
     if !cluster.profile.ends_with("+0") {
         return Ok(());
     }
-    visit.confirm(format!(
+    request.confirm(format!(
         "This store has no parity, and adding a disk does not add parity. Objects are spread over all disks, so the \
          loss of any one disk loses objects. {question}"
     ))
 }
 
-async fn add_to(visit: &Visit, cluster: &Overview, node: &str) -> Result<()> {
-    let new = NewDisk { directory: Directory::from_bytes(visit.required("directory")?.into()) };
-    confirm_more_disks(visit, cluster, "Add the disk?")?;
-    visit.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).run().await.map(drop)
+async fn add_to(request: &PageRequest, cluster: &Overview, node: &str) -> Result<()> {
+    let new = NewDisk { directory: Directory::from_bytes(request.required("directory")?.into()) };
+    confirm_more_disks(request, cluster, "Add the disk?")?;
+    request.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).run().await.map(drop)
 }
 
-pub(crate) async fn add(visit: &Visit) -> Result<Response> {
-    let cluster: Overview = visit.api().status("cluster").await?;
-    add_to(visit, &cluster, visit.required("node")?).await?;
-    visit.done("The disk was added. Data is being rebalanced to it.")
+pub(crate) async fn add(request: &PageRequest) -> Result<Response> {
+    let cluster: Overview = request.api().status("cluster").await?;
+    add_to(request, &cluster, request.required("node")?).await?;
+    request.done("The disk was added. Data is being rebalanced to it.")
 }
 
-pub(crate) async fn replace(visit: &Visit) -> Result<Response> {
-    let cluster: Overview = visit.api().status("cluster").await?;
-    add_to(visit, &cluster, &find(visit, &cluster)?.node.to_string()).await?;
-    let drained = visit.api().admin(Method::POST, &["disks", visit.required("disk")?, "drain"]).run().await;
+pub(crate) async fn replace(request: &PageRequest) -> Result<Response> {
+    let cluster: Overview = request.api().status("cluster").await?;
+    add_to(request, &cluster, &find(request, &cluster)?.node.to_string()).await?;
+    let drained = request.api().admin(Method::POST, &["disks", request.required("disk")?, "drain"]).run().await;
     let explain = |failure: Failure| Failure {
         message: format!("The new disk was added, but the old disk could not be drained: {}", failure.message),
         ..failure
     };
     drained.map_err(explain)?;
-    visit.done("The new disk was added. The old disk is being drained.")
+    request.done("The new disk was added. The old disk is being drained.")
 }
 
-pub(crate) async fn command(visit: &Visit) -> Result<Response> {
-    let command = visit.field("do");
+pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
+    let command = request.field("do");
     let notice = match command {
         "drain" => {
-            visit.confirm("Move all data on this disk to other disks?").map(|()| "The disk is being drained.")?
+            request.confirm("Move all data on this disk to other disks?").map(|()| "The disk is being drained.")?
         }
-        "offline" => visit
+        "offline" => request
             .confirm("Take this disk offline? Objects on it will have one less redundant shard.")
             .map(|()| "The disk is offline.")?,
         _ => "The disk is in service again.",
     };
-    visit.api().admin(Method::POST, &["disks", visit.required("disk")?, command]).run().await?;
-    visit.done(notice)
+    request.api().admin(Method::POST, &["disks", request.required("disk")?, command]).run().await?;
+    request.done(notice)
 }
 
-pub(crate) async fn remove(visit: &Visit) -> Result<Response> {
-    visit.confirm("Permanently remove this disk from the cluster?")?;
-    visit.api().admin(Method::DELETE, &["disks", visit.required("disk")?]).run().await?;
-    visit.done_at("/console/nodes", "The disk was removed and can be detached.")
+pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
+    request.confirm("Permanently remove this disk from the cluster?")?;
+    request.api().admin(Method::DELETE, &["disks", request.required("disk")?]).run().await?;
+    request.done_at("/console/nodes", "The disk was removed and can be detached.")
 }

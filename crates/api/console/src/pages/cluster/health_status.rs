@@ -4,11 +4,11 @@ use admin_wire::cluster::{DiskState, NodeState, Overview, VerdictState};
 use maud::{Markup, html};
 
 use super::{disk, nodes, work};
+use crate::page_request::PageRequest;
 use crate::view::text::short;
 use crate::view::{Icon, Tone};
-use crate::visit::Visit;
 
-pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
+pub(crate) fn banner(request: &PageRequest, cluster: &Overview) -> Markup {
     let Some(verdict) = &cluster.verdict else { return html! {} };
     let (tone, icon) = match verdict.state {
         VerdictState::Healthy => (Tone::Good, Icon::SHIELD),
@@ -29,7 +29,7 @@ pub(crate) fn banner(visit: &Visit, cluster: &Overview) -> Markup {
                 // The status sentence already includes the first warning.
                 @for warning in verdict.warnings.iter().skip(1) { p { (short(warning, 1000)) } }
             }
-            (next_step(visit, cluster, &verdict.state))
+            (next_step(request, cluster, &verdict.state))
         }
     }
 }
@@ -41,7 +41,7 @@ pub(crate) fn is_available(cluster: &Overview) -> bool {
 }
 
 /// Renders a button for the most urgent operator action.
-fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup {
+fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) -> Markup {
     let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
     let disk_in = |states: &[DiskState]| cluster.disks.iter().find(|disk| states.contains(&disk.state));
     // Adding a disk does not resolve a warning.
@@ -53,7 +53,7 @@ fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup 
     } else if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
         link(&format!("Check node {}", node.id), &nodes::link(node.id))
     } else if cluster.heal.paused {
-        work::button(visit, "heal/start", "Resume repair")
+        work::button(request, "heal/start", "Resume repair")
     } else if let Some(offline) = disk_in(&[DiskState::Offline]) {
         link("Bring the disk online", &disk::link(&offline.id))
     } else if let Some(failed) = disk_in(&[DiskState::Absent, DiskState::Suspect]) {
@@ -61,7 +61,7 @@ fn next_step(visit: &Visit, cluster: &Overview, state: &VerdictState) -> Markup 
     } else if is_repairing {
         link("View repair progress", "/console/work")
     } else if cluster.rebalance.paused {
-        work::button(visit, "rebalance/resume", "Resume rebalancing")
+        work::button(request, "rebalance/resume", "Resume rebalancing")
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
         link("Remove the unused disk", &disk::link(&unused.id))
     } else if cluster.profile.ends_with("+0") {

@@ -7,11 +7,11 @@ use maud::{Markup, html};
 
 use super::{disk, grid, health_status};
 use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{name, short};
 use crate::view::{Page, Tone, card, form, hint, snippet};
-use crate::visit::Visit;
 
 const COLUMNS: [Column; 4] =
     [Column::Text("Directory"), Column::Text("State"), Column::Extra("Disk ID"), Column::Number("Weight")];
@@ -29,12 +29,15 @@ pub(super) fn badge(node: &Node) -> Markup {
     tone.badge(node.state.as_str())
 }
 
-pub(crate) async fn list(visit: &Visit) -> Result<Response> {
-    let cluster: Overview = visit.api().status("cluster").await?;
-    let upgrade =
-        if health_status::is_available(&cluster) { visit.api().status::<Upgrade>("upgrade").await.ok() } else { None };
-    let (rows, pager) = paged(visit, &cluster.nodes, ROWS_SIZE_MAX, |node| grid::row(&cluster, node));
-    Ok(Page::new(visit, "Nodes and disks").tools(form::action(visit, "join", "Add a node", &[])).render(html! {
+pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
+    let cluster: Overview = request.api().status("cluster").await?;
+    let upgrade = if health_status::is_available(&cluster) {
+        request.api().status::<Upgrade>("upgrade").await.ok()
+    } else {
+        None
+    };
+    let (rows, pager) = paged(request, &cluster.nodes, ROWS_SIZE_MAX, |node| grid::row(&cluster, node));
+    Ok(Page::new(request, "Nodes and disks").tools(form::action(request, "join", "Add a node", &[])).render(html! {
         (hint("Select a node to add a disk. Select a disk to drain, replace or remove it."))
         section.card id="grid" data-live { @for row in &rows { (row) } (pager) (grid::work(&cluster)) }
         (card("Cluster", html! {
@@ -48,30 +51,30 @@ pub(crate) async fn list(visit: &Visit) -> Result<Response> {
                 }
             }
             @if upgrade.is_some_and(|upgrade| upgrade.level < upgrade.highest) {
-                (form::action(visit, "upgrade", "Finish the upgrade", &[]))
+                (form::action(request, "upgrade", "Finish the upgrade", &[]))
             }
         }))
     }))
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let (cluster, id): (Overview, _) = (visit.api().status("cluster").await?, visit.required("node")?);
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let (cluster, id): (Overview, _) = (request.api().status("cluster").await?, request.required("node")?);
     let node = cluster.nodes.iter().find(|node| node.id.to_string() == id).ok_or_else(|| missing("node"))?;
     let safety = match health_status::is_available(&cluster) {
-        true => visit.api().admin(Method::GET, &["nodes", id, "safe-to-stop"]).json().await,
+        true => request.api().admin(Method::GET, &["nodes", id, "safe-to-stop"]).json().await,
         false => Err(Failure::invalid("the cluster is unavailable")),
     };
     let disks = grid::disks_of(&cluster, node);
     let is_drained = node.state == NodeState::Leaving
         || disks.iter().any(|disk| matches!(disk.state, DiskState::Draining | DiskState::Empty));
     let tools = html! {
-        (form::dialog(visit, "add", ["Add a disk", "Add"], disk::directory_field()))
-        (form::action(visit, "drain", "Drain", &[]))
-        @if is_drained { (form::action(visit, "undrain", "Undrain", &[])) }
-        (form::action(visit, "delete", "Remove", &[]))
+        (form::dialog(request, "add", ["Add a disk", "Add"], disk::directory_field()))
+        (form::action(request, "drain", "Drain", &[]))
+        @if is_drained { (form::action(request, "undrain", "Undrain", &[])) }
+        (form::action(request, "delete", "Remove", &[]))
     };
-    let (rows, pager) = paged(visit, &disks, ROWS_SIZE_MAX, |disk| row(disk));
-    Ok(Page::new(visit, &format!("Node {id}")).tools(tools).render(html! {
+    let (rows, pager) = paged(request, &disks, ROWS_SIZE_MAX, |disk| row(disk));
+    Ok(Page::new(request, &format!("Node {id}")).tools(tools).render(html! {
         .stack id="node" data-live {
             @if node.state == NodeState::Down {
                 p.notice.bad {
@@ -112,37 +115,38 @@ fn row(own: &Disk) -> Markup {
     }
 }
 
-pub(crate) async fn command(visit: &Visit) -> Result<Response> {
-    let (node, command) = (visit.required("node")?, visit.field("do"));
+pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
+    let (node, command) = (request.required("node")?, request.field("do"));
     if command == "drain" {
-        visit.confirm(format!("Move all data on node {node} to other nodes? The node continues to serve requests."))?;
+        request
+            .confirm(format!("Move all data on node {node} to other nodes? The node continues to serve requests."))?;
     }
-    visit.api().admin(Method::POST, &["nodes", node, command]).run().await?;
-    visit.done(if command == "drain" { "The node is being drained." } else { "The node is in service again." })
+    request.api().admin(Method::POST, &["nodes", node, command]).run().await?;
+    request.done(if command == "drain" { "The node is being drained." } else { "The node is in service again." })
 }
 
-pub(crate) async fn remove(visit: &Visit) -> Result<Response> {
-    let node = visit.required("node")?;
-    visit.confirm(format!("Move all data on node {node} to other nodes, then permanently remove the node?"))?;
-    visit.api().admin(Method::DELETE, &["nodes", node]).run().await?;
-    visit.done_at("/console/nodes", format!("Node {node} will be removed when its disks are empty."))
+pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
+    let node = request.required("node")?;
+    request.confirm(format!("Move all data on node {node} to other nodes, then permanently remove the node?"))?;
+    request.api().admin(Method::DELETE, &["nodes", node]).run().await?;
+    request.done_at("/console/nodes", format!("Node {node} will be removed when its disks are empty."))
 }
 
-pub(crate) async fn invite(visit: &Visit) -> Result<Response> {
-    let cluster: Overview = visit.api().status("cluster").await?;
+pub(crate) async fn invite(request: &PageRequest) -> Result<Response> {
+    let cluster: Overview = request.api().status("cluster").await?;
     let own = cluster.nodes.iter().find(|node| node.id == cluster.answered_by && !node.address.is_empty());
     let own = own.ok_or_else(|| Failure::invalid("To add nodes, start this server with --node-address."))?;
-    disk::confirm_more_disks(visit, &cluster, "Add a node?")?;
-    let JoinToken { token } = visit.api().admin(Method::POST, &["join-tokens"]).json().await?;
+    disk::confirm_more_disks(request, &cluster, "Add a node?")?;
+    let JoinToken { token } = request.api().admin(Method::POST, &["join-tokens"]).json().await?;
     let command = format!("stonecrop server --node-address HOST:PORT --join {} --token {token} DISK...", own.address);
-    Ok(Page::new(visit, "Add a node").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
+    Ok(Page::new(request, "Add a node").tools(html! { a.button href=(request.here()) { "Done" } }).render(html! {
         p { "Run this command on the new machine, with its address and directories. The token is valid for one day." }
         (snippet("Command", &command))
     }))
 }
 
-pub(crate) async fn finish_upgrade(visit: &Visit) -> Result<Response> {
-    visit.confirm("Finish the upgrade? You cannot downgrade to the previous release afterwards.")?;
-    let upgrade: Upgrade = visit.api().admin(Method::POST, &["upgrade", "finish"]).json().await?;
-    visit.done(format!("The cluster is at feature level {}.", upgrade.level))
+pub(crate) async fn finish_upgrade(request: &PageRequest) -> Result<Response> {
+    request.confirm("Finish the upgrade? You cannot downgrade to the previous release afterwards.")?;
+    let upgrade: Upgrade = request.api().admin(Method::POST, &["upgrade", "finish"]).json().await?;
+    request.done(format!("The cluster is at feature level {}.", upgrade.level))
 }

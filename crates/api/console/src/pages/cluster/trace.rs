@@ -10,10 +10,10 @@ use s3_client::{count, size};
 use s3_wire::timestamp;
 
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::table::{Column, ROWS_SIZE_MAX, after, fitting, head};
 use crate::view::text::{milliseconds, short};
 use crate::view::{Page, Tone, form, hint};
-use crate::visit::Visit;
 
 const COLUMNS: [Column; 5] = [
     Column::Extra("Time (UTC)"),
@@ -23,18 +23,18 @@ const COLUMNS: [Column; 5] = [
     Column::Number("Duration"),
 ];
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let question = ["after", "errors", "bucket", "slower"].map(|name| (name, visit.parameter(name)));
-    let trace: Trace = visit.api().admin(Method::GET, &["trace"]).with(&question).json().await?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let question = ["after", "errors", "bucket", "slower"].map(|name| (name, request.parameter(name)));
+    let trace: Trace = request.api().admin(Method::GET, &["trace"]).with(&question).json().await?;
     let rows = fitting(trace.requests.iter().rev().map(row), ROWS_SIZE_MAX);
     let missed = trace.missed + (trace.requests.len() - rows.len()) as u64;
-    let next = after(visit, &trace.next.to_string());
-    Ok(Page::new(visit, "Live trace").render(html! {
+    let next = after(request, &trace.next.to_string());
+    Ok(Page::new(request, "Live trace").render(html! {
         section.card {
             form.row {
-                (form::input("Bucket", "bucket", visit.parameter("bucket")))
-                (form::number("Slower than (ms)", "slower", visit.parameter("slower")))
-                (form::checkbox("Errors only", "errors", visit.query.has("errors")))
+                (form::input("Bucket", "bucket", request.parameter("bucket")))
+                (form::number("Slower than (ms)", "slower", request.parameter("slower")))
+                (form::checkbox("Errors only", "errors", request.query.has("errors")))
                 button { "Filter" }
             }
         }

@@ -8,11 +8,11 @@ use s3_client::{count, number, size};
 
 use super::{disk, grid};
 use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{moment, short};
 use crate::view::{Page, Tone, card, form, hint};
-use crate::visit::Visit;
 
 /// The admin API path of each command, and the notice shown when it succeeds.
 const ORDERS: [(&str, &str); 6] = [
@@ -26,24 +26,24 @@ const ORDERS: [(&str, &str); 6] = [
 const COLUMNS: [Column; 4] =
     [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Corrupt shards")];
 
-pub(super) fn button(visit: &Visit, order: &str, label: &str) -> Markup {
-    form::action(visit, "order", label, &[("order", order)])
+pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Markup {
+    form::action(request, "order", label, &[("order", order)])
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let api = visit.api();
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let api = request.api();
     let (heal, moves, scrubs) = (api.status("heal").await?, api.status("rebalance").await?, api.status("scrub").await?);
-    Ok(Page::new(visit, "Background work").render(html! {
+    Ok(Page::new(request, "Background work").render(html! {
         .columns id="work" data-live {
-            (card("Repair", repair(visit, &heal))) (card("Rebalancing", rebalance(visit, &moves)))
+            (card("Repair", repair(request, &heal))) (card("Rebalancing", rebalance(request, &moves)))
         }
-        div id="scrub" data-live { (card("Scrub", scrub(visit, &scrubs))) }
+        div id="scrub" data-live { (card("Scrub", scrub(request, &scrubs))) }
         section.card.split {
             div {
                 h2 { "Garbage collection" }
                 (hint("Finds data that only deleted snapshots and forks referenced, and frees it within a day."))
             }
-            (button(visit, "reclaim", "Run now"))
+            (button(request, "reclaim", "Run now"))
         }
     }))
 }
@@ -62,7 +62,7 @@ fn progress(title: &str, ShardWork { done, rate, left }: ShardWork, seconds_left
     }
 }
 
-fn repair(visit: &Visit, heal: &HealStatus) -> Markup {
+fn repair(request: &PageRequest, heal: &HealStatus) -> Markup {
     let state = match (heal.stopped, heal.complete) {
         (true, _) => Tone::Bad.badge("Stopped"),
         _ if heal.unreadable.as_ref().is_some_and(|objects| objects.lost) => Tone::Bad.badge("Objects are lost"),
@@ -79,8 +79,8 @@ fn repair(visit: &Visit, heal: &HealStatus) -> Markup {
         }
         @if let Some(objects) = &heal.unreadable { (unreadable(objects)) }
         .tools {
-            (button(visit, "heal/start", if heal.stopped { "Resume repair" } else { "Check now" }))
-            @if !heal.stopped { (button(visit, "heal/stop", "Stop repair")) }
+            (button(request, "heal/start", if heal.stopped { "Resume repair" } else { "Check now" }))
+            @if !heal.stopped { (button(request, "heal/stop", "Stop repair")) }
         }
     }
 }
@@ -101,7 +101,7 @@ fn unreadable(Unreadable { lost, count: total, truncated, objects, absent_disks 
     }
 }
 
-fn rebalance(visit: &Visit, status: &RebalanceStatus) -> Markup {
+fn rebalance(request: &PageRequest, status: &RebalanceStatus) -> Markup {
     let state = match (status.paused, status.slots_moving) {
         (true, _) => Tone::Bad.badge("Paused"),
         (false, 0) => Tone::Good.badge("Balanced"),
@@ -110,12 +110,12 @@ fn rebalance(visit: &Visit, status: &RebalanceStatus) -> Markup {
     html! {
         (hint("Moves data to new disks and off draining disks."))
         dl { dt { "State" } dd { (state) } (progress("Shards", status.moves, status.seconds_left)) }
-        @if status.paused { (button(visit, "rebalance/resume", "Resume rebalancing")) }
-        @else { (button(visit, "rebalance/pause", "Pause rebalancing")) }
+        @if status.paused { (button(request, "rebalance/resume", "Resume rebalancing")) }
+        @else { (button(request, "rebalance/pause", "Pause rebalancing")) }
     }
 }
 
-fn scrub(visit: &Visit, status: &ScrubStatus) -> Markup {
+fn scrub(request: &PageRequest, status: &ScrubStatus) -> Markup {
     let row = |DiskScrub { node, scrub }: &DiskScrub| {
         html! {
             td { a href=(disk::link(&scrub.disk)) { (short(&scrub.path, 60)) } small { "Node " (node) } }
@@ -130,11 +130,11 @@ fn scrub(visit: &Visit, status: &ScrubStatus) -> Markup {
             td.number { (number(scrub.damaged)) }
         }
     };
-    let (rows, pager) = paged(visit, &status.disks, ROWS_SIZE_MAX, row);
+    let (rows, pager) = paged(request, &status.disks, ROWS_SIZE_MAX, row);
     html! {
         .split {
             (hint("Rereads all shards at a limited rate to detect corruption."))
-            (button(visit, "scrub/start", "Scrub now"))
+            (button(request, "scrub/start", "Scrub now"))
         }
         @for silent in &status.silent { p.notice.fair { "Node " (silent.node) " is not responding." } }
         (table(&COLUMNS, &rows, "No disks are responding."))
@@ -142,15 +142,15 @@ fn scrub(visit: &Visit, status: &ScrubStatus) -> Markup {
     }
 }
 
-pub(crate) async fn order(visit: &Visit) -> Result<Response> {
+pub(crate) async fn order(request: &PageRequest) -> Result<Response> {
     let (path, notice) =
-        ORDERS.into_iter().find(|(path, _)| *path == visit.field("order")).ok_or_else(|| missing("command"))?;
+        ORDERS.into_iter().find(|(path, _)| *path == request.field("order")).ok_or_else(|| missing("command"))?;
     if path == "heal/stop" {
-        visit.confirm("Stop repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
+        request.confirm("Stop repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
     }
-    let answer = visit.api().admin(Method::POST, &path.split('/').collect::<Vec<_>>()).run().await?;
+    let answer = request.api().admin(Method::POST, &path.split('/').collect::<Vec<_>>()).run().await?;
     match serde_json::from_slice(&answer).map_or(0, |Ordered { silent }| silent.len()) {
-        0 => visit.done(notice),
+        0 => request.done(notice),
         silent => Err(Failure::invalid(format!(
             "{} did not respond. The other nodes have started.",
             count(silent as u64, "node")

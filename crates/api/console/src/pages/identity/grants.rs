@@ -6,44 +6,44 @@ use maud::{Markup, html};
 use super::{Holder, policies};
 use crate::api::Xml;
 use crate::failure::{Result, permitted};
+use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::text::name;
 use crate::view::{self, Icon, Tone, form, url};
-use crate::visit::Visit;
 
-pub(super) async fn card(visit: &Visit) -> Result<Markup> {
-    let holder = Holder::of(visit);
-    let attached = holder.call(visit, "ListAttached_Policies", &[]).await?;
-    let inline = holder.call(visit, "List_Policies", &[]).await?;
-    let all = permitted(visit.api().iam("ListPolicies", &[]).await)?.unwrap_or_default();
+pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
+    let holder = Holder::of(request);
+    let attached = holder.call(request, "ListAttached_Policies", &[]).await?;
+    let inline = holder.call(request, "List_Policies", &[]).await?;
+    let all = permitted(request.api().iam("ListPolicies", &[]).await)?.unwrap_or_default();
     let field = form::suggesting("Policy", "policy", "", &all.texts("*/*/member/PolicyName"));
     Ok(view::card(
         "Policies",
         html! {
             @for arn in attached.texts("*/*/member/PolicyArn") {
-                .split { (policies::link(arn)) (form::action(visit, "detach", "Detach", &[("policy", arn)])) }
+                .split { (policies::link(arn)) (form::action(request, "detach", "Detach", &[("policy", arn)])) }
             }
             @for own in inline.texts("*/*/member") {
                 .split {
-                    a.entry href=(url("policy", &[(holder.page, visit.parameter(holder.page)), ("inline", own)])) {
+                    a.entry href=(url("policy", &[(holder.page, request.parameter(holder.page)), ("inline", own)])) {
                         (Icon::SHIELD) (name(own)) (Tone::Plain.badge("Inline"))
                     }
-                    (form::action(visit, "delete-inline", "Delete", &[("policy", own)]))
+                    (form::action(request, "delete-inline", "Delete", &[("policy", own)]))
                 }
             }
-            (form::post(visit, html! { .row { (field) (form::button("attach", "Attach")) } }))
+            (form::post(request, html! { .row { (field) (form::button("attach", "Attach")) } }))
         },
     ))
 }
 
 /// Returns the ARN of the managed policy with this name or ARN.
-async fn find(visit: &Visit, wanted: &str) -> Result<String> {
+async fn find(request: &PageRequest, wanted: &str) -> Result<String> {
     if wanted.starts_with("arn:") {
         return Ok(wanted.to_owned());
     }
     let mut marker = String::new();
     loop {
-        let page = visit.api().iam("ListPolicies", &[("MaxItems", "1000"), ("Marker", &marker)]).await?;
+        let page = request.api().iam("ListPolicies", &[("MaxItems", "1000"), ("Marker", &marker)]).await?;
         if let Some(found) =
             page.all("*/*/member").into_iter().find(|one| one.at("PolicyName").eq_ignore_ascii_case(wanted))
         {
@@ -56,25 +56,25 @@ async fn find(visit: &Visit, wanted: &str) -> Result<String> {
     }
 }
 
-pub(crate) async fn attach(visit: &Visit) -> Result<Response> {
-    let arn = find(visit, visit.required("policy")?).await?;
-    Holder::of(visit).call(visit, "Attach_Policy", &[("PolicyArn", &arn)]).await?;
-    visit.done("The policy was attached.")
+pub(crate) async fn attach(request: &PageRequest) -> Result<Response> {
+    let arn = find(request, request.required("policy")?).await?;
+    Holder::of(request).call(request, "Attach_Policy", &[("PolicyArn", &arn)]).await?;
+    request.done("The policy was attached.")
 }
 
-pub(crate) async fn detach(visit: &Visit) -> Result<Response> {
-    Holder::of(visit).call(visit, "Detach_Policy", &[("PolicyArn", visit.required("policy")?)]).await?;
-    visit.done("The policy was detached.")
+pub(crate) async fn detach(request: &PageRequest) -> Result<Response> {
+    Holder::of(request).call(request, "Detach_Policy", &[("PolicyArn", request.required("policy")?)]).await?;
+    request.done("The policy was detached.")
 }
 
-pub(crate) async fn delete_inline(visit: &Visit) -> Result<Response> {
-    let policy = visit.required("policy")?;
-    visit.confirm(format!("Delete the inline policy {policy}?"))?;
-    Holder::of(visit).call(visit, "Delete_Policy", &[("PolicyName", policy)]).await?;
-    visit.done("The policy was deleted.")
+pub(crate) async fn delete_inline(request: &PageRequest) -> Result<Response> {
+    let policy = request.required("policy")?;
+    request.confirm(format!("Delete the inline policy {policy}?"))?;
+    Holder::of(request).call(request, "Delete_Policy", &[("PolicyName", policy)]).await?;
+    request.done("The policy was deleted.")
 }
 
-pub(super) async fn clear(visit: &Visit, holder: Holder) -> Result<()> {
-    holder.clear(visit, ["ListAttached_Policies", "PolicyArn", "Detach_Policy"]).await?;
-    holder.clear(visit, ["List_Policies", "PolicyName", "Delete_Policy"]).await
+pub(super) async fn clear(request: &PageRequest, holder: Holder) -> Result<()> {
+    holder.clear(request, ["ListAttached_Policies", "PolicyArn", "Detach_Policy"]).await?;
+    holder.clear(request, ["List_Policies", "PolicyName", "Delete_Policy"]).await
 }

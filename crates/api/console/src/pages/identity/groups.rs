@@ -7,56 +7,56 @@ use s3_wire::xml::Element;
 use super::{GROUP, Holder, USER, grants, page_of};
 use crate::api::Xml;
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::table::pager;
 use crate::view::{Page, card, form, hint};
-use crate::visit::Visit;
 
-pub(crate) async fn list(visit: &Visit) -> Result<Response> {
-    GROUP.list(visit).await
+pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
+    GROUP.list(request).await
 }
 
-pub(crate) async fn create(visit: &Visit) -> Result<Response> {
-    GROUP.create(visit).await
+pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
+    GROUP.create(request).await
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let group = GROUP.call(visit, "GetGroup", &page_of(visit)).await?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let group = GROUP.call(request, "GetGroup", &page_of(request)).await?;
     let content = html! {
         (hint(group.at("*/Group/Arn")))
-        .columns { (grants::card(visit).await?) (card("Members", memberships(visit, USER, &group).await?)) }
+        .columns { (grants::card(request).await?) (card("Members", memberships(request, USER, &group).await?)) }
     };
-    Ok(Page::new(visit, group.at("*/Group/GroupName"))
-        .tools(form::action(visit, "delete", "Delete group", &[]))
+    Ok(Page::new(request, group.at("*/Group/GroupName"))
+        .tools(form::action(request, "delete", "Delete group", &[]))
         .render(content))
 }
 
 /// Renders the groups of a user or the users of a group: the entries of kind `other` in `listed`.
-pub(super) async fn memberships(visit: &Visit, other: Holder, listed: &Element) -> Result<Markup> {
-    let field = other.field(visit).await?;
+pub(super) async fn memberships(request: &PageRequest, other: Holder, listed: &Element) -> Result<Markup> {
+    let field = other.field(request).await?;
     Ok(html! {
         @for name in listed.texts(&format!("*/*/member/{}", other.parameter)) {
-            .split { (other.link(name)) (form::action(visit, "leave", "Remove", &[(other.page, name)])) }
+            .split { (other.link(name)) (form::action(request, "leave", "Remove", &[(other.page, name)])) }
         }
-        (pager(visit, Some(listed.at("*/Marker"))))
-        (form::post(visit, html! { .row { (field) (form::button("join", "Add")) } }))
+        (pager(request, Some(listed.at("*/Marker"))))
+        (form::post(request, html! { .row { (field) (form::button("join", "Add")) } }))
     })
 }
 
-pub(crate) async fn join(visit: &Visit) -> Result<Response> {
-    GROUP.call(visit, "AddUserToGroup", &[("UserName", visit.required("user")?)]).await?;
-    visit.done("The user was added to the group.")
+pub(crate) async fn join(request: &PageRequest) -> Result<Response> {
+    GROUP.call(request, "AddUserToGroup", &[("UserName", request.required("user")?)]).await?;
+    request.done("The user was added to the group.")
 }
 
-pub(crate) async fn leave(visit: &Visit) -> Result<Response> {
-    GROUP.call(visit, "RemoveUserFromGroup", &[("UserName", visit.required("user")?)]).await?;
-    visit.done("The user was removed from the group.")
+pub(crate) async fn leave(request: &PageRequest) -> Result<Response> {
+    GROUP.call(request, "RemoveUserFromGroup", &[("UserName", request.required("user")?)]).await?;
+    request.done("The user was removed from the group.")
 }
 
-pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
-    if !GROUP.try_delete(visit, "inline policies").await? {
-        GROUP.clear(visit, ["GetGroup", "UserName", "RemoveUserFromGroup"]).await?;
-        grants::clear(visit, GROUP).await?;
-        GROUP.call(visit, "DeleteGroup", &[]).await?;
+pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
+    if !GROUP.try_delete(request, "inline policies").await? {
+        GROUP.clear(request, ["GetGroup", "UserName", "RemoveUserFromGroup"]).await?;
+        grants::clear(request, GROUP).await?;
+        GROUP.call(request, "DeleteGroup", &[]).await?;
     }
-    visit.done_at("/console/groups", "The group was deleted. Its users were not deleted.")
+    request.done_at("/console/groups", "The group was deleted. Its users were not deleted.")
 }

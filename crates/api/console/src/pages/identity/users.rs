@@ -6,38 +6,38 @@ use maud::html;
 use super::{GROUP, USER, grants, groups, keys};
 use crate::api::Xml;
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::{Page, card, form, hint};
-use crate::visit::Visit;
 
-pub(crate) async fn list(visit: &Visit) -> Result<Response> {
-    USER.list(visit).await
+pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
+    USER.list(request).await
 }
 
-pub(crate) async fn create(visit: &Visit) -> Result<Response> {
-    USER.create(visit).await
+pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
+    USER.create(request).await
 }
 
-pub(crate) async fn show(visit: &Visit) -> Result<Response> {
-    let user = USER.call(visit, "GetUser", &[]).await?;
-    let groups = USER.call(visit, "ListGroupsForUser", &[]).await?;
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let user = USER.call(request, "GetUser", &[]).await?;
+    let groups = USER.call(request, "ListGroupsForUser", &[]).await?;
     let boundary = user.at("*/User/*/PermissionsBoundaryArn");
     let content = html! {
         (hint(user.at("*/User/Arn")))
         @if !boundary.is_empty() { (hint(&format!("Permissions boundary: {boundary}"))) }
-        (keys::card(visit).await?)
-        .columns { (grants::card(visit).await?) (card("Groups", groups::memberships(visit, GROUP, &groups).await?)) }
+        (keys::card(request).await?)
+        .columns { (grants::card(request).await?) (card("Groups", groups::memberships(request, GROUP, &groups).await?)) }
     };
-    Ok(Page::new(visit, user.at("*/User/UserName"))
-        .tools(form::action(visit, "delete", "Delete user", &[]))
+    Ok(Page::new(request, user.at("*/User/UserName"))
+        .tools(form::action(request, "delete", "Delete user", &[]))
         .render(content))
 }
 
-pub(crate) async fn delete(visit: &Visit) -> Result<Response> {
-    if !USER.try_delete(visit, "keys and inline policies").await? {
-        USER.clear(visit, ["ListAccessKeys", "AccessKeyId", "DeleteAccessKey"]).await?;
-        USER.clear(visit, ["ListGroupsForUser", "GroupName", "RemoveUserFromGroup"]).await?;
-        grants::clear(visit, USER).await?;
-        USER.call(visit, "DeleteUser", &[]).await?;
+pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
+    if !USER.try_delete(request, "keys and inline policies").await? {
+        USER.clear(request, ["ListAccessKeys", "AccessKeyId", "DeleteAccessKey"]).await?;
+        USER.clear(request, ["ListGroupsForUser", "GroupName", "RemoveUserFromGroup"]).await?;
+        grants::clear(request, USER).await?;
+        USER.call(request, "DeleteUser", &[]).await?;
     }
-    visit.done_at("/console/users", "The user was deleted.")
+    request.done_at("/console/users", "The user was deleted.")
 }

@@ -8,19 +8,19 @@ use s3_wire::uri::encode;
 
 use super::{Head, file_name, preview};
 use crate::failure::Result;
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 
 /// The only S3 response headers that are forwarded to the browser.
 const PASSED_ON: [&str; 5] = ["content-length", "content-range", "accept-ranges", "etag", "last-modified"];
 
-pub(crate) async fn send(visit: &Visit) -> Result<Response> {
+pub(crate) async fn send(request: &PageRequest) -> Result<Response> {
     // A resumed download must not continue with a different object.
-    let call = match visit.header("if-range") {
-        "" => visit.object(Method::GET)?,
-        etag => visit.object(Method::GET)?.header("if-match", etag),
+    let call = match request.header("if-range") {
+        "" => request.object(Method::GET)?,
+        etag => request.object(Method::GET)?.header("if-match", etag),
     };
     let (answer, body) = call.forward(&["range"]).send().await?.into_parts();
-    let (head, key) = (Head(answer.headers), visit.parameter("key"));
+    let (head, key) = (Head(answer.headers), request.parameter("key"));
     let disposition = format!("attachment; filename*=UTF-8''{}", encode(&printable(file_name(key))));
     let own = [
         ("content-type", preview::picture_type(key, &head).unwrap_or("application/octet-stream")),

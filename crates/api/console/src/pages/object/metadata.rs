@@ -9,9 +9,9 @@ use s3_wire::uri::{encode, encode_path};
 use super::Head;
 use crate::api::Call;
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::pages::bucket;
 use crate::view::{self, form, hint};
-use crate::visit::Visit;
 
 const PREFIX: &str = "x-amz-meta-";
 /// Headers that a copy never inherits from its source.
@@ -26,7 +26,7 @@ const OF_EVERY_COPY: [&str; 6] = [
 /// Additional headers that a copy loses when its metadata is replaced.
 const STANDARD: [&str; 5] = ["cache-control", "content-disposition", "content-encoding", "content-language", "expires"];
 
-pub(super) fn editor(visit: &Visit, head: &Head) -> Markup {
+pub(super) fn editor(request: &PageRequest, head: &Head) -> Markup {
     let names = head.0.keys().map(|name| name.as_str());
     let pairs: Vec<_> = names.filter_map(|name| Some((name.strip_prefix(PREFIX)?, head.get(name)))).collect();
     let fields = html! {
@@ -37,16 +37,16 @@ pub(super) fn editor(visit: &Visit, head: &Head) -> Markup {
     };
     html! {
         (view::pairs(&pairs, "No user-defined metadata."))
-        @if bucket::snapshot_of(visit).is_none() && visit.parameter("version").is_empty() {
-            .tools { (form::dialog(visit, "metadata", ["Edit metadata", "Save"], fields)) }
+        @if bucket::snapshot_of(request).is_none() && request.parameter("version").is_empty() {
+            .tools { (form::dialog(request, "metadata", ["Edit metadata", "Save"], fields)) }
         }
     }
 }
 
 /// Prepares a request that copies `version`, which may be empty, over the current object with the same encryption. Also
 /// returns the headers of the source.
-pub(super) async fn copy<'a>(visit: &'a Visit, version: &str) -> Result<(Head, Call<'a>)> {
-    let (api, bucket, key) = (visit.api(), visit.required("bucket")?, visit.required("key")?);
+pub(super) async fn copy<'a>(request: &'a PageRequest, version: &str) -> Result<(Head, Call<'a>)> {
+    let (api, bucket, key) = (request.api(), request.required("bucket")?, request.required("key")?);
     let head = Head::read(api.object(Method::HEAD, bucket, key).with(&[("versionId", version)])).await?;
     let query = if version.is_empty() { "" } else { "?versionId=" };
     let source = format!("/{}/{}{query}{}", encode(bucket), encode_path(key), encode(version));
@@ -54,16 +54,16 @@ pub(super) async fn copy<'a>(visit: &'a Visit, version: &str) -> Result<(Head, C
     Ok((head, call))
 }
 
-pub(crate) async fn save(visit: &Visit) -> Result<Response> {
-    let (head, call) = copy(visit, "").await?;
+pub(crate) async fn save(request: &PageRequest) -> Result<Response> {
+    let (head, call) = copy(request, "").await?;
     let mut call = head.keep(&STANDARD, call).header("x-amz-metadata-directive", "REPLACE");
-    for (name, value) in form::read_pairs(visit) {
+    for (name, value) in form::read_pairs(request) {
         call = call.header(&format!("{PREFIX}{}", name.trim()), value.trim());
     }
     // `If-Match` prevents the copy from overwriting a concurrent write.
-    call.header("content-type", visit.required("type")?)
-        .header("if-match", visit.required("etag")?)
+    call.header("content-type", request.required("type")?)
+        .header("if-match", request.required("etag")?)
         .xml("CopyObjectResult")
         .await?;
-    visit.done("The metadata was saved.")
+    request.done("The metadata was saved.")
 }

@@ -16,9 +16,9 @@ use s3_client::{count, printable, size};
 use super::{bucket, tags};
 use crate::api::Call;
 use crate::failure::{Result, optional};
+use crate::page_request::PageRequest;
 use crate::view::text::{date, short};
 use crate::view::{card, form, hint, snippet, url};
-use crate::visit::Visit;
 
 /// Headers that are displayed if the object has them.
 const DETAILS: [(&str, &str); 6] = [
@@ -57,55 +57,55 @@ impl Head {
 }
 
 /// Returns the URL of `page` for the same object and version.
-fn link(visit: &Visit, page: &str) -> String {
-    url(page, &["bucket", "key", "version"].map(|name| (name, visit.parameter(name))))
+fn link(request: &PageRequest, page: &str) -> String {
+    url(page, &["bucket", "key", "version"].map(|name| (name, request.parameter(name))))
 }
 
 fn file_name(key: &str) -> &str {
     key.rsplit('/').find(|name| !name.trim().is_empty()).unwrap_or("unnamed")
 }
 
-pub(super) async fn show(visit: &Visit) -> Result<Response> {
-    let (name, key) = (visit.required("bucket")?, visit.required("key")?);
-    let versions = versions::card(visit).await?;
-    let is_current = bucket::snapshot_of(visit).is_none() && visit.parameter("version").is_empty();
-    let (tools, content) = match optional(Head::read(visit.object(Method::HEAD)?).await) {
+pub(super) async fn show(request: &PageRequest) -> Result<Response> {
+    let (name, key) = (request.required("bucket")?, request.required("key")?);
+    let versions = versions::card(request).await?;
+    let is_current = bucket::snapshot_of(request).is_none() && request.parameter("version").is_empty();
+    let (tools, content) = match optional(Head::read(request.object(Method::HEAD)?).await) {
         Ok(Some(head)) => {
             let tools = html! {
-                @if is_current { (form::action(visit, "delete", "Delete", &[])) }
-                (share::dialog(visit))
-                a.button.primary href=(link(visit, "download")) { "Download" }
+                @if is_current { (form::action(request, "delete", "Delete", &[])) }
+                (share::dialog(request))
+                a.button.primary href=(link(request, "download")) { "Download" }
             };
-            (tools, content(visit, &head).await?)
+            (tools, content(request, &head).await?)
         }
         Ok(None) if versions.is_none() => return Err(super::missing("object")),
         Ok(None) => (
-            html! { @if is_current { (form::post(visit, form::primary("undelete", "Undelete"))) } },
+            html! { @if is_current { (form::post(request, form::primary("undelete", "Undelete"))) } },
             html! { p.notice.fair { "This object is deleted." } },
         ),
         Err(failure) => (html! {}, hint(&format!("This object cannot be read. {}", failure.message))),
     };
-    Ok(bucket::page(visit).render(html! {
+    Ok(bucket::page(request).render(html! {
         .split { div { (bucket::crumbs(name, key)) h2.title { (short(file_name(key), 1024)) } } .tools { (tools) } }
         (content)
         (versions.unwrap_or_default())
     }))
 }
 
-async fn content(visit: &Visit, head: &Head) -> Result<Markup> {
+async fn content(request: &PageRequest, head: &Head) -> Result<Markup> {
     Ok(html! {
         .columns {
-            (card("Preview", preview::of(visit, head).await.unwrap_or_else(|failure| hint(&failure.message))))
-            (card("Details", details(visit, head)))
-            (tags::editor(visit, visit.object(Method::GET)?.flag("tagging")).await)
-            (card("Metadata", metadata::editor(visit, head)))
+            (card("Preview", preview::of(request, head).await.unwrap_or_else(|failure| hint(&failure.message))))
+            (card("Details", details(request, head)))
+            (tags::editor(request, request.object(Method::GET)?.flag("tagging")).await)
+            (card("Metadata", metadata::editor(request, head)))
         }
-        (lock::card(visit, head).await?)
+        (lock::card(request, head).await?)
     })
 }
 
-fn details(visit: &Visit, head: &Head) -> Markup {
-    let address = format!("s3://{}/{}", visit.parameter("bucket"), visit.parameter("key"));
+fn details(request: &PageRequest, head: &Head) -> Markup {
+    let address = format!("s3://{}/{}", request.parameter("bucket"), request.parameter("key"));
     html! {
         dl {
             dt { "Size" } dd { (size(head.size())) " (" (count(head.size(), "byte")) ")" }
@@ -115,7 +115,7 @@ fn details(visit: &Visit, head: &Head) -> Markup {
                 @if !head.get(name).is_empty() { dt { (label) } dd { (short(head.get(name), 200)) } }
             }
         }
-        @if visit.parameter("version").is_empty() && printable(&address) == address {
+        @if request.parameter("version").is_empty() && printable(&address) == address {
             (snippet("aws CLI", &format!("aws s3 cp '{}' .", address.replace('\'', r"'\''"))))
         }
     }

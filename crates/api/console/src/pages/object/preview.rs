@@ -6,10 +6,10 @@ use maud::{Markup, html};
 
 use super::{Head, link};
 use crate::failure::Result;
+use crate::page_request::PageRequest;
 use crate::view::hint;
 use crate::view::table::fitting;
 use crate::view::text::{lines, short};
-use crate::visit::Visit;
 
 const PICTURES: [(&str, &str); 8] = [
     ("png", "image/png"),
@@ -35,15 +35,15 @@ pub(super) fn picture_type(key: &str, head: &Head) -> Option<&'static str> {
     PICTURES.into_iter().find(|picture| is_of_kind(key, head, *picture)).map(|(_, kind)| kind)
 }
 
-pub(super) async fn of(visit: &Visit, head: &Head) -> Result<Markup> {
-    let key = visit.parameter("key");
+pub(super) async fn of(request: &PageRequest, head: &Head) -> Result<Markup> {
+    let key = request.parameter("key");
     if head.size() == 0 {
         return Ok(html! { p.empty { "This object is empty." } });
     }
     if picture_type(key, head).is_some() && head.size() <= PICTURE_SIZE_MAX {
-        return Ok(html! { img.preview src=(link(visit, "download")) alt="Image preview of the object"; });
+        return Ok(html! { img.preview src=(link(request, "download")) alt="Image preview of the object"; });
     }
-    let bytes = visit.object(Method::GET)?.header("range", &format!("bytes=0-{}", TEXT_SIZE_MAX - 1)).run().await?;
+    let bytes = request.object(Method::GET)?.header("range", &format!("bytes=0-{}", TEXT_SIZE_MAX - 1)).run().await?;
     let Some(text) = decode(&bytes) else {
         return Ok(html! { p.empty { "No preview is available for this file type." } });
     };

@@ -9,30 +9,31 @@ use s3_client::Service;
 
 use crate::api::endpoint;
 use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
 use crate::view::text::{moment, short};
 use crate::view::{Page, form, hint, snippet};
-use crate::visit::Visit;
 
 /// Maximum lifetime of a presigned URL in Signature Version 4.
 const SECONDS_MAX: u64 = 7 * 86_400;
 
-pub(super) fn dialog(visit: &Visit) -> Markup {
+pub(super) fn dialog(request: &PageRequest) -> Markup {
     let periods = [("600", "10 minutes"), ("3600", "1 hour"), ("86400", "1 day"), ("604800", "7 days")];
     form::dialog(
-        visit,
+        request,
         "share",
         ["Share", "Create presigned URL"],
         form::select("Expires after", "period", "3600", &periods),
     )
 }
 
-pub(crate) async fn create(visit: &Visit) -> Result<Response> {
-    let seconds = visit.number("period")?.filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
+pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
+    let seconds = request.number("period")?.filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
     let seconds = seconds
         .ok_or_else(|| Failure::invalid("The expiry of a presigned URL must be between 1 second and 7 days."))?;
-    visit.object(Method::HEAD)?.run().await?;
-    let (env, key, version) = (&visit.console.env, visit.required("key")?, visit.query.get_non_empty("version"));
-    let (url, region, keys) = (visit.s3_url(), visit.console.config.region.clone(), visit.session()?.keys.clone());
+    request.object(Method::HEAD)?.run().await?;
+    let (env, key, version) = (&request.console.env, request.required("key")?, request.query.get_non_empty("version"));
+    let (url, region, keys) =
+        (request.s3_url(), request.console.config.region.clone(), request.session()?.keys.clone());
     let end = match keys.session_token {
         Some(_) => {
             "The URL stops working earlier if the temporary credentials of your login expire. They last one hour."
@@ -41,8 +42,8 @@ pub(crate) async fn create(visit: &Visit) -> Result<Response> {
     };
     let service = Service::new(env, env.blocking(move || endpoint(&url, &region, Some(&keys))).await?);
     let presigned_url =
-        service.presign(Method::GET, visit.required("bucket")?, key, version, Duration::from_secs(seconds))?;
-    Ok(Page::new(visit, "Presigned URL").tools(html! { a.button href=(visit.here()) { "Done" } }).render(html! {
+        service.presign(Method::GET, request.required("bucket")?, key, version, Duration::from_secs(seconds))?;
+    Ok(Page::new(request, "Presigned URL").tools(html! { a.button href=(request.here()) { "Done" } }).render(html! {
         p {
             "Anyone with this URL can download " strong { (short(key, 200)) }
             " until " (moment(env.clock.now().0 + 1000 * seconds)) "."

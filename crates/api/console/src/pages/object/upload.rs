@@ -8,42 +8,43 @@ use s3_wire::xml::Writer;
 
 use crate::api::Xml;
 use crate::failure::{Failure, Result};
-use crate::visit::Visit;
+use crate::page_request::PageRequest;
 
 /// Uploads an object or a part, and responds with its ETag.
-pub(crate) async fn put(visit: &Visit, body: Body) -> Result<Response> {
-    let size = visit.header("content-length").parse();
+pub(crate) async fn put(request: &PageRequest, body: Body) -> Result<Response> {
+    let size = request.header("content-length").parse();
     let size =
         size.map_err(|_| Failure::new(StatusCode::LENGTH_REQUIRED, "An upload requires a Content-Length header."))?;
-    let call = visit
+    let call = request
         .object(Method::PUT)?
-        .with(&[("uploadId", visit.parameter("upload")), ("partNumber", visit.parameter("part"))]);
+        .with(&[("uploadId", request.parameter("upload")), ("partNumber", request.parameter("part"))]);
     let call = call.forward(&["content-type", "if-none-match", "x-amz-checksum-sha256"]).stream(body, size);
     Ok(super::Head::read(call).await?.get("etag").to_owned().into_response())
 }
 
 /// Starts a multipart upload, and responds with its id.
-pub(crate) async fn begin(visit: &Visit) -> Result<Response> {
-    let call = visit.object(Method::POST)?.flag("uploads").header("x-amz-checksum-algorithm", "SHA256");
-    let begun = call.header("content-type", visit.required("type")?).xml("InitiateMultipartUploadResult").await?;
+pub(crate) async fn begin(request: &PageRequest) -> Result<Response> {
+    let call = request.object(Method::POST)?.flag("uploads").header("x-amz-checksum-algorithm", "SHA256");
+    let begun = call.header("content-type", request.required("type")?).xml("InitiateMultipartUploadResult").await?;
     Ok(begun.at("UploadId").to_owned().into_response())
 }
 
-pub(crate) async fn complete(visit: &Visit) -> Result<Response> {
+pub(crate) async fn complete(request: &PageRequest) -> Result<Response> {
     let mut document = Writer::new("CompleteMultipartUpload");
-    for ((etag, checksum), number) in visit.fields("etag").zip(visit.fields("checksum")).zip(1..) {
+    for ((etag, checksum), number) in request.fields("etag").zip(request.fields("checksum")).zip(1..) {
         document.open("Part");
         document.value("PartNumber", number);
         document.text("ETag", etag);
         document.text("ChecksumSHA256", checksum);
         document.close();
     }
-    let call = visit.object(Method::POST)?.with(&[("uploadId", visit.required("upload")?)]).forward(&["if-none-match"]);
+    let call =
+        request.object(Method::POST)?.with(&[("uploadId", request.required("upload")?)]).forward(&["if-none-match"]);
     call.body(document.finish()).xml("CompleteMultipartUploadResult").await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-pub(crate) async fn abort(visit: &Visit) -> Result<Response> {
-    visit.object(Method::DELETE)?.with(&[("uploadId", visit.required("upload")?)]).run().await?;
+pub(crate) async fn abort(request: &PageRequest) -> Result<Response> {
+    request.object(Method::DELETE)?.with(&[("uploadId", request.required("upload")?)]).run().await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -8,17 +8,22 @@ use maud::{Markup, html};
 use s3_client::printable_json;
 use serde_json::Value;
 
+use crate::page_request::PageRequest;
 use crate::view::table::fitting;
 use crate::view::text::short;
 use crate::view::{Tone, card, form, hint};
-use crate::visit::Visit;
 
 /// Maximum size of an indented policy in the editor, in bytes. `SENTENCES_SIZE_MAX` limits its explanation.
 const INDENTED_SIZE_MAX: usize = 16 << 10;
 const SENTENCES_SIZE_MAX: usize = 16 << 10;
 
 /// Renders the editor for `document`, with `controls` below it. `parsed` is the result of the server's policy parser.
-pub(super) fn editor(visit: &Visit, document: &str, parsed: Result<Policy, PolicyError>, controls: Markup) -> Markup {
+pub(super) fn editor(
+    request: &PageRequest,
+    document: &str,
+    parsed: Result<Policy, PolicyError>,
+    controls: Markup,
+) -> Markup {
     let value: Value = serde_json::from_str(document).unwrap_or_default();
     let indented = format!("{value:#}");
     let is_indented = parsed.is_ok() && !document.contains('\n') && indented.len() <= INDENTED_SIZE_MAX;
@@ -35,7 +40,7 @@ pub(super) fn editor(visit: &Visit, document: &str, parsed: Result<Policy, Polic
     };
     html! {
         .columns {
-            section.card { (form::post(visit, fields)) }
+            section.card { (form::post(request, fields)) }
             (card("Explanation", html! { .stack id="meaning" aria-live="polite" { (meaning) } }))
         }
     }

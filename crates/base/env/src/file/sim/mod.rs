@@ -28,7 +28,7 @@ use self::contents::Contents;
 use self::dice::Dice;
 use self::faults::Faults;
 use self::names::{Names, Node};
-use super::furnishings::is_furnishing;
+use super::system_files::is_system_file;
 use super::{DirectoryId, File, FileLock, Files, OpenMode, Space};
 
 /// Size that [`Files::space`] reports for a path without a capacity limit.
@@ -143,7 +143,7 @@ impl Files for SimFiles {
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
         let mut names = self.enter(path, Call::Look)?.names.list(path)?;
-        names.retain(|name| !is_furnishing(name));
+        names.retain(|name| !is_system_file(name));
         Ok(names)
     }
 

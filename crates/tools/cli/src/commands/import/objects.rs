@@ -8,7 +8,7 @@ use s3_client::{Histories, History, KeyRange, Object, count};
 use super::Import;
 use super::plan::Plan;
 use super::report::Kind;
-use crate::bulk::crew::Crew;
+use crate::bulk::task_pool::TaskPool;
 use crate::services::place::Remote;
 use crate::terminal::text::moment;
 use crate::{Error, Result};
@@ -60,20 +60,20 @@ impl<'a> Side<'a> {
 
 impl Import {
     pub(super) async fn walk_all(self: &Arc<Self>, pairs: &[Arc<Pair>], pass: Pass) -> Result<()> {
-        let crew = Crew::new(&self.shell.env);
+        let tasks = TaskPool::new(&self.shell.env);
         let walking = async {
             for pair in pairs {
-                self.walk(pair, pass, &crew).await?;
+                self.walk(pair, pass, &tasks).await?;
             }
             Ok(())
         };
         let walked = walking.await;
         self.mover.progress.plan_ends();
-        crew.finish().await;
+        tasks.finish().await;
         walked
     }
 
-    async fn walk(self: &Arc<Self>, pair: &Arc<Pair>, pass: Pass, crew: &Crew) -> Result<()> {
+    async fn walk(self: &Arc<Self>, pair: &Arc<Pair>, pass: Pass, tasks: &TaskPool) -> Result<()> {
         let range = KeyRange { with_versions: pair.is_versioned, ..KeyRange::default() };
         let (mut there, mut here) = (Side::new(&pair.source, range.clone()), Side::new(&pair.target, range));
         there.advance().await?;
@@ -98,7 +98,7 @@ impl Import {
                 }
             };
             if has_work {
-                crew.begin(self.clone().work_on(pair.clone(), pass, theirs, ours)).await;
+                tasks.begin(self.clone().work_on(pair.clone(), pass, theirs, ours)).await;
             }
         }
         if 0 < spared {

@@ -1,4 +1,4 @@
-//! [`Visit`]: the request context that is passed to page and form handlers.
+//! [`PageRequest`]: the request context that is passed to page and form handlers.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::failure::{Failure, Result};
 use crate::session::Session;
 
 /// A browser request.
-pub(crate) struct Visit {
+pub(crate) struct PageRequest {
     pub(crate) console: Arc<Console>,
     pub(crate) browser: Browser,
     pub(crate) head: Parts,
@@ -24,7 +24,7 @@ pub(crate) struct Visit {
     pub(crate) session: Option<Arc<Session>>,
 }
 
-impl Visit {
+impl PageRequest {
     pub(crate) fn new(console: Arc<Console>, browser: Browser, head: Parts) -> Self {
         Self { console, browser, head, query: Query::default(), form: Query::default(), session: None }
     }
@@ -82,7 +82,7 @@ impl Visit {
 
     /// Returns an API client with the user's credentials.
     pub(crate) fn api(&self) -> Api<'_> {
-        Api { visit: self, keys: self.session.as_ref().map(|session| &session.keys) }
+        Api { request: self, keys: self.session.as_ref().map(|session| &session.keys) }
     }
 
     /// Returns a query parameter, or an empty string.

@@ -1,4 +1,4 @@
-//! [`Crew`]: a task pool with bounded concurrency.
+//! [`TaskPool`]: a task pool with bounded concurrency.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,14 +10,14 @@ use tokio::sync::Semaphore;
 const SIZE: u32 = 64;
 
 /// A task pool that runs at most [`SIZE`] tasks at a time.
-pub(crate) struct Crew {
+pub(crate) struct TaskPool {
     env: Env,
     places: Arc<Semaphore>,
     begun: AtomicU64,
     ended: Arc<AtomicU64>,
 }
 
-impl Crew {
+impl TaskPool {
     pub(crate) fn new(env: &Env) -> Self {
         let places = Arc::new(Semaphore::new(SIZE as usize));
         Self { env: env.clone(), places, begun: AtomicU64::new(0), ended: Arc::default() }

@@ -1,4 +1,4 @@
-//! System files ("furnishings"): directory entries that file systems, NAS devices and desktops create automatically.
+//! System files: directory entries that file systems, NAS devices and desktops create automatically.
 //!
 //! Some cannot be removed, and others reappear. They do not indicate that a directory is in use, and Stonecrop never
 //! modifies them.
@@ -52,7 +52,7 @@ const NAMES: [&str; 37] = [
 const PREFIXES: [&str; 4] = [".Trash-", ".nfs", ".fuse_hidden", "._"];
 
 /// Returns whether `name` is that of a system file.
-pub(super) fn is_furnishing(name: &str) -> bool {
+pub(super) fn is_system_file(name: &str) -> bool {
     NAMES.contains(&name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
@@ -63,11 +63,11 @@ mod tests {
     #[test]
     fn names_of_systems_are_told_from_names_of_people() {
         for name in ["lost+found", "@eaDir", ".Trash-1000", ".nfs000000000012", "._photo.jpg", "#recycle"] {
-            assert!(is_furnishing(name), "{name}");
+            assert!(is_system_file(name), "{name}");
         }
         for name in ["", "photo.jpg", "snapshot", ".Trashy", ".hidden", "@eaDir2", "recycle", "lost+found.txt", ".git"]
         {
-            assert!(!is_furnishing(name), "{name}");
+            assert!(!is_system_file(name), "{name}");
         }
     }
 }
