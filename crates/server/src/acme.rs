@@ -136,7 +136,7 @@ impl AcmeCertificate {
         let names: Vec<Identifier> = self.config.domains.iter().cloned().map(Identifier::Dns).collect();
         let mut order = account.new_order(&NewOrder::new(&names)).await.context("the certificate order was refused")?;
         let proved = self.prove(&mut order).await;
-        self.shown.answer_acme(BTreeMap::new());
+        self.shown.set_acme_challenges(BTreeMap::new());
         proved?;
         let key = Zeroizing::new(order.finalize().await.context("no certificate was issued")?);
         let chain = order.poll_certificate(&RETRIES).await.context("no certificate was issued")?;
@@ -152,7 +152,7 @@ impl AcmeCertificate {
 
     /// Responds to the challenges of `order`, and waits until the ACME server has validated them.
     async fn prove(&self, order: &mut Order) -> anyhow::Result<()> {
-        let (mut answers, mut authorizations) = (BTreeMap::new(), order.authorizations());
+        let (mut challenges, mut authorizations) = (BTreeMap::new(), order.authorizations());
         while let Some(authorization) = authorizations.next().await {
             let mut authorization = authorization?;
             if authorization.status == AuthorizationStatus::Valid {
@@ -162,9 +162,9 @@ impl AcmeCertificate {
             let challenge = authorization.challenge(ChallengeType::TlsAlpn01);
             let mut challenge =
                 challenge.with_context(|| format!("the ACME server offers no TLS-ALPN-01 challenge for {name}"))?;
-            let answer = Certificate::acme_answer(&name, challenge.key_authorization().digest().as_ref())?;
-            answers.insert(name, answer);
-            self.shown.answer_acme(answers.clone());
+            let certificate = Certificate::acme_challenge(&name, challenge.key_authorization().digest().as_ref())?;
+            challenges.insert(name, certificate);
+            self.shown.set_acme_challenges(challenges.clone());
             challenge.set_ready().await?;
         }
         match order.poll_ready(&RETRIES).await {
@@ -254,8 +254,8 @@ impl HttpClient for AcmeClient {
         Box::pin(async move {
             let (head, body) = request.into_parts();
             let body = to_bytes(Body::new(body), LIMITS.size).await.map_err(|error| Error::Other(error.into()))?;
-            let answer = client.ask(Request::from_parts(head, body), LIMITS).await;
-            Ok(answer.map_err(|error| Error::Other(error.into()))?.map(Body::from).into())
+            let response = client.ask(Request::from_parts(head, body), LIMITS).await;
+            Ok(response.map_err(|error| Error::Other(error.into()))?.map(Body::from).into())
         })
     }
 }

@@ -48,14 +48,14 @@ pub(crate) fn with_console(
         has_ldap: logins.ldap.is_some(),
     };
     let console = Arc::new(Console::new(env.clone(), apis));
-    let pages = any(async move |request| answer(&frontend, console, request).await);
+    let pages = any(async move |request| respond(&frontend, console, request).await);
     let paths = ["/console", "/console/", "/console/{*page}"];
     paths
         .into_iter()
         .fold(admin.route_layer(from_fn(lead_to_console)), |routes, path| routes.route(path, pages.clone()))
 }
 
-async fn answer(frontend: &Frontend, console: Arc<Console>, request: Request) -> Response {
+async fn respond(frontend: &Frontend, console: Arc<Console>, request: Request) -> Response {
     let (mut head, body) = request.into_parts();
     let remote = match frontend.remote(&mut head) {
         Ok(remote) => remote,
@@ -63,7 +63,7 @@ async fn answer(frontend: &Frontend, console: Arc<Console>, request: Request) ->
     };
     let mut browser = Browser { is_secure: remote.is_secure, extensions: Extensions::new() };
     browser.extensions.insert(remote);
-    console.answer(browser, Request::from_parts(head, body)).await
+    console.respond(browser, Request::from_parts(head, body)).await
 }
 
 /// Redirects only browsers from `/` to the console. IAM also uses `/`, and an S3 client at the wrong port should not

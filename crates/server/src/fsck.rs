@@ -57,13 +57,13 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
     } else {
         terminal::print(&text_of(&checked)?)
     }
-    Ok(exit::answer(checked.report.is_clean() && checked.keys.is_clean()))
+    Ok(exit::of_check(checked.report.is_clean() && checked.keys.is_clean()))
 }
 
 impl Checked {
     fn new(report: store::Result<FsckReport>, keys: KeyReport, cluster: &Cluster) -> anyhow::Result<Self> {
         let health = cluster.health();
-        let absent = health.disks.iter().filter(|disk| disk.node == cluster.node() && !disk.state.answers());
+        let absent = health.disks.iter().filter(|disk| disk.node == cluster.node() && !disk.state.is_responsive());
         let missing = absent.map(|disk| MissingDisk {
             id: format!("{:032x}", disk.id.0),
             path: disk.path.to_string_lossy().into_owned(),

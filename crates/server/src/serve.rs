@@ -167,8 +167,8 @@ async fn run_node(
     if let Some(path) = &config.url_file {
         supervisor::write_url(path, &url);
     }
-    let mut answer_early = |listener| Startup::begin(&env, tasks, listener, acceptor.clone(), limits.clone());
-    let (startup, admin_startup) = (answer_early(listener)?, admin_listener.map(answer_early).transpose()?);
+    let mut respond_early = |listener| Startup::begin(&env, tasks, listener, acceptor.clone(), limits.clone());
+    let (startup, admin_startup) = (respond_early(listener)?, admin_listener.map(respond_early).transpose()?);
     let mut signals = Signals::install()?;
     let opened = tokio::select! {
         opened = open(&env, stack, &config, &authorities, resources) => opened?,

@@ -25,8 +25,8 @@ const PREFIXES: [&str; 2] = ["/-/health", "/minio/health"];
 pub fn health_routes(store: &Store) -> Router {
     let mut routes = Router::new();
     for prefix in PREFIXES {
-        let ready = answer(store, |health_status| health_status.is_ready());
-        let read = answer(store, |health_status| health_status.tolerance.reads.is_some());
+        let ready = health_route(store, |health_status| health_status.is_ready());
+        let read = health_route(store, |health_status| health_status.tolerance.reads.is_some());
         let store = store.clone();
         let write = async move |RawQuery(query): RawQuery| cluster(&store, query.as_deref().unwrap_or_default());
         routes = routes
@@ -48,7 +48,7 @@ pub fn starting_routes() -> Router {
     })
 }
 
-fn answer(store: &Store, is_served: fn(&HealthStatus) -> bool) -> MethodRouter {
+fn health_route(store: &Store, is_served: fn(&HealthStatus) -> bool) -> MethodRouter {
     let store = store.clone();
     get(async move || {
         let health_status = store.health_status();

@@ -11,7 +11,7 @@ use axum::{Json, Router};
 use http::header::{FORWARDED, HOST, VIA};
 use http::{Extensions, HeaderMap, StatusCode};
 
-use crate::api::Answer;
+use crate::api::ApiResult;
 use crate::refused::Refused;
 
 /// Extracts the client's address from a request.
@@ -57,7 +57,7 @@ pub(crate) fn local_routes(local: Local) -> Router {
     Router::new().route("/-/credentials-file", get(credentials_file)).with_state(local)
 }
 
-async fn credentials_file(State(local): State<Local>, request: Request) -> Answer<CredentialsFile> {
+async fn credentials_file(State(local): State<Local>, request: Request) -> ApiResult<CredentialsFile> {
     let refused = |message| Err(Refused::new(StatusCode::NOT_FOUND, Code::NoSuchRoute, message));
     if !local.is_local(request.headers(), request.extensions()) {
         return refused("the server reports the location of the root credentials only to local clients");

@@ -16,7 +16,7 @@ use axum::{Json, Router};
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::api::{AdminState, Answer, Sent, accounts, buckets, cluster, disks, nodes, work};
+use crate::api::{AdminState, ApiResult, Sent, accounts, buckets, cluster, disks, nodes, work};
 use crate::refused::Refused;
 
 /// The path segment for a limit that is not set.
@@ -57,20 +57,20 @@ async fn without_code(mut response: Response) -> Response {
     }
 }
 
-async fn create_account(state: State<AdminState>, Path(name): Path<String>) -> Answer<CreatedAccount> {
+async fn create_account(state: State<AdminState>, Path(name): Path<String>) -> ApiResult<CreatedAccount> {
     accounts::create_account(state, Sent(NewAccount { name, email: None })).await
 }
 
 async fn create_account_with_email(
     state: State<AdminState>,
     Path((name, email)): Path<(String, String)>,
-) -> Answer<CreatedAccount> {
+) -> ApiResult<CreatedAccount> {
     let email = hex::decode(email).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let email = email.ok_or_else(|| Refused::invalid("the email address must be hex-encoded UTF-8"))?;
     accounts::create_account(state, Sent(NewAccount { name, email: Some(email) })).await
 }
 
-async fn disk(state: State<AdminState>, Path((disk, command)): Path<(String, String)>) -> Answer<ChangedDisk> {
+async fn disk(state: State<AdminState>, Path((disk, command)): Path<(String, String)>) -> ApiResult<ChangedDisk> {
     let disk = Path(disk);
     match command.as_str() {
         "drain" => disks::drain_disk(state, disk).await,
@@ -82,7 +82,7 @@ async fn disk(state: State<AdminState>, Path((disk, command)): Path<(String, Str
     }
 }
 
-async fn node(state: State<AdminState>, Path((node, command)): Path<(u64, String)>) -> Answer<ChangedNode> {
+async fn node(state: State<AdminState>, Path((node, command)): Path<(u64, String)>) -> ApiResult<ChangedNode> {
     let node = Path(node);
     match command.as_str() {
         "drain" => nodes::drain_node(state, node).await,
@@ -92,7 +92,7 @@ async fn node(state: State<AdminState>, Path((node, command)): Path<(u64, String
     }
 }
 
-async fn add_disk(state: State<AdminState>, Path((node, directory)): Path<(u64, String)>) -> Answer<ChangedDisk> {
+async fn add_disk(state: State<AdminState>, Path((node, directory)): Path<(u64, String)>) -> ApiResult<ChangedDisk> {
     let directory = hex::decode(directory).map_err(|_| Refused::invalid("the directory must be hex-encoded"))?;
     disks::add_disk(state, Path(node), Sent(NewDisk { directory: Directory::from_bytes(directory) })).await
 }
@@ -100,7 +100,7 @@ async fn add_disk(state: State<AdminState>, Path((node, directory)): Path<(u64, 
 async fn set_quota(
     state: State<AdminState>,
     Path((bucket, bytes, objects)): Path<(String, String, String)>,
-) -> Answer<BucketQuota> {
+) -> ApiResult<BucketQuota> {
     let (Ok(bytes), Ok(objects)) = (limit(&bytes), limit(&objects)) else {
         return Err(Refused::invalid("a limit must be a non-negative integer or `none`"));
     };
@@ -128,7 +128,7 @@ async fn order_rebalance(state: State<AdminState>, Path(command): Path<String>) 
 }
 
 /// Returns the scrub status with its fields in alphabetical order, as this route always has.
-async fn scrub(state: State<AdminState>) -> Answer<Value> {
+async fn scrub(state: State<AdminState>) -> ApiResult<Value> {
     let Json(status) = work::scrub_status(state).await?;
     Ok(Json(json!(status)))
 }

@@ -68,14 +68,14 @@ impl Console {
     }
 
     /// Handles a request for `/console` or a path under it. Errors are converted into responses.
-    pub async fn answer(self: Arc<Self>, browser: Browser, request: Request<Body>) -> Response {
+    pub async fn respond(self: Arc<Self>, browser: Browser, request: Request<Body>) -> Response {
         let (head, body) = request.into_parts();
         if let Some(asset) = assets::find(head.uri.path()) {
             return guard::harden(asset);
         }
         let mut request = PageRequest::new(self, browser, head);
-        let answer = route(&mut request, body).await;
-        guard::harden(answer.unwrap_or_else(|failure| failure.answer(&request)))
+        let response = route(&mut request, body).await;
+        guard::harden(response.unwrap_or_else(|failure| failure.respond(&request)))
     }
 
     /// Returns 256 random bits in hexadecimal.

@@ -48,7 +48,7 @@ impl Failure {
 
     /// Builds the error response. The console's script gets plain text to show beside the form, and browsers get a
     /// page.
-    pub(crate) fn answer(&self, request: &PageRequest) -> Response {
+    pub(crate) fn respond(&self, request: &PageRequest) -> Response {
         if self.is_logged_out() {
             if request.is_scripted() || request.head.method == Method::PUT {
                 let message = "Your session has ended. Reload the page to log in.";

@@ -1,6 +1,6 @@
 //! The web console, with pages rendered on the server.
 //!
-//! [`Console::answer`] handles a request under `/console`. `guard` checks its origin. `login` and `session` identify
+//! [`Console::respond`] handles a request under `/console`. `guard` checks its origin. `login` and `session` identify
 //! the user. `pages` has one function for each page and each form. These functions call the S3, IAM and admin APIs
 //! through `api`, and render HTML with the components in `view`. A form is posted to the URL of its page and names its
 //! action.

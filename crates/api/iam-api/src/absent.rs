@@ -5,9 +5,9 @@
 use identity::Page;
 use s3_wire::xml::Writer;
 
-use crate::answer::write_page;
 use crate::call::Call;
 use crate::error::Result;
+use crate::response::write_page;
 
 /// Handles ListInstanceProfilesForRole.
 pub(crate) async fn list_instance_profiles_for_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {

@@ -6,9 +6,9 @@ use env::UnixMillis;
 use identity::{AccessKeyEntry, KeyHolder};
 use s3_wire::xml::Writer;
 
-use crate::answer::{page_of, write_page, write_time};
 use crate::call::Call;
 use crate::error::{CallError, Result};
+use crate::response::{page_of, write_page, write_time};
 
 /// Handles CreateAccessKey. The optional `DurationSeconds`, a Stonecrop extension, makes the key expire.
 pub(crate) async fn create_access_key(call: &Call<'_>, document: &mut Writer) -> Result<()> {

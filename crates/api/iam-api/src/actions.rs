@@ -3,9 +3,9 @@
 use iam::Action;
 use s3_wire::xml::Writer;
 
-use crate::answer::{self, IAM_NAMESPACE, STS_NAMESPACE};
 use crate::call::{Call, Subject};
 use crate::error::{CallError, Result};
+use crate::response::{self, IAM_NAMESPACE, STS_NAMESPACE};
 use crate::{
     absent, access_key, account, attachment, certificate, external, group, inline_policy, policy, provider, role,
     session, user, web_identity,
@@ -23,7 +23,7 @@ macro_rules! calls {
                     document.open(concat!($name, "Result"));
                     $module::$function(call, &mut document).await?;
                     document.close();
-                    Ok(answer::finish(document, &call.request_id))
+                    Ok(response::finish(document, &call.request_id))
                 })*)*
                 _ => Err(CallError::unknown_action(name)),
             }

@@ -64,7 +64,7 @@ impl IamApi {
     /// # Errors
     ///
     /// The error that AWS returns for the same failure.
-    pub fn answer(&self, request: Request) -> BoxFuture<'_, Result<String>> {
+    pub fn respond(&self, request: Request) -> BoxFuture<'_, Result<String>> {
         // Boxing the future makes the actions compile in this crate instead of in the caller's (decision 0034).
         Box::pin(self.run(request))
     }

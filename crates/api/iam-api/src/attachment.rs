@@ -3,9 +3,9 @@
 use identity::HolderKind;
 use s3_wire::xml::Writer;
 
-use crate::answer::write_page;
 use crate::call::Call;
 use crate::error::Result;
+use crate::response::write_page;
 
 /// Handles AttachUserPolicy.
 pub(crate) async fn attach_user_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {

@@ -7,7 +7,7 @@ use identity::LookUpError;
 use s3_wire::xml::Writer;
 use s3_wire::{Error, ErrorCode};
 
-use crate::answer::IAM_NAMESPACE;
+use crate::response::IAM_NAMESPACE;
 
 /// The result of an IAM or STS request.
 pub type Result<T> = std::result::Result<T, CallError>;

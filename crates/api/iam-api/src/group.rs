@@ -3,9 +3,9 @@
 use identity::Group;
 use s3_wire::xml::Writer;
 
-use crate::answer::{write_end, write_page, write_time};
 use crate::call::Call;
 use crate::error::Result;
+use crate::response::{write_end, write_page, write_time};
 use crate::user;
 
 /// Handles CreateGroup.

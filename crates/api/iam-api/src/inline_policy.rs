@@ -3,9 +3,9 @@
 use identity::HolderKind;
 use s3_wire::xml::Writer;
 
-use crate::answer::{write_end, write_policy, write_texts};
 use crate::call::Call;
 use crate::error::Result;
+use crate::response::{write_end, write_policy, write_texts};
 
 /// Handles PutUserPolicy.
 pub(crate) async fn put_user_policy(call: &Call<'_>, _: &mut Writer) -> Result<()> {

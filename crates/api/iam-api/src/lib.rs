@@ -1,6 +1,6 @@
 //! The IAM and STS APIs, in the form-encoded AWS Query protocol (IAM API reference; STS API reference).
 //!
-//! [`IamApi::answer`] takes a request whose caller has been identified. `actions` declares each action's handler,
+//! [`IamApi::respond`] takes a request whose caller has been identified. `actions` declares each action's handler,
 //! required permission and target resource. `call` checks that permission before the handler runs. A handler decodes
 //! the parameters, calls the [`identity::Directory`] and encodes the response. Each file has one family of actions.
 //!
@@ -14,7 +14,6 @@ mod absent;
 mod access_key;
 mod account;
 mod actions;
-mod answer;
 mod api;
 mod attachment;
 mod attributes;
@@ -27,6 +26,7 @@ mod inline_policy;
 mod parameters;
 mod policy;
 mod provider;
+mod response;
 mod role;
 mod session;
 mod user;

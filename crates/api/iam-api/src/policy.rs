@@ -3,9 +3,9 @@
 use identity::{HolderKind, ManagedPolicy, PolicyFilter, PolicyScope, PolicyUse, PolicyVersion};
 use s3_wire::xml::Writer;
 
-use crate::answer::{page_of, write_end, write_page, write_policy, write_tags, write_time};
 use crate::call::Call;
 use crate::error::{CallError, Result};
+use crate::response::{page_of, write_end, write_page, write_policy, write_tags, write_time};
 
 /// Handles CreatePolicy.
 pub(crate) async fn create_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {

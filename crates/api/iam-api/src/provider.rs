@@ -2,9 +2,9 @@
 
 use s3_wire::xml::Writer;
 
-use crate::answer::{write_tags, write_texts, write_time};
 use crate::call::Call;
 use crate::error::Result;
+use crate::response::{write_tags, write_texts, write_time};
 
 /// Handles CreateOpenIDConnectProvider.
 pub(crate) async fn create_provider(call: &Call<'_>, document: &mut Writer) -> Result<()> {

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use identity::{NewRole, Role, RoleChange};
 use s3_wire::xml::Writer;
 
-use crate::answer::{write_boundary, write_page, write_policy, write_tags, write_time};
 use crate::call::Call;
 use crate::error::{CallError, Result};
+use crate::response::{write_boundary, write_page, write_policy, write_tags, write_time};
 use crate::user::write_tag_page;
 
 /// Handles CreateRole.

@@ -6,10 +6,10 @@ use iam::{AccessRequest, Action, Decision, Policy, Resource, ResourcePolicies, e
 use identity::{Role, SessionOrder, SessionSubject, TemporaryCredential};
 use s3_wire::xml::Writer;
 
-use crate::answer::write_time;
 use crate::attributes::{Attributes, SessionContext};
 use crate::call::Call;
 use crate::error::{CallError, Result};
+use crate::response::write_time;
 
 /// The minimum session duration.
 const SECONDS_MIN: u32 = 900;

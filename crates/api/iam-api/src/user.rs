@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use identity::User;
 use s3_wire::xml::Writer;
 
-use crate::answer::{page_of, write_boundary, write_page, write_tags, write_time};
 use crate::call::Call;
 use crate::error::Result;
+use crate::response::{page_of, write_boundary, write_page, write_tags, write_time};
 
 /// Handles CreateUser.
 pub(crate) async fn create_user(call: &Call<'_>, document: &mut Writer) -> Result<()> {

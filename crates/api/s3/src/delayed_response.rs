@@ -45,14 +45,14 @@ impl Frontend {
     ) -> Result<Response> {
         let (sender, mut outcome) = oneshot::channel();
         let task = async move {
-            let answer = work.await.map_err(|error| hide_missing(error, may_list));
+            let response = work.await.map_err(|error| hide_missing(error, may_list));
             // The client may have disconnected.
-            drop(sender.send(answer));
+            drop(sender.send(response));
         };
         // Shutdown does not wait for this task. Work that is not committed by then has no effect.
         drop(self.env.spawn.task("long request", Box::pin(task.in_current_span())));
         tokio::select! {
-            answer = &mut outcome => ended(answer),
+            response = &mut outcome => ended(response),
             () = self.env.clock.sleep(SILENCE_MAX) => {
                 let mut early = response::empty(StatusCode::OK);
                 response::set(early.headers_mut(), CONTENT_TYPE, "application/xml");
@@ -78,7 +78,7 @@ impl DelayedResponse {
                 let (mut outcome, refuse) = waiting?;
                 tokio::select! {
                     biased;
-                    answer = &mut outcome => Some((undeclared(ended(answer).unwrap_or_else(refuse)).await, None)),
+                    response = &mut outcome => Some((undeclared(ended(response).unwrap_or_else(refuse)).await, None)),
                     () = clock.sleep(SILENCE_MAX) => Some((Ok(Bytes::from_static(b" ")), Some((outcome, refuse)))),
                 }
             }
@@ -88,13 +88,13 @@ impl DelayedResponse {
 }
 
 /// Returns the result of the work, or `InternalError` if its task ended without one, as after a panic.
-fn ended(answer: Result<Result<Response>, oneshot::error::RecvError>) -> Result<Response> {
-    answer.unwrap_or_else(|_| Err(ErrorCode::InternalError.into()))
+fn ended(response: Result<Result<Response>, oneshot::error::RecvError>) -> Result<Response> {
+    response.unwrap_or_else(|_| Err(ErrorCode::InternalError.into()))
 }
 
 /// Returns the body of a response without its XML declaration, which was already sent.
-async fn undeclared(answer: Response) -> Result<Bytes, axum::Error> {
-    let document = axum::body::to_bytes(answer.into_body(), usize::MAX).await?;
+async fn undeclared(response: Response) -> Result<Bytes, axum::Error> {
+    let document = axum::body::to_bytes(response.into_body(), usize::MAX).await?;
     let start = if document.starts_with(DECLARATION.as_bytes()) { DECLARATION.len() } else { 0 };
     Ok(document.slice(start..))
 }
@@ -104,9 +104,9 @@ mod tests {
     use super::*;
     use s3_wire::xml::Writer;
 
-    async fn text(answer: Result<Response>) -> String {
+    async fn text(response: Result<Response>) -> String {
         let (sender, outcome) = oneshot::channel();
-        assert!(sender.send(answer).is_ok());
+        assert!(sender.send(response).is_ok());
         let delayed = DelayedResponse(Arc::new(Mutex::new(Some(outcome))));
         let clock = env::Env::real().clock;
         let refuse = |error: Error| response::xml(Writer::leaf("Error", error.code().as_str()));

@@ -156,14 +156,14 @@ impl Frontend {
         let cors_headers = head.headers.contains_key(ORIGIN).then(|| head.headers.clone());
         let span = tracing::info_span!("request", request_id, bucket, operation = tracing::field::Empty);
         let known = target.as_ref().ok().cloned();
-        let answer = match (found, website) {
+        let reply = match (found, website) {
             (Err(error), _) => Err(error),
             (_, Some(bucket)) => {
                 Ok(self.serve_website(&bucket, &head, remote, &request_id, &mut log).instrument(span).await)
             }
-            (_, None) => self.answer(head, body, target, remote, &mut log).instrument(span).await,
+            (_, None) => self.dispatch_request(head, body, target, remote, &mut log).instrument(span).await,
         };
-        let mut response = answer.unwrap_or_else(|error| {
+        let mut response = reply.unwrap_or_else(|error| {
             log.set_error(&error);
             let (target, request_id, host_id) = (known.as_ref(), request_id.as_str(), self.host_id.as_str());
             response::error(&error, &ErrorContext { method: &method, path: &path, target, request_id, host_id })
@@ -195,7 +195,7 @@ impl Frontend {
         log.attach(response)
     }
 
-    async fn answer(
+    async fn dispatch_request(
         &self,
         head: Parts,
         body: Body,
@@ -210,7 +210,7 @@ impl Frontend {
         if let Ok(Target::Service) = &target
             && iam_call::is_call(&head)
         {
-            return Ok(self.answer_call(head, body, remote, log).await);
+            return Ok(self.handle_iam_call(head, body, remote, log).await);
         }
         let is_accelerated = is_accelerated(&head, &self.config.domains)?;
         let origin = Origin { remote, is_accelerated, context: log.context(), seen_at: None };
@@ -265,7 +265,7 @@ impl Frontend {
         let body = self.body(put.body, Payload::Unsigned, &put.headers, Arc::default())?;
         log.set_target(Some(&put.target));
         let request = Request::new(Operation::PutObject, put.target, body, caller, origin);
-        sent.answer(self.perform(Request { headers: put.headers, ..request }, Some(log)).await)
+        sent.respond(self.perform(Request { headers: put.headers, ..request }, Some(log)).await)
     }
 
     /// Authorizes `request` and runs its operation. `log` supplies the request details for event notifications.
@@ -278,14 +278,14 @@ impl Frontend {
             access.bucket.cause = log.map(|log| Arc::new(log.cause(operation)));
         }
         let visibility = SnapshotVisibility::of(&request);
-        let mut answer = match operation.run(self, request).await {
+        let mut response = match operation.run(self, request).await {
             Err(error) if error.code() == ErrorCode::StorageFull => return Err(visibility.storage_full(self).await),
-            answer => answer.map_err(|error| hide_missing(error, may_list))?,
+            response => response.map_err(|error| hide_missing(error, may_list))?,
         };
         if charged {
-            response::set(answer.headers_mut(), HeaderName::from_static("x-amz-request-charged"), "requester");
+            response::set(response.headers_mut(), HeaderName::from_static("x-amz-request-charged"), "requester");
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Authenticates a request. Also returns the log index of the metadata state that was read for this, if any.
@@ -427,11 +427,11 @@ pub(crate) fn hide_missing(error: Error, may_list: bool) -> Error {
 }
 
 /// Adds the CORS headers to the response if a rule of the bucket allows the cross-origin request.
-fn allow_cors(sent: &HeaderMap, method: &Method, settings: Option<&Settings>, answer: &mut HeaderMap) {
+fn allow_cors(sent: &HeaderMap, method: &Method, settings: Option<&Settings>, response: &mut HeaderMap) {
     let cors = settings.and_then(|settings| settings.cors.as_ref());
     let allowed = cors.zip(CorsRequest::of(sent, method)).and_then(|(cors, request)| cors.allow(&request));
     if let Some(allowed) = allowed {
-        operation::write_allowed(answer, &allowed);
+        operation::write_allowed(response, &allowed);
     }
 }
 

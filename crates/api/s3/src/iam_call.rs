@@ -41,14 +41,14 @@ pub(crate) fn is_call(head: &Parts) -> bool {
 
 /// Returns a router that serves only IAM and STS requests.
 pub fn iam_router(frontend: Arc<Frontend>) -> Router {
-    let answer = async move |request: http::Request<Body>| {
+    let handler = async move |request: http::Request<Body>| {
         let (head, body) = request.into_parts();
         if !is_call(&head) || !matches!(Target::parse(&head, &frontend.config.domains), Ok(Target::Service)) {
             return http::StatusCode::NOT_FOUND.into_response();
         }
         frontend.handle(head.extensions.get().copied(), http::Request::from_parts(head, body)).await
     };
-    Router::new().route("/", any(answer))
+    Router::new().route("/", any(handler))
 }
 
 impl From<Error> for CallError {
@@ -60,19 +60,25 @@ impl From<Error> for CallError {
 
 impl Frontend {
     /// Handles an IAM or STS request. Every failure is converted into an error response of that protocol.
-    pub(crate) async fn answer_call(&self, head: Parts, body: Body, remote: Remote, log: &mut AccessLog) -> Response {
+    pub(crate) async fn handle_iam_call(
+        &self,
+        head: Parts,
+        body: Body,
+        remote: Remote,
+        log: &mut AccessLog,
+    ) -> Response {
         let request_id = log.request_id().to_owned();
         match self.perform_call(head, body, remote, log).await {
             Ok(document) => {
-                let mut answer = response::xml_text(document);
-                response::set(answer.headers_mut(), CONTENT_TYPE, "text/xml");
-                answer
+                let mut response = response::xml_text(document);
+                response::set(response.headers_mut(), CONTENT_TYPE, "text/xml");
+                response
             }
             Err(error) => {
                 log.set_error_code(error.code());
-                let mut answer = response::xml_text(error.document(&request_id));
-                *answer.status_mut() = error.status();
-                answer
+                let mut response = response::xml_text(error.document(&request_id));
+                *response.status_mut() = error.status();
+                response
             }
         }
     }
@@ -105,7 +111,7 @@ impl Frontend {
             client_certificate,
             request_id: log.request_id().to_owned(),
         };
-        self.iam_api.answer(request).await
+        self.iam_api.respond(request).await
     }
 
     /// Parses the unverified signature and looks up its access key. Returns `None` for an unsigned request.

@@ -51,7 +51,7 @@ pub struct ObservedRequest {
     /// The time from `began` to the last byte of the request body, if there was one.
     pub received_after: Option<Duration>,
     /// The time from `began` to the response headers, if there was a response.
-    pub answered_after: Option<Duration>,
+    pub responded_after: Option<Duration>,
     /// The client's address.
     pub address: Option<IpAddr>,
     /// `http` or `https`, as the client sees it.

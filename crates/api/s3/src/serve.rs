@@ -187,9 +187,9 @@ impl Server {
             }
             let gets_no_continue = gets_no_continue(&request);
             let request = request.map(|body| Body::new(TrackedBody::new(body, noted.clone())));
-            let (answer, unread) = (router.clone().oneshot(request), noted.clone());
+            let (reply, unread) = (router.clone().oneshot(request), noted.clone());
             Box::pin(async move {
-                let mut response = answer.await?;
+                let mut response = reply.await?;
                 // After a rejection, a client that waited for `100 Continue` sends no body, but other clients do. The
                 // start of the next request is therefore unknown (RFC 9110 §10.1.1).
                 if unread.load(Ordering::Relaxed) || gets_no_continue {

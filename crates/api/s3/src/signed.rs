@@ -124,7 +124,7 @@ impl Drop for AdminRecord {
             head: RedactedHead::of(&self.head),
             began: env::UnixMillis(ended.0.saturating_sub(elapsed.as_millis().try_into().unwrap_or(u64::MAX))),
             received_after: None,
-            answered_after: self.status.map(|_| elapsed),
+            responded_after: self.status.map(|_| elapsed),
             address: remote.address,
             scheme: remote.scheme(),
             requester: None,

@@ -58,8 +58,8 @@ pub(crate) async fn greet(
         _ => {
             let mut stream = guard(stream);
             let head = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: application/xml";
-            let answer = format!("{head}\r\nContent-Length: {}\r\n\r\n{HTTPS_ONLY}", HTTPS_ONLY.len());
-            stream.write_all(answer.as_bytes()).await?;
+            let response = format!("{head}\r\nContent-Length: {}\r\n\r\n{HTTPS_ONLY}", HTTPS_ONLY.len());
+            stream.write_all(response.as_bytes()).await?;
             linger(stream, clock, shutdown).await;
             Err(io::Error::new(io::ErrorKind::InvalidData, "the client sent plain HTTP"))
         }

@@ -89,8 +89,8 @@ async fn ambiguous_and_malformed_requests_are_refused() {
         "GET / HTTP/1.1\r\nHost : a\r\n\r\n",
         "GET\r\n\r\n",
     ] {
-        let answer = server.exchange(request.as_bytes()).await;
-        assert!(answer.starts_with("HTTP/1.1 400"), "{request:?}: {answer:?}");
+        let response = server.exchange(request.as_bytes()).await;
+        assert!(response.starts_with("HTTP/1.1 400"), "{request:?}: {response:?}");
     }
     server.stop().await;
 }
@@ -104,9 +104,9 @@ async fn a_smuggled_second_request_is_not_read() {
         let request = format!(
             "POST / HTTP/1.1\r\nHost: a\r\n{headers}\r\n\r\n0\r\n\r\nGET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n"
         );
-        let answer = server.exchange(request.as_bytes()).await;
-        assert_eq!(answer.matches("HTTP/1.1").count(), 1, "{headers}: {answer:?}");
-        assert!(answer.contains("0 bytes"), "{headers}: {answer:?}");
+        let response = server.exchange(request.as_bytes()).await;
+        assert_eq!(response.matches("HTTP/1.1").count(), 1, "{headers}: {response:?}");
+        assert!(response.contains("0 bytes"), "{headers}: {response:?}");
     }
     server.stop().await;
 }
@@ -125,8 +125,8 @@ async fn a_head_that_is_too_large_is_refused() {
 async fn a_head_that_never_ends_is_cut_off() {
     let limits = Limits { header_patience: Duration::from_millis(20), ..Limits::default() };
     let server = Server::start(&Env::real(), counting(), limits).await;
-    let answer = server.exchange(b"GET / HTTP/1.1\r\nHost: a\r\nX-Slow: ").await;
-    assert!(!answer.contains("200"), "{answer:?}");
+    let response = server.exchange(b"GET / HTTP/1.1\r\nHost: a\r\nX-Slow: ").await;
+    assert!(!response.contains("200"), "{response:?}");
     server.stop().await;
 }
 
@@ -135,8 +135,8 @@ async fn pipelined_requests_are_answered_in_order() {
     let server = Server::start(&Env::real(), counting(), Limits::default()).await;
     let request = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\naPOST / HTTP/1.1\r\nHost: a\r\nContent-Length: \
                    2\r\nConnection: close\r\n\r\nab";
-    let answer = server.exchange(request.as_bytes()).await;
-    let (first, second) = (answer.find("1 bytes").unwrap(), answer.find("2 bytes").unwrap());
+    let response = server.exchange(request.as_bytes()).await;
+    let (first, second) = (response.find("1 bytes").unwrap(), response.find("2 bytes").unwrap());
     assert!(first < second);
     server.stop().await;
 }
@@ -166,20 +166,20 @@ async fn a_client_that_is_refused_while_it_sends_gets_the_answer() {
     let mut stream = server.connect().await;
     stream.write_all(b"PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 16777216\r\n\r\n").await.unwrap();
     stream.write_all(&vec![0; 16 << 20]).await.unwrap();
-    let answer = read_to_end(&mut stream).await;
-    assert!(answer.contains("403") && answer.ends_with("refused"), "{answer:?}");
+    let response = read_to_end(&mut stream).await;
+    assert!(response.contains("403") && response.ends_with("refused"), "{response:?}");
     drop(stream);
     server.stop().await;
 }
 
 /// Returns a router that responds with `size` bytes.
 fn large(size: usize) -> Router {
-    let answer = move || async move {
+    let handler = move || async move {
         let chunk = Bytes::from(vec![0; 1 << 16]);
         let chunks = std::iter::repeat_n(chunk, size >> 16).map(Ok::<_, std::io::Error>);
         Body::from_stream(futures_util::stream::iter(chunks))
     };
-    Router::new().route("/", get(answer))
+    Router::new().route("/", get(handler))
 }
 
 const GET: &[u8] = b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";

@@ -54,8 +54,10 @@ impl Destination {
 /// Describes a failed attempt for the log.
 pub(crate) fn reason(attempt: &Attempt) -> String {
     match attempt {
-        Ok(answer) if answer.status().is_redirection() => format!("{}: redirects are not followed", answer.status()),
-        Ok(answer) => answer.status().to_string(),
+        Ok(response) if response.status().is_redirection() => {
+            format!("{}: redirects are not followed", response.status())
+        }
+        Ok(response) => response.status().to_string(),
         Err(error) => error.to_string(),
     }
 }
@@ -64,8 +66,8 @@ pub(crate) fn reason(attempt: &Attempt) -> String {
 /// or `Retry-After` if that is longer.
 pub(crate) fn pause(env: &Env, attempt: &Attempt, failures: u32) -> Duration {
     let jittered = BACKOFF.jittered_delay(failures, Jitter::Equal, &*env.entropy);
-    let wanted = attempt.as_ref().ok().and_then(|answer| {
-        let text = answer.headers().get(RETRY_AFTER)?.to_str().ok()?;
+    let wanted = attempt.as_ref().ok().and_then(|response| {
+        let text = response.headers().get(RETRY_AFTER)?.to_str().ok()?;
         let until = || Some(Duration::from_millis(parse_http_date(text)?.0.saturating_sub(env.clock.now().0)));
         text.parse().ok().map(Duration::from_secs).or_else(until)
     });
@@ -85,8 +87,8 @@ mod tests {
             ("7", 0, 7000..=7000),
             ("Fri, 01 Jan 2100 00:00:00 GMT", 0, 300_000..=300_000),
         ] {
-            let answer = Response::builder().header(RETRY_AFTER, retry_after).body(Bytes::new()).unwrap();
-            assert!(milliseconds.contains(&pause(&Env::real(), &Ok(answer), failures).as_millis()), "{retry_after}");
+            let response = Response::builder().header(RETRY_AFTER, retry_after).body(Bytes::new()).unwrap();
+            assert!(milliseconds.contains(&pause(&Env::real(), &Ok(response), failures).as_millis()), "{retry_after}");
         }
     }
 }

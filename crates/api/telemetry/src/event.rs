@@ -48,7 +48,7 @@ pub(crate) fn encode(origin: Origin, request: &ObservedRequest) -> String {
         "statusCode": summary.status,
         "rx": summary.received,
         "tx": summary.sent,
-        "timeToFirstByte": request.answered_after.map(nanoseconds),
+        "timeToFirstByte": request.responded_after.map(nanoseconds),
         "timeToResponse": nanoseconds(summary.elapsed),
     }));
     format!("{event}\n")

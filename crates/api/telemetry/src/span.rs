@@ -38,7 +38,7 @@ impl TraceContext {
 pub(crate) fn encode(context: TraceContext, id: u64, request: &ObservedRequest) -> String {
     let ObservedRequest { summary, head, .. } = request;
     let at = |offset: Duration| (Duration::from_millis(request.began.0) + offset).as_nanos().to_string();
-    let events = [("request received", request.received_after), ("response begun", request.answered_after)];
+    let events = [("request received", request.received_after), ("response begun", request.responded_after)];
     let events = events.iter().filter_map(|(name, after)| Some(json!({ "name": name, "timeUnixNano": at((*after)?) })));
     // A client error does not mark the span as failed. A response that fails after its 200 status does.
     let has_failed =

@@ -94,10 +94,10 @@ impl Traces {
         loop {
             let attempt = collector.post(&self.client, "application/json", body.clone()).await;
             let is_retryable = match &attempt {
-                Ok(answer) if answer.status().is_success() => {
-                    return spans.len().saturating_sub(rejected(answer.body()).unwrap_or(0));
+                Ok(response) if response.status().is_success() => {
+                    return spans.len().saturating_sub(rejected(response.body()).unwrap_or(0));
                 }
-                Ok(answer) => RETRYABLE.contains(&answer.status().as_u16()),
+                Ok(response) => RETRYABLE.contains(&response.status().as_u16()),
                 Err(_) => true,
             };
             if !is_retryable || failures == RETRIES_MAX {
@@ -111,8 +111,8 @@ impl Traces {
 }
 
 /// Returns the number of rejected spans in a partial success response.
-fn rejected(answer: &[u8]) -> Option<usize> {
-    match &serde_json::from_slice::<Value>(answer).ok()?["partialSuccess"]["rejectedSpans"] {
+fn rejected(response: &[u8]) -> Option<usize> {
+    match &serde_json::from_slice::<Value>(response).ok()?["partialSuccess"]["rejectedSpans"] {
         Value::String(text) => text.parse().ok(),
         number => number.as_u64()?.try_into().ok(),
     }

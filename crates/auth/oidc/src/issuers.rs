@@ -125,9 +125,9 @@ impl Issuers {
     /// Fetches the document at `address`. A redirect is an error.
     async fn document(&self, address: &str) -> Result<Bytes, Error> {
         let request = Request::get(address).header(ACCEPT, "application/json").body(Bytes::new());
-        let answer = self.send(address, request).await?;
-        match answer.status() {
-            StatusCode::OK => Ok(answer.into_body()),
+        let response = self.send(address, request).await?;
+        match response.status() {
+            StatusCode::OK => Ok(response.into_body()),
             status => Err(Error::Unreachable(format!("{address} cannot be read: the server returned {status}"))),
         }
     }

@@ -127,10 +127,10 @@ impl RelyingParty {
             }
             None => fields.push(("client_id", client_id)),
         }
-        let answer = self.issuers.send(address, request.body(Bytes::from(form(&fields)))).await?;
-        let said: Value = serde_json::from_slice(answer.body()).unwrap_or_default();
+        let response = self.issuers.send(address, request.body(Bytes::from(form(&fields)))).await?;
+        let said: Value = serde_json::from_slice(response.body()).unwrap_or_default();
         let Some(token) = said["id_token"].as_str() else {
-            let reason = said["error"].as_str().map_or_else(|| answer.status().to_string(), str::to_owned);
+            let reason = said["error"].as_str().map_or_else(|| response.status().to_string(), str::to_owned);
             return Err(Error::Unreachable(format!("{address} returned no ID token: {reason}")));
         };
         let is_own = Token::parse(token)?.claims.text("nonce") == Some(&attempt.hash("nonce"));

@@ -105,13 +105,13 @@ fn read_key(text: &[u8]) -> io::Result<PrivateKeyDer<'static>> {
 pub struct Certificates {
     shown: RwLock<Vec<Certificate>>,
     /// The TLS-ALPN-01 challenge certificates, by lowercase server name.
-    acme_answers: RwLock<BTreeMap<String, Certificate>>,
+    acme_challenges: RwLock<BTreeMap<String, Certificate>>,
 }
 
 impl Certificates {
     /// Creates the set. The first certificate is the default for clients whose SNI is absent or matches no certificate.
     pub fn new(certificates: Vec<Certificate>) -> Self {
-        Self { shown: RwLock::new(certificates), acme_answers: RwLock::default() }
+        Self { shown: RwLock::new(certificates), acme_challenges: RwLock::default() }
     }
 
     /// Returns the current certificates.
@@ -124,9 +124,10 @@ impl Certificates {
         *self.shown.write() = certificates;
     }
 
-    /// Replaces the ACME challenge certificates with `answers`, keyed by server name, starting with the next handshake.
-    pub fn answer_acme(&self, answers: BTreeMap<String, Certificate>) {
-        *self.acme_answers.write() = answers;
+    /// Replaces the ACME challenge certificates with `challenges`, keyed by server name, starting with the next
+    /// handshake.
+    pub fn set_acme_challenges(&self, challenges: BTreeMap<String, Certificate>) {
+        *self.acme_challenges.write() = challenges;
     }
 
     /// Builds a server configuration for TLS 1.2 and 1.3 with these certificates. If `clients` is given, a client may
@@ -159,7 +160,7 @@ impl ResolvesServerCert for Certificates {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if hello.alpn().is_some_and(|mut spoken| spoken.any(|protocol| protocol == ACME_PROTOCOL)) {
             let name = hello.server_name()?.to_ascii_lowercase();
-            return self.acme_answers.read().get(&name).map(|one| one.key.clone());
+            return self.acme_challenges.read().get(&name).map(|one| one.key.clone());
         }
         let certificates = self.shown.read();
         // The client may not support every key type.

@@ -88,13 +88,13 @@ impl Client {
     pub async fn ask(&self, request: Request<Bytes>, limits: Limits) -> io::Result<Response<Bytes>> {
         self.within(limits.time, async {
             let (sender, connection) = self.open(request.uri()).await?;
-            let mut answered = pin!(exchange(sender, request, limits.size));
+            let mut pending = pin!(exchange(sender, request, limits.size));
             // Polling the connection here instead of in a task closes it with the request, even if the peer hangs.
             tokio::select! {
                 biased;
-                answer = &mut answered => answer,
+                response = &mut pending => response,
                 // The connection may finish before the response has been consumed.
-                _ = connection => answered.await,
+                _ = connection => pending.await,
             }
         })
         .await

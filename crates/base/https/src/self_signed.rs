@@ -26,7 +26,7 @@ impl Certificate {
     /// # Errors
     ///
     /// [`io::ErrorKind::InvalidData`] if the name is invalid or the digest is not 32 bytes long.
-    pub fn acme_answer(name: &str, digest: &[u8]) -> io::Result<Self> {
+    pub fn acme_challenge(name: &str, digest: &[u8]) -> io::Result<Self> {
         if digest.len() != 32 {
             return Err(invalid("a SHA-256 has 32 bytes"));
         }
@@ -51,8 +51,8 @@ mod tests {
 
     #[test]
     fn answers_for_acme_servers_are_made_for_names_and_digests() {
-        assert!(Certificate::acme_answer("s3.example.com", &[1; 32]).is_ok());
-        assert!(Certificate::acme_answer("s3.example.com", &[1; 31]).is_err());
+        assert!(Certificate::acme_challenge("s3.example.com", &[1; 32]).is_ok());
+        assert!(Certificate::acme_challenge("s3.example.com", &[1; 31]).is_err());
         assert!(Certificate::self_signed(&["a".to_owned(), "b".to_owned()]).unwrap().is_for("b"));
     }
 }

@@ -21,14 +21,14 @@ async fn listen(env: &Env) -> (Box<dyn Listener>, SocketAddr) {
     (listener, address)
 }
 
-/// Accepts one request and responds with `answer`. Returns the request.
-async fn answer_one(mut listener: Box<dyn Listener>, answer: &str) -> String {
+/// Accepts one request and responds with `response`. Returns the request.
+async fn respond_once(mut listener: Box<dyn Listener>, response: &str) -> String {
     let (mut stream, _) = listener.accept().await.unwrap();
     let mut request = Vec::new();
     while !request.ends_with(b"\r\n\r\n") {
         request.push(stream.read_u8().await.unwrap());
     }
-    stream.write_all(answer.as_bytes()).await.unwrap();
+    stream.write_all(response.as_bytes()).await.unwrap();
     String::from_utf8(request).unwrap()
 }
 
@@ -41,11 +41,11 @@ async fn ask(env: &Env, reach: Reach, address: &str) -> io::Result<Response<Byte
 async fn a_redirection_is_an_answer() {
     let env = Env::real();
     let (listener, address) = listen(&env).await;
-    let answer = format!("HTTP/1.1 302 x\r\nlocation: http://{address}/b\r\ncontent-length: 4\r\n\r\nbody");
+    let response = format!("HTTP/1.1 302 x\r\nlocation: http://{address}/b\r\ncontent-length: 4\r\n\r\nbody");
     let url = format!("http://name:word@{address}/a?b=c");
-    let (request, answer) = tokio::join!(answer_one(listener, &answer), ask(&env, Reach::Everywhere, &url));
-    let answer = answer.unwrap();
-    assert_eq!((answer.status(), answer.body().as_ref()), (StatusCode::FOUND, b"body".as_slice()));
+    let (request, response) = tokio::join!(respond_once(listener, &response), ask(&env, Reach::Everywhere, &url));
+    let response = response.unwrap();
+    assert_eq!((response.status(), response.body().as_ref()), (StatusCode::FOUND, b"body".as_slice()));
     assert_eq!(request, format!("GET /a?b=c HTTP/1.1\r\nhost: {address}\r\n\r\n"));
 }
 
@@ -55,14 +55,14 @@ async fn an_answer_has_its_limits() {
     let (listener, address) = listen(&env).await;
     let url = format!("http://{address}/");
     let long = "HTTP/1.1 200 x\r\ncontent-length: 17\r\n\r\n12345678901234567";
-    let (_, answer) = tokio::join!(answer_one(listener, long), ask(&env, Reach::Everywhere, &url));
-    assert!(answer.is_err());
+    let (_, response) = tokio::join!(respond_once(listener, long), ask(&env, Reach::Everywhere, &url));
+    assert!(response.is_err());
 
     // With this clock, every timeout expires immediately.
     let impatient = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..env.clone() };
     let (_silent, address) = listen(&env).await;
-    let answer = ask(&impatient, Reach::Everywhere, &format!("http://{address}/")).await;
-    assert_eq!(answer.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    let response = ask(&impatient, Reach::Everywhere, &format!("http://{address}/")).await;
+    assert_eq!(response.unwrap_err().kind(), io::ErrorKind::TimedOut);
 }
 
 /// A mock network that resolves every name to `addresses`, and records connection attempts without connecting.

@@ -16,7 +16,7 @@ pub enum Error {
     Request(#[from] s3_client::Error),
     /// The response is not a valid replication message. The address may be wrong.
     #[error("the response is not from a Stonecrop server that supports replication and backup")]
-    Answer(#[from] Malformed),
+    InvalidResponse(#[from] Malformed),
     /// The target no longer has the expected binding: it was promoted, or another source has claimed it.
     #[error("the bucket was promoted, or now has another source")]
     Unbound,

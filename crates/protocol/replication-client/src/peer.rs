@@ -107,7 +107,7 @@ impl Peer {
             .await
         {
             Err(error) if error.has_code("NoSuchBucket") => Ok(None),
-            answer => Ok(Some(answer? == (SetDigest::default(), None))),
+            response => Ok(Some(response? == (SetDigest::default(), None))),
         }
     }
 
@@ -131,8 +131,8 @@ impl Peer {
         pin: SnapshotPin,
         excerpts: &[Excerpt],
     ) -> Result<Vec<std::result::Result<Bytes, String>>> {
-        let answer = self.post("export", message::encode(&Export::Read(pin, excerpts.to_vec()))).await?;
-        let (outcomes, mut payload): (Outcomes, _) = message::decode_with(&answer)?;
+        let response = self.post("export", message::encode(&Export::Read(pin, excerpts.to_vec()))).await?;
+        let (outcomes, mut payload): (Outcomes, _) = message::decode_with(&response)?;
         if outcomes.len() != excerpts.len() {
             return Err(Malformed.into());
         }
@@ -140,7 +140,7 @@ impl Peer {
             Some(reason) => Ok(Err(reason)),
             None => {
                 let size = usize::try_from(excerpt.size()).map_err(|_| Malformed)?;
-                Ok(Ok(answer.slice_ref(payload.split_off(..size).ok_or(Malformed)?)))
+                Ok(Ok(response.slice_ref(payload.split_off(..size).ok_or(Malformed)?)))
             }
         };
         excerpts.iter().zip(outcomes).map(cut).collect()
@@ -158,7 +158,7 @@ impl Peer {
     async fn export_if_known<T: DeserializeOwned>(&self, request: &Export) -> Result<Option<T>> {
         match self.export(request).await {
             Err(error) if error.is_unknown_request() => Ok(None),
-            answer => answer.map(Some),
+            response => response.map(Some),
         }
     }
 
@@ -188,7 +188,7 @@ pub async fn ask_cluster<T: DeserializeOwned>(service: &Service, request: &Clust
 pub async fn is_stonecrop(service: &Service) -> Result<bool> {
     match service.administer(Method::GET, "/?stonecrop-hello", Vec::new()).await {
         Err(error) if error.has_code(&["AccessDenied"]) => Ok(false),
-        answer => Ok(message::decode::<()>(&answer?).is_ok()),
+        response => Ok(message::decode::<()>(&response?).is_ok()),
     }
 }
 

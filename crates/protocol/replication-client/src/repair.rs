@@ -82,8 +82,8 @@ type Attempts = BTreeMap<Name, Option<String>>;
 
 impl ReadabilityStatus {
     /// Converts a readability response. `None` stands for an older release.
-    pub fn of(answer: Option<Readability>) -> Self {
-        match answer {
+    pub fn of(response: Option<Readability>) -> Self {
+        match response {
             None => Self::Unknown,
             Some(Readability::Readable) => Self::Readable,
             Some(Readability::Inspecting) => Self::Inspecting,

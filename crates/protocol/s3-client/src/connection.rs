@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use env::Env;
-use http::{HeaderMap, HeaderValue, Method, Request, Response};
+use http::{HeaderMap, HeaderValue, Method, Request};
 use http_body_util::BodyExt;
 use https::Client;
 use hyper::body::Incoming;
@@ -16,7 +16,7 @@ use crate::sign::{Call, Cover};
 use crate::{Endpoint, Error, Result};
 
 /// A successful response.
-pub struct Answer {
+pub struct Response {
     /// The response headers.
     pub headers: HeaderMap,
     /// Length of the body, in bytes.
@@ -61,7 +61,7 @@ impl Connection {
     /// # Errors
     ///
     /// [`Error::Refused`] if the status is not a success, and connection errors.
-    pub async fn send(&mut self, method: Method, path: &str, body: Bytes, keep: Keep) -> Result<Answer> {
+    pub async fn send(&mut self, method: Method, path: &str, body: Bytes, keep: Keep) -> Result<Response> {
         let request = self.signed(&Call::new(method, path).with_body(body), Cover::Head)?;
         self.exchange(request, keep).await
     }
@@ -71,7 +71,7 @@ impl Connection {
     /// # Errors
     ///
     /// Same as [`Connection::send`].
-    pub async fn send_whole(&mut self, method: Method, path: &str, body: Bytes) -> Result<Answer> {
+    pub async fn send_whole(&mut self, method: Method, path: &str, body: Bytes) -> Result<Response> {
         let request = self.signed(&Call::new(method, path).with_body(body), Cover::Body)?;
         self.exchange(request, Keep::Body).await
     }
@@ -81,7 +81,7 @@ impl Connection {
     /// # Errors
     ///
     /// Same as [`Connection::send`].
-    pub async fn call_iam(&mut self, form: String) -> Result<Answer> {
+    pub async fn call_iam(&mut self, form: String) -> Result<Response> {
         let request = self.signed(&Call::of_iam(form)?, Cover::IamCall)?;
         self.exchange(request, Keep::Body).await
     }
@@ -91,7 +91,7 @@ impl Connection {
     /// # Errors
     ///
     /// Same as [`Connection::send`].
-    pub async fn put(&mut self, path: &str, body: Bytes, content_md5: &HeaderValue) -> Result<Answer> {
+    pub async fn put(&mut self, path: &str, body: Bytes, content_md5: &HeaderValue) -> Result<Response> {
         let mut request = self.signed(&Call::new(Method::PUT, path).with_body(body), Cover::Head)?;
         request.headers_mut().insert("content-md5", content_md5.clone());
         self.exchange(request, Keep::Nothing).await
@@ -99,18 +99,18 @@ impl Connection {
 
     /// Sends `call` and waits for the response head, whatever its status. The caller must read the body to its end
     /// before the next request. The timeout restarts whenever the server accepts more of the request body.
-    pub(crate) async fn begin(&mut self, call: &Call) -> Result<Response<Incoming>> {
+    pub(crate) async fn begin(&mut self, call: &Call) -> Result<http::Response<Incoming>> {
         let (request, clock, progress) =
             (self.signed(call, call.cover)?, self.env.clock.clone(), self.progress.clone());
         while_progressing(clock.as_ref(), &progress, self.begin_signed(request)).await
     }
 
-    async fn begin_signed(&mut self, request: Request<PacedBody>) -> Result<Response<Incoming>> {
+    async fn begin_signed(&mut self, request: Request<PacedBody>) -> Result<http::Response<Incoming>> {
         self.sender.ready().await?;
         Ok(self.sender.send_request(request).await?)
     }
 
-    async fn exchange(&mut self, request: Request<PacedBody>, keep: Keep) -> Result<Answer> {
+    async fn exchange(&mut self, request: Request<PacedBody>, keep: Keep) -> Result<Response> {
         let (method, path) = (request.method().clone(), request.uri().to_string());
         let (parts, mut incoming) = self.begin_signed(request).await?.into_parts();
         let refused = !parts.status.is_success();
@@ -127,7 +127,7 @@ impl Connection {
         if refused {
             return Err(Error::refused(method, path, parts.status, &kept));
         }
-        Ok(Answer { headers: parts.headers, body_size, body: kept.into() })
+        Ok(Response { headers: parts.headers, body_size, body: kept.into() })
     }
 
     fn signed(&self, call: &Call, cover: Cover) -> Result<Request<PacedBody>> {

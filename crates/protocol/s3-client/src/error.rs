@@ -63,7 +63,7 @@ pub enum Error {
     },
     /// The response is incomplete or malformed.
     #[error("invalid response to {operation}: expected {what}")]
-    Answer {
+    InvalidResponse {
         /// S3 operation.
         operation: &'static str,
         /// A description of the missing part.

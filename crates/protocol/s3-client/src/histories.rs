@@ -62,7 +62,7 @@ impl Histories {
     ///
     /// # Errors
     ///
-    /// Same as [`Service::buckets`]; [`Error::Answer`] if the service does not list in order.
+    /// Same as [`Service::buckets`]; [`Error::InvalidResponse`] if the service does not list in order.
     pub async fn next(&mut self) -> Result<Option<History>> {
         while self.listed.len() <= usize::from(self.range.with_versions)
             && let Some(span) = self.left.pop()
@@ -71,7 +71,7 @@ impl Histories {
         }
         let Some(mut history) = self.listed.pop_front() else { return Ok(None) };
         if history.key <= self.range.after {
-            return Err(Error::Answer { operation: "the listing", what: "keys in ascending order" });
+            return Err(Error::InvalidResponse { operation: "the listing", what: "keys in ascending order" });
         }
         self.range.after.clone_from(&history.key);
         history.versions.reverse();
@@ -103,7 +103,7 @@ impl Histories {
             return Ok(());
         };
         if from == span.from || self.listed.back().is_some_and(|last| VERSIONS_MAX < last.versions.len()) {
-            return Err(Error::Answer { operation: "the listing", what: "a listing that terminates" });
+            return Err(Error::InvalidResponse { operation: "the listing", what: "a listing that terminates" });
         }
         self.range.expected = None;
         match last.filter(|last| last.strip_prefix(&span.prefix).is_some_and(|rest| rest.contains('/'))) {

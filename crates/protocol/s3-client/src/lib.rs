@@ -30,7 +30,7 @@ mod users;
 mod verifier;
 
 pub use checksum::{Checksum, ChecksumKind, Summing};
-pub use connection::{Answer, Connection, Keep};
+pub use connection::{Connection, Keep, Response};
 pub use endpoint::{ETags, Endpoint};
 pub use error::{Error, Refusal, Result};
 pub use histories::{Histories, History, KeyRange};

@@ -84,8 +84,8 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let answer = self.ask_list(bucket, "list-type=2", scope, from).await?;
-        let page = document(&answer, "ListBucketResult", "ListObjectsV2")?;
+        let response = self.ask_list(bucket, "list-type=2", scope, from).await?;
+        let page = document(&response, "ListBucketResult", "ListObjectsV2")?;
         let keys = Keys::of(&page);
         let objects = page.children("Contents").map(|entry| object(entry, &keys)).collect::<Result<_>>()?;
         let next = Some(text(&page, "NextContinuationToken")).filter(|_| text(&page, "IsTruncated") == "true");
@@ -99,8 +99,8 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list_versions(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let answer = self.ask_list(bucket, "versions", scope, from).await?;
-        let page = document(&answer, "ListVersionsResult", "ListObjectVersions")?;
+        let response = self.ask_list(bucket, "versions", scope, from).await?;
+        let page = document(&response, "ListVersionsResult", "ListObjectVersions")?;
         let keys = Keys::of(&page);
         let mut objects = Vec::new();
         for entry in page.all_children().iter().filter(|entry| matches!(entry.name(), "Version" | "DeleteMarker")) {
@@ -126,8 +126,8 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn keys_of_uploads(&self, bucket: &str, prefix: &str) -> Result<Vec<String>> {
-        let answer = self.ask_list(bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
-        let page = document(&answer, "ListMultipartUploadsResult", "ListMultipartUploads")?;
+        let response = self.ask_list(bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
+        let page = document(&response, "ListMultipartUploadsResult", "ListMultipartUploads")?;
         let keys = Keys::of(&page);
         page.children("Upload").map(|upload| keys.read(&text(upload, "Key"))).collect()
     }
@@ -161,7 +161,7 @@ impl Keys {
         }
         // Some servers encode a space as `+`. A literal plus is always escaped.
         decode(&key.replace('+', " "))
-            .map_err(|_| Error::Answer { operation: "the listing", what: "a valid URL-encoded key" })
+            .map_err(|_| Error::InvalidResponse { operation: "the listing", what: "a valid URL-encoded key" })
     }
 }
 

@@ -224,30 +224,31 @@ impl Worker {
         if let Some(token) = self.list_from.take() {
             path.push_str(&format!("&continuation-token={}", utf8_percent_encode(&token, NON_ALPHANUMERIC)));
         }
-        let answer = self.connection.send(Method::GET, &path, Bytes::new(), Keep::Body).await?;
-        self.list_from = element(&answer.body, "NextContinuationToken");
-        Ok(answer.body_size)
+        let response = self.connection.send(Method::GET, &path, Bytes::new(), Keep::Body).await?;
+        self.list_from = element(&response.body, "NextContinuationToken");
+        Ok(response.body_size)
     }
 
     async fn multipart(&mut self, path: &str, part_size: usize) -> Result<u64> {
-        let answer = self.connection.send(Method::POST, &format!("{path}?uploads"), Bytes::new(), Keep::Body).await?;
-        let upload_id = element(&answer.body, "UploadId")
-            .ok_or(Error::Answer { operation: "CreateMultipartUpload", what: "UploadId" })?;
+        let response = self.connection.send(Method::POST, &format!("{path}?uploads"), Bytes::new(), Keep::Body).await?;
+        let upload_id = element(&response.body, "UploadId")
+            .ok_or(Error::InvalidResponse { operation: "CreateMultipartUpload", what: "UploadId" })?;
         let mut listed = String::new();
         for (position, start) in (0..self.load.object_size).step_by(part_size).enumerate() {
             let part = self.bodies.part(part_size.min(self.load.object_size - start));
             let number = position + 1;
             let part_path = format!("{path}?partNumber={number}&uploadId={upload_id}");
-            let answer = self.connection.send(Method::PUT, &part_path, part, Keep::Nothing).await?;
-            let etag = answer.headers.get("etag").and_then(|etag| etag.to_str().ok());
-            let etag = etag.ok_or(Error::Answer { operation: "UploadPart", what: "ETag" })?;
+            let response = self.connection.send(Method::PUT, &part_path, part, Keep::Nothing).await?;
+            let etag = response.headers.get("etag").and_then(|etag| etag.to_str().ok());
+            let etag = etag.ok_or(Error::InvalidResponse { operation: "UploadPart", what: "ETag" })?;
             listed.push_str(&format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"));
         }
         let document = format!("<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>");
         let complete = format!("{path}?uploadId={upload_id}");
-        let answer = self.connection.send(Method::POST, &complete, document.into(), Keep::Body).await?;
-        element(&answer.body, "ETag").ok_or(Error::Answer { operation: "CompleteMultipartUpload", what: "ETag" })?;
-        Ok(answer.body_size)
+        let response = self.connection.send(Method::POST, &complete, document.into(), Keep::Body).await?;
+        element(&response.body, "ETag")
+            .ok_or(Error::InvalidResponse { operation: "CompleteMultipartUpload", what: "ETag" })?;
+        Ok(response.body_size)
     }
 }
 

@@ -122,8 +122,8 @@ impl Service {
     pub async fn part_size(&self, name: ObjectName<'_>, etag: &str, number: u16) -> Result<u64> {
         let (path, joint) = (object_path(name.bucket, name.key, name.version), name.version.map_or('?', |_| '&'));
         let call = Call::new(Method::HEAD, format!("{path}{joint}partNumber={number}"));
-        let mut answer = self.pool.ask(&call.with_header("if-match", &format!("\"{etag}\""))?).await?;
-        Ok(Description::of(std::mem::take(answer.headers_mut())).size)
+        let mut response = self.pool.ask(&call.with_header("if-match", &format!("\"{etag}\""))?).await?;
+        Ok(Description::of(std::mem::take(response.headers_mut())).size)
     }
 
     /// Starts to download an object or a byte range of it. `etag`, if given, is sent as `If-Match`.
@@ -177,11 +177,11 @@ impl Service {
     /// ETag in MD5 form must match the body, unless the server encrypts the object.
     pub(crate) async fn send_checked(&self, call: Call, sum: Checksum) -> Result<String> {
         let call = call.with_header(sum.kind.header(), &sum.encode())?;
-        let answer = self.pool.ask(&call).await?;
-        let etag = header(&answer, "etag").trim_matches('"').to_owned();
-        let is_compared = answer.headers().contains_key(sum.kind.header());
+        let response = self.pool.ask(&call).await?;
+        let etag = header(&response, "etag").trim_matches('"').to_owned();
+        let is_compared = response.headers().contains_key(sum.kind.header());
         let is_encrypted =
-            answer.headers().keys().any(|name| name.as_str().starts_with("x-amz-server-side-encryption"));
+            response.headers().keys().any(|name| name.as_str().starts_with("x-amz-server-side-encryption"));
         if !is_compared && !is_encrypted && is_md5(&etag) && etag != hex_md5(&call.body) {
             return Err(Error::Damaged { path: call.path });
         }
@@ -195,8 +195,8 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn copy(&self, source: ObjectName<'_>, target: ObjectName<'_>, headers: HeaderMap) -> Result<()> {
         let call = Call { headers, ..Call::new(Method::PUT, object_path(target.bucket, target.key, None)) };
-        let answer = self.pool.ask(&call.with_header("x-amz-copy-source", &copy_source(source))?).await?;
-        document(answer.body(), "CopyObjectResult", "CopyObject").map(drop)
+        let response = self.pool.ask(&call.with_header("x-amz-copy-source", &copy_source(source))?).await?;
+        document(response.body(), "CopyObjectResult", "CopyObject").map(drop)
     }
 
     /// Deletes an object, or one version of it.
@@ -241,8 +241,8 @@ impl Service {
         let body = request.finish();
         let call = Call::new(Method::POST, format!("{}?delete", bucket_path(bucket)));
         let call = call.with_document(body)?;
-        let answer = self.pool.ask(&call).await?;
-        let result = document(answer.body(), "DeleteResult", "DeleteObjects")?;
+        let response = self.pool.ask(&call).await?;
+        let result = document(response.body(), "DeleteResult", "DeleteObjects")?;
         let errors = result.children("Error");
         Ok(errors.map(|error| Undeleted { key: text(error, "Key"), message: text(error, "Message") }).collect())
     }

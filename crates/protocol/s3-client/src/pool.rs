@@ -29,7 +29,7 @@ const BACKOFF: Backoff = Backoff { first: Duration::from_millis(150), max: Durat
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(300);
 
 /// Maximum size of a response that is buffered in memory. A listing of 1000 long keys is a tenth of it.
-const ANSWER_SIZE_MAX: usize = 64 << 20;
+const RESPONSE_SIZE_MAX: usize = 64 << 20;
 
 /// A pool of reusable connections to one endpoint. Clones share the pool.
 ///
@@ -43,7 +43,7 @@ struct Shared {
     endpoint: Endpoint,
     idle: Mutex<Vec<Connection>>,
     /// Whether the server has ever responded. If not, it is probably absent, and connect errors are not retried.
-    has_answered: AtomicBool,
+    has_responded: AtomicBool,
 }
 
 /// A response whose body is streamed.
@@ -59,7 +59,7 @@ impl Pool {
     /// Creates an empty pool. Connections are opened on demand.
     pub(crate) fn new(env: &Env, endpoint: Endpoint) -> Self {
         let (env, idle) = (env.clone(), Mutex::default());
-        Self(Arc::new(Shared { env, endpoint, idle, has_answered: AtomicBool::new(false) }))
+        Self(Arc::new(Shared { env, endpoint, idle, has_responded: AtomicBool::new(false) }))
     }
 
     /// Returns the endpoint.
@@ -82,10 +82,10 @@ impl Pool {
         Box::pin(async move {
             let mut attempt = 1;
             loop {
-                let answered = async { self.begin(call).await?.finish().await }.await;
-                match answered {
+                let pending = async { self.begin(call).await?.finish().await }.await;
+                match pending {
                     Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
-                    answered => return answered,
+                    pending => return pending,
                 }
             }
         })
@@ -123,7 +123,7 @@ impl Pool {
             }
             begun => begun?,
         };
-        self.0.has_answered.store(true, Ordering::Relaxed);
+        self.0.has_responded.store(true, Ordering::Relaxed);
         let (Parts { status, headers, .. }, body) = begun.into_parts();
         let download = Download { headers, body, connection: Some(connection), pool: self.clone() };
         if status.is_success() {
@@ -147,7 +147,7 @@ impl Pool {
     fn is_worth_another(&self, error: &Error, attempt: u32) -> bool {
         let may_pass = match error {
             // A certificate error is not transient.
-            Error::Connect { .. } => self.0.has_answered.load(Ordering::Relaxed) && !error.is_untrusted(),
+            Error::Connect { .. } => self.0.has_responded.load(Ordering::Relaxed) && !error.is_untrusted(),
             Error::Http(_) | Error::Silent => true,
             _ if self.0.endpoint.skew.is_some() && error.has_code(&[Skew::CODE]) => true,
             Error::Refused { status, .. } => matches!(
@@ -196,17 +196,17 @@ impl Download {
     ///
     /// # Errors
     ///
-    /// Same as [`Download::next`], and [`Error::Answer`] beyond 64 MiB.
+    /// Same as [`Download::next`], and [`Error::InvalidResponse`] beyond 64 MiB.
     pub async fn finish(mut self) -> Result<Response<Bytes>> {
         let mut body = Vec::new();
         while let Some(data) = self.next().await? {
-            if ANSWER_SIZE_MAX < body.len() + data.len() {
-                return Err(Error::Answer { operation: "the request", what: "a body within the size limit" });
+            if RESPONSE_SIZE_MAX < body.len() + data.len() {
+                return Err(Error::InvalidResponse { operation: "the request", what: "a body within the size limit" });
             }
             body.extend_from_slice(&data);
         }
-        let mut answer = Response::new(Bytes::from(body));
-        *answer.headers_mut() = std::mem::take(&mut self.headers);
-        Ok(answer)
+        let mut response = Response::new(Bytes::from(body));
+        *response.headers_mut() = std::mem::take(&mut self.headers);
+        Ok(response)
     }
 }

@@ -85,8 +85,8 @@ impl Service {
         let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
         let mut tags = BTreeMap::new();
         if header("x-amz-tagging-count").is_some_and(|count| count != "0") {
-            let answer = self.pool.ask(&Call::new(Method::GET, detail_path(name, "tagging"))).await?;
-            let tagging = document(answer.body(), "Tagging", "GetObjectTagging")?;
+            let response = self.pool.ask(&Call::new(Method::GET, detail_path(name, "tagging"))).await?;
+            let tagging = document(response.body(), "Tagging", "GetObjectTagging")?;
             let all = tagging.children("TagSet").flat_map(|set| set.children("Tag"));
             tags.extend(all.map(|tag| (text(tag, "Key"), text(tag, "Value"))));
         }
@@ -126,7 +126,7 @@ impl Service {
             Err(error) if error.is_not_found() || error.has_code(&["NoSuchObjectLockConfiguration"]) => {
                 Ok(String::new())
             }
-            answer => Ok(text(&document(answer?.body(), root, detail)?, field)),
+            response => Ok(text(&document(response?.body(), root, detail)?, field)),
         }
     }
 
@@ -158,7 +158,7 @@ impl Service {
         match self.bucket_document(bucket, name).await {
             Err(error) if error.has_code(&["NotImplemented", "MethodNotAllowed"]) => Ok(None),
             // Some servers treat an unknown subresource as a listing request.
-            answered => Ok(answered?.filter(|body| document(body, "ListBucketResult", "ListObjects").is_err())),
+            result => Ok(result?.filter(|body| document(body, "ListBucketResult", "ListObjects").is_err())),
         }
     }
 

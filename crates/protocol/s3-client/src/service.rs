@@ -74,15 +74,15 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// Same as [`Service::buckets`]; [`Error::Answer`] if the service does not know the request.
+    /// Same as [`Service::buckets`]; [`Error::InvalidResponse`] if the service does not know the request.
     pub async fn related_buckets(&self, bucket: &str) -> Result<Vec<String>> {
         let mut names = Vec::new();
         for prefix in ["", "deleted_"] {
             let path = format!("/?prefix={prefix}&stonecrop-related-to={}", encode(bucket));
-            let answer = self.pool.ask(&Call::new(Method::GET, path)).await?;
-            let document = document(answer.body(), "ListAllMyBucketsResult", "ListBuckets")?;
+            let response = self.pool.ask(&Call::new(Method::GET, path)).await?;
+            let document = document(response.body(), "ListAllMyBucketsResult", "ListBuckets")?;
             if text(&document, "RelatedTo") != bucket {
-                return Err(Error::Answer { operation: "ListBuckets", what: "RelatedTo" });
+                return Err(Error::InvalidResponse { operation: "ListBuckets", what: "RelatedTo" });
             }
             let entries = document.children("Buckets").flat_map(|list| list.children("Bucket"));
             names.extend(entries.map(|entry| text(entry, "Name")));
@@ -91,8 +91,8 @@ impl Service {
     }
 
     async fn list_buckets(&self, path: String) -> Result<Vec<BucketEntry>> {
-        let answer = self.pool.ask(&Call::new(Method::GET, path)).await?;
-        let document = document(answer.body(), "ListAllMyBucketsResult", "ListBuckets")?;
+        let response = self.pool.ask(&Call::new(Method::GET, path)).await?;
+        let document = document(response.body(), "ListAllMyBucketsResult", "ListBuckets")?;
         let lists = document.children("Buckets").flat_map(|list| list.children("Bucket"));
         Ok(lists
             .map(|entry| BucketEntry { name: text(entry, "Name"), created: moment(entry, "CreationDate") })
@@ -135,7 +135,7 @@ impl Service {
     pub async fn has_bucket(&self, bucket: &str) -> Result<bool> {
         match self.pool.ask(&Call::new(Method::HEAD, bucket_path(bucket))).await {
             Err(error) if error.is_not_found() => Ok(false),
-            answered => answered.map(|_| true),
+            result => result.map(|_| true),
         }
     }
 
@@ -148,7 +148,7 @@ impl Service {
         match self.pool.ask(&Call::new(Method::GET, format!("{}?{name}", bucket_path(bucket)))).await {
             // A 404 can also mean that the bucket itself is missing, which remains an error.
             Err(error) if error.is_not_found() && !is_without_bucket(&error) => Ok(None),
-            answered => answered.map(|answer| Some(answer.into_body())),
+            result => result.map(|response| Some(response.into_body())),
         }
     }
 
@@ -230,7 +230,7 @@ pub(crate) fn document(body: &[u8], root: &str, operation: &'static str) -> Resu
         let (method, status) = (Method::POST, http::StatusCode::INTERNAL_SERVER_ERROR);
         return Err(Error::refused(method, operation.to_owned(), status, body));
     }
-    Err(Error::Answer { operation, what: "the XML result of this operation" })
+    Err(Error::InvalidResponse { operation, what: "the XML result of this operation" })
 }
 
 /// Returns the text of a child, or an empty string if there is none.
@@ -244,6 +244,6 @@ pub(crate) fn moment(element: &Element, name: &str) -> UnixMillis {
 }
 
 /// Returns the value of a header, or an empty string if there is none.
-pub(crate) fn header(answer: &Response<Bytes>, name: &str) -> String {
-    answer.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
+pub(crate) fn header(response: &Response<Bytes>, name: &str) -> String {
+    response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }

@@ -35,7 +35,7 @@ impl Service {
         let mut request =
             endpoint.signed(&Call::new(Method::POST, path), Cover::Head, env.clock.now())?.map(|_| frames);
         request.headers_mut().insert("content-length", size.into());
-        let answered = async {
+        let pending = async {
             sender.ready().await?;
             let (head, body) = sender.send_request(request).await?.into_parts();
             if head.status.is_success() {
@@ -44,6 +44,6 @@ impl Service {
             let body = Limited::new(body, REFUSAL_SIZE_MAX).collect().await.unwrap_or_default().to_bytes();
             Err(Error::refused(Method::POST, path.to_owned(), head.status, &body))
         };
-        while_progressing(env.clock.as_ref(), &progress, answered).await
+        while_progressing(env.clock.as_ref(), &progress, pending).await
     }
 }

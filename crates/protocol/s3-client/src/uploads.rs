@@ -59,11 +59,11 @@ impl Service {
         let path = format!("{}?uploads", object_path(name.bucket, name.key, None));
         let call = Call { headers, ..Call::new(Method::POST, path) };
         let call = call.with_header("x-amz-checksum-algorithm", "CRC64NVME")?;
-        let answer = self.pool.ask(&call.with_header("x-amz-checksum-type", "FULL_OBJECT")?).await?;
-        let begun = document(answer.body(), "InitiateMultipartUploadResult", "CreateMultipartUpload")?;
+        let response = self.pool.ask(&call.with_header("x-amz-checksum-type", "FULL_OBJECT")?).await?;
+        let begun = document(response.body(), "InitiateMultipartUploadResult", "CreateMultipartUpload")?;
         let id = text(&begun, "UploadId");
         if id.is_empty() {
-            return Err(Error::Answer { operation: "CreateMultipartUpload", what: "UploadId" });
+            return Err(Error::InvalidResponse { operation: "CreateMultipartUpload", what: "UploadId" });
         }
         Ok(Upload { bucket: name.bucket.to_owned(), key: name.key.to_owned(), id, completion: HeaderMap::new() })
     }
@@ -94,8 +94,8 @@ impl Service {
         let call = Call::new(Method::PUT, upload.part_path(number));
         let call = call.with_header("x-amz-copy-source", &copy_source(source))?;
         let range_text = format!("bytes={}-{}", range.start, range.end - 1);
-        let answer = self.pool.ask(&call.with_header("x-amz-copy-source-range", &range_text)?).await?;
-        let copied = document(answer.body(), "CopyPartResult", "UploadPartCopy")?;
+        let response = self.pool.ask(&call.with_header("x-amz-copy-source-range", &range_text)?).await?;
+        let copied = document(response.body(), "CopyPartResult", "UploadPartCopy")?;
         let checksum = Some(text(&copied, "ChecksumCRC64NVME")).filter(|sum| !sum.is_empty());
         let etag = text(&copied, "ETag").trim_matches('"').to_owned();
         Ok(Part { number, size: range.end - range.start, etag, checksum })
@@ -110,8 +110,8 @@ impl Service {
         let (mut parts, mut marker) = (Vec::new(), String::from("0"));
         loop {
             let path = format!("{}&part-number-marker={}", upload.path(), encode(&marker));
-            let answer = self.pool.ask(&Call::new(Method::GET, path)).await?;
-            let page = document(answer.body(), "ListPartsResult", "ListParts")?;
+            let response = self.pool.ask(&Call::new(Method::GET, path)).await?;
+            let page = document(response.body(), "ListPartsResult", "ListParts")?;
             let before = parts.len();
             parts.extend(page.children("Part").filter_map(|part| {
                 let etag = text(part, "ETag").trim_matches('"').to_owned();
@@ -147,8 +147,8 @@ impl Service {
             call = call.with_header(whole.kind.header(), &whole.encode())?;
             call = call.with_header("x-amz-checksum-type", "FULL_OBJECT")?;
         }
-        let answer = self.pool.ask(&call).await?;
-        document(answer.body(), "CompleteMultipartUploadResult", "CompleteMultipartUpload").map(drop)
+        let response = self.pool.ask(&call).await?;
+        document(response.body(), "CompleteMultipartUploadResult", "CompleteMultipartUpload").map(drop)
     }
 
     /// Aborts an upload.

@@ -44,8 +44,8 @@ fn serve(env: &Env, mut listener: Box<dyn Listener>, acceptor: TlsAcceptor) -> T
                 if request.ends_with(b"\r\n\r\n") {
                     let text = String::from_utf8(std::mem::take(&mut request)).unwrap();
                     let line = text.lines().next().unwrap();
-                    let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{line}", line.len());
-                    stream.write_all(answer.as_bytes()).await.unwrap();
+                    let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{line}", line.len());
+                    stream.write_all(response.as_bytes()).await.unwrap();
                     stream.flush().await.unwrap();
                 }
             }
@@ -69,8 +69,8 @@ async fn a_server_with_tls_is_asked_if_its_authority_is_trusted() {
     let endpoint = endpoint.trust(authority.as_bytes()).unwrap();
     let mut connection = Connection::open(&env, &endpoint).await.unwrap();
     for path in ["/a", "/b?c=d"] {
-        let answer = connection.send(Method::GET, path, Bytes::new(), Keep::Body).await.unwrap();
-        assert_eq!(answer.body, format!("GET {path} HTTP/1.1"));
+        let response = connection.send(Method::GET, path, Bytes::new(), Keep::Body).await.unwrap();
+        assert_eq!(response.body, format!("GET {path} HTTP/1.1"));
     }
 }
 

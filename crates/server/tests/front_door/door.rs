@@ -41,13 +41,13 @@ pub struct Door {
 
 /// A buffered response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct Response {
     pub status: StatusCode,
     pub headers: HeaderMap,
     pub body: Bytes,
 }
 
-impl Answer {
+impl Response {
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name).map(|value| value.to_str().unwrap())
     }
@@ -255,18 +255,18 @@ impl Call<'_> {
         instructions.apply_to_request_http1x(request);
     }
 
-    pub async fn send(self) -> Answer {
+    pub async fn send(self) -> Response {
         let door = self.door;
-        door.answer(self.sign()).await
+        door.respond(self.sign()).await
     }
 }
 
 impl Door {
     /// Handles a request without changing or signing it.
-    pub async fn answer(&self, request: Request<Body>) -> Answer {
+    pub async fn respond(&self, request: Request<Body>) -> Response {
         // The future is boxed, because a test with many requests would overflow the stack in an unoptimized build.
         let (head, body) = Box::pin(self.frontend.handle(None, request)).await.into_parts();
         let body = to_bytes(body, usize::MAX).await.unwrap();
-        Answer { status: head.status, headers: head.headers, body }
+        Response { status: head.status, headers: head.headers, body }
     }
 }

@@ -131,13 +131,13 @@ async fn many_keys_are_deleted_each_on_its_own() {
         let crc32 = crc32_base64(body.as_bytes());
         door.post("/bucket?delete").header("x-amz-checksum-crc32", &crc32).body(body).send().await
     };
-    let answer = delete(
+    let response = delete(
         "<Object><Key>a</Key></Object><Object><Key>b</Key><VersionId>null</VersionId></Object><Object><Key>c</Key>\
          <VersionId>abc</VersionId></Object><Object><Key>d</Key><ETag>other</ETag></Object><Object><Key>missing</Key></Object>",
     )
     .await;
-    assert_eq!(answer.elements("Deleted").len(), 3, "{}", answer.text());
-    assert_eq!(answer.elements("Code"), ["InvalidArgument", "PreconditionFailed"]);
+    assert_eq!(response.elements("Deleted").len(), 3, "{}", response.text());
+    assert_eq!(response.elements("Code"), ["InvalidArgument", "PreconditionFailed"]);
     assert_eq!(door.keys().await, ["c", "d"]);
     let quiet = delete("<Quiet>true</Quiet><Object><Key>c</Key></Object>").await;
     assert_eq!((quiet.elements("Deleted").len(), door.keys().await), (0, vec!["d".to_owned()]));

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 
-use crate::door::{Answer, DOMAIN, Door, Proof};
+use crate::door::{DOMAIN, Door, Proof, Response};
 
 #[tokio::test]
 async fn an_object_keeps_what_came_with_it() {
@@ -159,7 +159,7 @@ async fn conditions_decide_writes() {
 async fn copies_keep_or_replace_the_metadata() {
     let door = Door::open().await;
     door.put("/bucket/source").header("x-amz-meta-color", "red").body("hello world").send().await;
-    let copy = async |target: &str, headers: &[(&str, &str)]| -> Answer {
+    let copy = async |target: &str, headers: &[(&str, &str)]| -> Response {
         let call = door.put(target).header("x-amz-copy-source", "/bucket/source");
         headers.iter().fold(call, |call, (name, value)| call.header(name, value)).send().await
     };

@@ -153,7 +153,7 @@ async fn headers_added_behind_the_signature_are_refused_by_name() {
             for (name, value) in added {
                 request.headers_mut().insert(name, value.parse().unwrap());
             }
-            let refused = door.answer(request).await;
+            let refused = door.respond(request).await;
             assert_eq!(refused.error(), (403, "AccessDenied"), "{proof:?} {named}");
             assert_eq!(
                 refused.element("Message"),
@@ -171,10 +171,10 @@ async fn the_declared_hash_of_a_presigned_body_is_signed() {
     let door = Door::open().await;
     let mut exchanged = door.put("/bucket/key").proof(Proof::Presigned).body("hello").sign();
     exchanged.headers_mut().insert("x-amz-content-sha256", "0".repeat(64).parse().unwrap());
-    assert_eq!(door.answer(exchanged).await.error(), (403, "SignatureDoesNotMatch"));
+    assert_eq!(door.respond(exchanged).await.error(), (403, "SignatureDoesNotMatch"));
     let mut repeated = door.put("/bucket/key").proof(Proof::Presigned).body("hello").sign();
     repeated.headers_mut().insert("x-amz-content-sha256", "UNSIGNED-PAYLOAD".parse().unwrap());
-    assert_eq!(door.answer(repeated).await.status, StatusCode::OK);
+    assert_eq!(door.respond(repeated).await.status, StatusCode::OK);
 }
 
 #[tokio::test]
@@ -195,10 +195,10 @@ async fn a_body_that_is_not_what_was_declared_stores_nothing() {
     }
     let mut short = door.put("/bucket/key").body("hello").sign();
     short.headers_mut().insert("content-length", "50".parse().unwrap());
-    assert_eq!(door.answer(short).await.error(), (400, "IncompleteBody"));
+    assert_eq!(door.respond(short).await.error(), (400, "IncompleteBody"));
     let mut unknown = door.put("/bucket/key").body("hello").sign();
     unknown.headers_mut().remove("content-length");
-    assert_eq!(door.answer(unknown).await.error(), (411, "MissingContentLength"));
+    assert_eq!(door.respond(unknown).await.error(), (411, "MissingContentLength"));
     assert!(door.keys().await.is_empty());
 }
 
@@ -247,7 +247,7 @@ async fn malformed_targets_are_client_errors() {
         // client error regardless of the signature.
         let (mut head, body) = request.into_parts();
         head.uri = uri.parse().unwrap();
-        let refused = door.answer(http::Request::from_parts(head, body)).await;
+        let refused = door.respond(http::Request::from_parts(head, body)).await;
         assert!(refused.status.is_client_error(), "{uri}: {}", refused.text());
         if !uri.contains('%') {
             assert_eq!(door.get(uri).send().await.error(), expected, "{uri}");

@@ -27,7 +27,7 @@ struct Network {
 }
 
 impl Network {
-    async fn answer(self, request: http::Request<hyper::body::Incoming>) -> hyper::Result<http::Response<String>> {
+    async fn respond(self, request: http::Request<hyper::body::Incoming>) -> hyper::Result<http::Response<String>> {
         let body: serde_json::Value = serde_json::from_slice(&request.collect().await?.to_bytes()).unwrap();
         let key: u32 = body["Records"][0]["s3"]["object"]["key"].as_str().unwrap().parse().unwrap();
         let refuses = key.is_multiple_of(7) && self.refused.lock().insert(key);
@@ -45,7 +45,7 @@ impl Net for Network {
     fn connect(&self, address: String) -> NetFuture<'static, Box<dyn Stream>> {
         assert_eq!(address, "127.0.0.1:80");
         let (network, (client, server)) = (self.clone(), tokio::io::duplex(4096));
-        let service = hyper::service::service_fn(move |request| network.clone().answer(request));
+        let service = hyper::service::service_fn(move |request| network.clone().respond(request));
         let serving = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(server), service);
         Env::real().spawn.task("webhook", Box::pin(async { drop(serving.await) }));
         Box::pin(async { Ok(Box::new(client) as _) })

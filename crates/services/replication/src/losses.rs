@@ -81,11 +81,11 @@ impl Origin<'_> {
     /// Completes the bucket's cached inspection and returns whether it found losses. An older release reports none.
     async fn has_losses(self) -> Result<bool> {
         loop {
-            let answer = match self {
+            let response = match self {
                 Self::Here(store, bucket) => Some(store.records().readability(bucket).await.map_err(Error::of_source)?),
                 Self::There(peer) => peer.readability().await?,
             };
-            match answer {
+            match response {
                 Some(Readability::Inspecting) => {}
                 Some(Readability::Unreadable(_)) => return Ok(true),
                 Some(Readability::Readable) | None => return Ok(false),

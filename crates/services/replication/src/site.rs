@@ -181,10 +181,10 @@ impl Sites {
         Ok(connections.entry(site.name).or_insert(opened).clone())
     }
 
-    pub(crate) async fn in_time<T>(&self, answer: impl Future<Output = Result<T>>) -> Result<T> {
+    pub(crate) async fn in_time<T>(&self, response: impl Future<Output = Result<T>>) -> Result<T> {
         tokio::select! {
             biased;
-            answer = answer => answer,
+            response = response => response,
             () = self.env.clock.sleep(PATIENCE) => Err(s3_client::Error::Silent.into()),
         }
     }

@@ -149,9 +149,9 @@ impl Sites {
     /// Downgrades `status` unless the site can read all versions.
     async fn check_readable(&self, status: &mut TargetStatus, peer: &Peer) {
         match self.in_time(async { Ok(peer.readability().await?) }).await {
-            Ok(answer) => {
+            Ok(response) => {
                 let site = status.site.clone();
-                qualify(status, &site, ReadabilityStatus::of(answer));
+                qualify(status, &site, ReadabilityStatus::of(response));
             }
             Err(error) => (status.state, status.error) = (TargetState::Failing, Some(error.to_string())),
         }

@@ -41,7 +41,7 @@ impl Sites {
         let ask = async { Ok((peer.settings().await?.values(), peer.settable_kinds().await?)) };
         let (theirs, settable) = match self.in_time(ask).await {
             Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => return Ok(Vec::new()),
-            answer => answer?,
+            response => response?,
         };
         let ours = self.store.records().offer(bucket).await?.settings.values();
         let mut lines = Vec::new();

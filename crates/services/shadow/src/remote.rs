@@ -145,10 +145,10 @@ impl Verified {
 }
 
 /// Awaits a response from the migration source, with a timeout that is shorter than that of clients.
-pub(crate) async fn in_time<T>(env: &Env, answer: impl Future<Output = s3_client::Result<T>>) -> Result<T> {
+pub(crate) async fn in_time<T>(env: &Env, response: impl Future<Output = s3_client::Result<T>>) -> Result<T> {
     tokio::select! {
         biased;
-        answer = answer => answer.map_err(failure),
+        response = response => response.map_err(failure),
         () = env.clock.sleep(PATIENCE) => Err(failure(s3_client::Error::Silent)),
     }
 }

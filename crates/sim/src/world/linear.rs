@@ -59,14 +59,14 @@ pub(super) fn is_linearizable(operations: &[Operation]) -> bool {
         let chosen = operations.iter().enumerate().filter(|(_, operation)| filter(operation));
         chosen.fold(0_u128, |mask, (number, _)| mask | 1 << number)
     };
-    let answered = mask(&|operation| operation.ended.is_some());
+    let responded = mask(&|operation| operation.ended.is_some());
     // An operation must follow all operations that completed before it started.
     let earlier: Vec<u128> =
         operations.iter().map(|later| mask(&|other| other.ended.is_some_and(|ended| ended < later.begun))).collect();
     let mut seen = BTreeSet::new();
     let mut open = vec![(0_u128, None)];
     while let Some((done, state)) = open.pop() {
-        if done & answered == answered {
+        if done & responded == responded {
             return true;
         }
         if !seen.insert((done, state)) {

@@ -85,7 +85,7 @@ impl MigrationSource {
         drop(env.spawn.task("shadows", Box::pin(async move { store.shadows().sweep().await })));
     }
 
-    async fn answer(&self, millis_max: u64) -> Result<()> {
+    async fn respond(&self, millis_max: u64) -> Result<()> {
         sleep(self.dice.millis(1, millis_max)).await;
         if self.dice.below(60) == 0 && turmoil::sim_elapsed().is_some_and(|elapsed| elapsed < FAILING_SPAN) {
             Err(Error::MigrationSource("simulated outage".to_owned()))
@@ -125,14 +125,14 @@ impl SourceBucket for MigrationSource {
             let SourceVersion { size, modified, etag, .. } = versions.last()?.0.clone();
             Some(ListedObject { key, size, modified, etag: etag?, checksum: None, storage_class: None })
         });
-        Box::pin(async { self.answer(30).await.map(|()| ListPage { objects, next, ..ListPage::default() }) })
+        Box::pin(async { self.respond(30).await.map(|()| ListPage { objects, next, ..ListPage::default() }) })
     }
 
     fn histories<'a>(&'a self, request: &'a ListRequest) -> BoxFuture<'a, Result<HistoryPage>> {
         let (histories, next) = self.page(request, PAGE_SIZES.1, |key, versions| {
             Some(shadow::History { key, versions: versions.iter().map(|(version, _)| version.clone()).collect() })
         });
-        Box::pin(async { self.answer(30).await.map(|()| HistoryPage { histories, next, ..HistoryPage::default() }) })
+        Box::pin(async { self.respond(30).await.map(|()| HistoryPage { histories, next, ..HistoryPage::default() }) })
     }
 
     fn read<'a>(
@@ -144,7 +144,7 @@ impl SourceBucket for MigrationSource {
         let (_, content) = self.keys[key].iter().find(|(own, _)| own.id == version.id).expect("it was listed");
         let [start, end] = [range.start, range.end].map(|at| usize::try_from(at).expect("bodies are small"));
         let body: ObjectBody = Box::pin(stream::iter([Ok(content.slice(start..end))]));
-        Box::pin(async { self.answer(300).await.map(|()| (PutRequest::default(), body)) })
+        Box::pin(async { self.respond(300).await.map(|()| (PutRequest::default(), body)) })
     }
 }
 

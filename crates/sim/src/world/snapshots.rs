@@ -125,8 +125,8 @@ impl Historian {
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
         let machine = &self.machines[self.any_of(self.machines.len())];
-        let answer = tokio::time::timeout(PATIENCE, machine.door.visit(|node| work(node.store)));
-        answer.await.ok().and_then(Result::ok)
+        let response = tokio::time::timeout(PATIENCE, machine.door.visit(|node| work(node.store)));
+        response.await.ok().and_then(Result::ok)
     }
 
     async fn take(&self, name: String) -> Result<(), Violation> {

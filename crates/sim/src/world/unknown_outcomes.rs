@@ -29,7 +29,7 @@ const MUTE_SPAN: Duration = Duration::from_millis(100);
 /// Long enough for the simulation to finish its current step.
 const STEP: Duration = Duration::from_millis(2);
 
-type Answer = Result<Result<(), Error>, Missed>;
+type PutResult = Result<Result<(), Error>, Missed>;
 
 /// In a random share of runs, plays the scenario that fits the number of machines.
 ///
@@ -46,7 +46,7 @@ pub(super) fn play(
         return Ok(());
     }
     if machines.len() != usurper::MACHINES {
-        sim.client("lost-answer", lose_answer(machines.clone(), leader));
+        sim.client("lost-answer", lose_response(machines.clone(), leader));
         return run_steps(sim, machines, PATIENCE, |_| ());
     }
     let (ready, mut is_ready) = oneshot::channel();
@@ -68,13 +68,13 @@ async fn lose_entry(machines: Arc<Vec<Arc<Machine>>>, leader: usize, ready: ones
     machines.iter().filter(|machine| machine.name != leader.name).for_each(|machine| machine.fill_disk());
     let _ = ready.send(());
     sleep(STEP).await;
-    let answer = put(leader, bucket, KEY).await;
-    Ok(check(&machines, answer).await?)
+    let response = put(leader, bucket, KEY).await;
+    Ok(check(&machines, response).await?)
 }
 
 /// Plays the lost response scenario. The leader stores an object, its response is lost, and it is out of space when the
 /// command is retried.
-async fn lose_answer(machines: Arc<Vec<Arc<Machine>>>, leader: usize) -> turmoil::Result {
+async fn lose_response(machines: Arc<Vec<Arc<Machine>>>, leader: usize) -> turmoil::Result {
     let (leader, follower) = (&machines[leader], &machines[(leader + 1) % machines.len()]);
     let Some(bucket) = prepare(follower).await else { return Ok(()) };
     turmoil::partition_oneway(leader.name.as_str(), follower.name.as_str());
@@ -83,8 +83,8 @@ async fn lose_answer(machines: Arc<Vec<Arc<Machine>>>, leader: usize) -> turmoil
         turmoil::repair_oneway(leader.name.as_str(), follower.name.as_str());
         machines.iter().for_each(|machine| machine.fill_disk());
     };
-    let (answer, ()) = tokio::join!(put(follower, bucket, KEY), fill);
-    Ok(check(&machines, answer).await?)
+    let (response, ()) = tokio::join!(put(follower, bucket, KEY), fill);
+    Ok(check(&machines, response).await?)
 }
 
 /// Looks up the bucket and opens connections in advance, because a PUT could not do so during the fault.
@@ -94,7 +94,7 @@ async fn prepare(machine: &Machine) -> Option<Bucket> {
     Some(bucket)
 }
 
-async fn put(machine: &Machine, bucket: Bucket, key: &'static str) -> Answer {
+async fn put(machine: &Machine, bucket: Bucket, key: &'static str) -> PutResult {
     let (request, body) = (PutRequest::default(), Box::new(Bytes::from_static(b"stored")));
     machine
         .door
@@ -103,9 +103,9 @@ async fn put(machine: &Machine, bucket: Bucket, key: &'static str) -> Answer {
 }
 
 /// Restores all disk space, and checks that an object rejected with "disk full" does not exist.
-async fn check(machines: &[Arc<Machine>], answer: Answer) -> Result<(), Violation> {
+async fn check(machines: &[Arc<Machine>], response: PutResult) -> Result<(), Violation> {
     machines.iter().for_each(|machine| machine.free_disks());
-    if !matches!(answer, Ok(Err(Error::DiskFull))) {
+    if !matches!(response, Ok(Err(Error::DiskFull))) {
         return Ok(());
     }
     loop {

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use crate::config::ClusterConfig;
 use crate::disks::additions::Additions;
-use crate::disks::monitor::{DiskHook, answer};
+use crate::disks::monitor::{DiskHook, with_timeout};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::health::Health;
@@ -242,7 +242,7 @@ impl Cluster {
         let parted = self.links.close().await;
         for (id, cluster_disk) in self.publisher.current().disks() {
             let Some(disk) = cluster_disk.local() else { continue };
-            match answer(&self.env, disk.close()).await {
+            match with_timeout(&self.env, disk.close()).await {
                 Some(Ok(())) => {}
                 Some(Err(error)) => {
                     tracing::warn!(disk = %id, %error, "disk did not close cleanly: its next startup will take longer");

@@ -109,7 +109,7 @@ impl Controller {
         }
         let silent: BTreeSet<DiskId> = fleet
             .disks()
-            .filter(|(node, _, entry)| !fleet.state(*node, entry, down).answers())
+            .filter(|(node, _, entry)| !fleet.state(*node, entry, down).is_responsive())
             .map(|(_, id, _)| id)
             .collect();
         self.silent_disks.retain(|disk, _| silent.contains(disk));
@@ -237,8 +237,8 @@ impl Controller {
         if 0 < self.tables.slots_of(&disks().map(|(id, _)| *id).collect()).await? {
             return Ok(true);
         }
-        let answers = |entry: &Entry| fleet.state(node, entry, down).answers();
-        let there: BTreeSet<DiskId> = disks().filter(|(_, entry)| answers(entry)).map(|(id, _)| *id).collect();
+        let is_responsive = |entry: &Entry| fleet.state(node, entry, down).is_responsive();
+        let there: BTreeSet<DiskId> = disks().filter(|(_, entry)| is_responsive(entry)).map(|(id, _)| *id).collect();
         let now = self.env.clock.monotonic();
         let is_recent = |looked: &Duration| now.saturating_sub(*looked) < NEED_PAUSE;
         if there.is_empty() || self.needed_at.get(&node).is_some_and(is_recent) {

@@ -15,7 +15,7 @@ use placement::NodeId;
 use tokio::sync::watch;
 
 use crate::raft::RaftConsensus;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
 /// Interval between comparisons.
 const PERIOD: Duration = Duration::from_secs(20);
@@ -29,7 +29,7 @@ pub(crate) struct MarksHandler(pub(crate) Arc<RaftConsensus>);
 impl Handler for MarksHandler {
     fn handle(&self, _from: NodeId, _call: Call) -> HandlerFuture<'_> {
         let marks = self.0.engine().effects_marks();
-        Box::pin(async move { Some(Answer::new(&marks)) })
+        Box::pin(async move { Some(Response::new(&marks)) })
     }
 }
 
@@ -112,8 +112,8 @@ impl Comparison {
     }
 
     async fn compare_with(&self, other: NodeId) -> Agreement {
-        let answer = self.peers.call(other, Call::new(Method::EffectsMarks, &(), DEADLINE)).await;
-        match answer.and_then(|answer| answer.parse::<Vec<EffectsMark>>(other)) {
+        let response = self.peers.call(other, Call::new(Method::EffectsMarks, &(), DEADLINE)).await;
+        match response.and_then(|response| response.parse::<Vec<EffectsMark>>(other)) {
             Ok(theirs) => self.consensus.engine().compare_effects(&theirs),
             Err(_) => Agreement::Unknown,
         }
@@ -167,7 +167,7 @@ mod tests {
             if self.lies.load(Ordering::SeqCst) {
                 marks.iter_mut().for_each(|mark| mark.effects[0] ^= 1);
             }
-            Box::pin(async move { Some(Answer::new(&marks)) })
+            Box::pin(async move { Some(Response::new(&marks)) })
         }
     }
 
@@ -201,7 +201,7 @@ mod tests {
             consensus.serve(&listening.server);
             let lies = Arc::new(AtomicBool::new(false));
             let liar = Liar { marks: MarksHandler(consensus.clone()), lies: lies.clone() };
-            listening.server.answer(&[Method::EffectsMarks], Arc::new(liar));
+            listening.server.register(&[Method::EffectsMarks], Arc::new(liar));
             let clock = Arc::new(ManualClock::new(UnixMillis(0)));
             let comparison = Comparison { env: Env { clock, ..env }, node: id, consensus: consensus.clone(), peers };
             nodes.push(Node { listening, consensus, comparison, lies });

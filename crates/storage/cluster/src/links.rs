@@ -97,9 +97,9 @@ impl Links {
         let listener = self.env.spawn.task("node-listener", Box::pin(running));
         self.peers.use_tls(tls.clone());
         let directory = Directory::new(&self.env, credentials, address, self.peers.clone())?;
-        server.answer(&[Method::Addresses], directory.clone());
+        server.register(&[Method::Addresses], directory.clone());
         if let Some(secret) = &self.secret {
-            server.answer(&[Method::Introduce], Arc::new(Introduction::of_member(secret.clone(), credentials)));
+            server.register(&[Method::Introduce], Arc::new(Introduction::of_member(secret.clone(), credentials)));
         }
         let announcing = announce(directory, tls.clone(), self.seeds.clone(), self.stopping.subscribe());
         let announcer = self.env.spawn.task("node-announcer", Box::pin(announcing));

@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 use placement::NodeId;
 
 use crate::cluster::Cluster;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Server};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Response, Server};
 
 /// Timeout for a node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
@@ -47,8 +47,8 @@ struct Responder(RwLock<Option<QueryHandler>>);
 impl NodeQueries {
     /// Registers the calls of all topics.
     pub(crate) fn serve(&self, server: &Server) {
-        server.answer(&[Method::Work], self.work.clone());
-        server.answer(&[Method::RootSecret], self.root_secret.clone());
+        server.register(&[Method::Work], self.work.clone());
+        server.register(&[Method::RootSecret], self.root_secret.clone());
     }
 }
 
@@ -56,7 +56,7 @@ impl Handler for Responder {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
         Box::pin(async move {
             let handler = self.0.read().clone()?;
-            Some(Answer::new(&handler(call.parse()?).await?))
+            Some(Response::new(&handler(call.parse()?).await?))
         })
     }
 }
@@ -83,8 +83,8 @@ impl Queries<'_> {
         let Self { cluster, method, .. } = self;
         let others = cluster.links.peers.nodes().into_iter().filter(|node| *node != cluster.node());
         let asked = others.map(|node| async move {
-            let answer = cluster.links.peers.call(node, Call::new(method, &question, DEADLINE)).await;
-            (node, answer.and_then(|answer| answer.parse(node)).map_err(|error| error.to_string()))
+            let response = cluster.links.peers.call(node, Call::new(method, &question, DEADLINE)).await;
+            (node, response.and_then(|response| response.parse(node)).map_err(|error| error.to_string()))
         });
         join_all(asked).await.into_iter().collect()
     }

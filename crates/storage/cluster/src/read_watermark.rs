@@ -16,7 +16,7 @@ use parking_lot::{Mutex, RwLock};
 use placement::NodeId;
 
 use crate::cluster::Cluster;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
 /// Timeout for a node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
@@ -47,15 +47,15 @@ impl ReadWatermarks {
     async fn oldest_elsewhere(&self) -> Option<u64> {
         let nodes: Vec<NodeId> = self.peers.nodes().into_iter().filter(|node| *node != self.node).collect();
         self.heard.lock().retain(|node, _| nodes.contains(node));
-        let answers = join_all(nodes.into_iter().map(|node| self.ask(node))).await;
-        answers.into_iter().try_fold(u64::MAX, |oldest, answer| Some(oldest.min(answer?)))
+        let responses = join_all(nodes.into_iter().map(|node| self.ask(node))).await;
+        responses.into_iter().try_fold(u64::MAX, |oldest, response| Some(oldest.min(response?)))
     }
 
     /// Returns the read watermark of `node`: `None` while it must be waited for, and `u64::MAX` after the timeout.
     async fn ask(&self, node: NodeId) -> Option<u64> {
         let asked = self.env.clock.monotonic();
-        let answer = self.peers.call(node, Call::new(Method::OldestReader, &(), DEADLINE)).await;
-        let oldest = answer.and_then(|answer| answer.parse::<Option<u64>>(node));
+        let response = self.peers.call(node, Call::new(Method::OldestReader, &(), DEADLINE)).await;
+        let oldest = response.and_then(|response| response.parse::<Option<u64>>(node));
         let mut heard = self.heard.lock();
         let last = heard.entry(node).or_insert(asked);
         match oldest {
@@ -81,7 +81,7 @@ impl Handler for ReadWatermarks {
                 // The node probably has no readers yet, but that is not guaranteed, so it reports no watermark.
                 None => None,
             };
-            Some(Answer::new(&oldest))
+            Some(Response::new(&oldest))
         }
         .boxed()
     }
@@ -150,7 +150,7 @@ mod tests {
         let door = Door::open(env.clone());
         let listening = Listening::start(&door, READER).await;
         let other = Arc::new(ReadWatermarks::new(env.clone(), READER, door.peers(READER, &[])));
-        listening.server.answer(&[Method::OldestReader], other.clone());
+        listening.server.register(&[Method::OldestReader], other.clone());
         let peers = door.peers(LEADER, &[(LEADER, "127.0.0.1:1"), (READER, &listening.address)]);
 
         let watermarks = ReadWatermarks::new(env.clone(), LEADER, peers);

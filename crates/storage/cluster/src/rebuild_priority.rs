@@ -28,10 +28,10 @@ pub(crate) fn early_replacements(
     if silent.is_empty() {
         return wanted;
     }
-    let answers = |disk: DiskId| is_there(disk) && !silent.contains_key(&disk);
+    let is_responsive = |disk: DiskId| is_there(disk) && !silent.contains_key(&disk);
     let data = usize::from(table.profile().data());
     for (group, row) in table.groups() {
-        let Some(spare) = readable(row, answers).checked_sub(data) else { continue };
+        let Some(spare) = readable(row, is_responsive).checked_sub(data) else { continue };
         let share_of = |disk| if leaves(disk) { SHARES.first() } else { SHARES.get(spare) };
         let is_overdue = |disk: &DiskId| {
             let patience = share_of(*disk).map(|share| absence_max / *share);
@@ -44,10 +44,10 @@ pub(crate) fn early_replacements(
 }
 
 /// Returns the number of slots of a group whose shards are all on available disks.
-fn readable(row: &Group, answers: impl Fn(DiskId) -> bool) -> usize {
+fn readable(row: &Group, is_responsive: impl Fn(DiskId) -> bool) -> usize {
     let is_readable = |slot: &&Slot| match **slot {
-        Slot::Stable(disk) => answers(disk),
-        Slot::Moving { from, to } => answers(from) && answers(to),
+        Slot::Stable(disk) => is_responsive(disk),
+        Slot::Moving { from, to } => is_responsive(from) && is_responsive(to),
         Slot::Rebuilding(_) | Slot::Vacant => false,
     };
     row.slots.iter().filter(is_readable).count()

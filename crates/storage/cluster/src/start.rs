@@ -323,15 +323,15 @@ impl Parts {
         ];
         if let Some(server) = self.links.server() {
             let shards = ShardService::new(self.env.clone(), cluster.publisher.clone());
-            server.answer(&ShardService::METHODS, Arc::new(shards));
-            server.answer(&[Method::Gossip], Arc::new(gossip));
-            server.answer(&[Method::OldestReader], cluster.read_watermarks.clone());
-            server.answer(&[Method::ReadClock], Arc::new(ClockHandler::new(self.env.clock.clone())));
+            server.register(&ShardService::METHODS, Arc::new(shards));
+            server.register(&[Method::Gossip], Arc::new(gossip));
+            server.register(&[Method::OldestReader], cluster.read_watermarks.clone());
+            server.register(&[Method::ReadClock], Arc::new(ClockHandler::new(self.env.clock.clone())));
             let capacities = CapacityHandler { env: self.env.clone(), publisher: cluster.publisher.clone() };
             cluster.node_queries.serve(&server);
-            server.answer(&[Method::Measure], cluster.speed_meter.clone());
-            server.answer(&[Method::AddDisk], cluster.additions.clone());
-            server.answer(&[Method::DiskRooms], Arc::new(capacities));
+            server.register(&[Method::Measure], cluster.speed_meter.clone());
+            server.register(&[Method::AddDisk], cluster.additions.clone());
+            server.register(&[Method::DiskRooms], Arc::new(capacities));
             let join = JoinHandler {
                 env: Env { clock: cluster.clock(), ..self.env.clone() },
                 cluster_id: self.identity.cluster_id,
@@ -341,8 +341,8 @@ impl Parts {
                 node: self.node(),
                 peers: self.links.peers.clone(),
             };
-            server.answer(&[Method::Join], Arc::new(join));
-            server.answer(&[Method::EffectsMarks], Arc::new(MarksHandler(self.consensus.clone())));
+            server.register(&[Method::Join], Arc::new(join));
+            server.register(&[Method::EffectsMarks], Arc::new(MarksHandler(self.consensus.clone())));
             let comparison = Comparison {
                 env: self.env.clone(),
                 node: self.node(),

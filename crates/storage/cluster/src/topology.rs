@@ -69,7 +69,7 @@ impl Topology {
     ///
     /// Returns `None` for a disk of this node, and for a disk whose node is reported as down or has failed a call.
     pub fn last_resort(&self, disk: DiskId) -> Option<DiskHandle> {
-        match self.cluster_disks.get(&disk).filter(|cluster_disk| cluster_disk.answers())?.disk()? {
+        match self.cluster_disks.get(&disk).filter(|cluster_disk| cluster_disk.is_responsive())?.disk()? {
             DiskHandle::Local(_) => None,
             DiskHandle::Remote(disk) => disk.without_breaker().map(DiskHandle::Remote),
         }

@@ -91,8 +91,8 @@ impl GracePeriod {
         let (since, allowed) = self.held.unwrap_or((now, common));
         let allowed = allowed.min(common);
         self.held = Some((since, allowed));
-        let all_answer = upgrade.nodes.iter().all(|node| node.highest.is_some());
-        (all_answer && PATIENCE <= now.saturating_sub(since)).then_some(allowed)
+        let all_respond = upgrade.nodes.iter().all(|node| node.highest.is_some());
+        (all_respond && PATIENCE <= now.saturating_sub(since)).then_some(allowed)
     }
 }
 

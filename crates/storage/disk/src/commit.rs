@@ -58,7 +58,7 @@ impl Writer {
                         Task::Seal { extent } => self.seal_if_open(extent),
                         _ => self.close(),
                     };
-                    answer(waiting.pop_front(), sealed);
+                    respond(waiting.pop_front(), sealed);
                     if ends {
                         return;
                     }
@@ -77,7 +77,7 @@ impl Writer {
         if matches!(error, Error::Full { .. }) {
             self.wakeup.now();
         }
-        answer(job, Err(error));
+        respond(job, Err(error));
     }
 
     /// Ensures that an open extent has space for a record of `size` bytes.
@@ -205,7 +205,7 @@ impl Writer {
             }
         }
         for job in batch.jobs {
-            answer(Some(job), result.clone());
+            respond(Some(job), result.clone());
         }
         match self.device.index.spill_if_due(&self.device.extents) {
             Ok(true) => self.wakeup.now(),
@@ -230,7 +230,7 @@ impl Writer {
             let Some(job) = waiting.pop_front() else { break };
             match batch.add(&self.device, &job.task) {
                 Ok(()) => batch.jobs.push(job),
-                Err(error) => answer(Some(job), Err(error)),
+                Err(error) => respond(Some(job), Err(error)),
             }
         }
         batch
@@ -308,7 +308,7 @@ impl Device {
     }
 }
 
-fn answer(job: Option<Job>, result: Result<()>) {
+fn respond(job: Option<Job>, result: Result<()>) {
     if let Some(job) = job {
         drop(job.permits);
         // The caller may have stopped waiting.

@@ -71,8 +71,8 @@ impl Device {
 
     /// Passes on the result of an index operation. A corrupt index takes the disk out of service, because the disk's
     /// contents are unknown until the next open rebuilds the index from the extents.
-    pub(crate) fn indexed<T>(&self, answer: Result<T>) -> Result<T> {
-        answer.map_err(|error| {
+    pub(crate) fn indexed<T>(&self, result: Result<T>) -> Result<T> {
+        result.map_err(|error| {
             self.counters.io_errors.add(1);
             match self.check() {
                 Ok(()) if is_damage(&error) => {

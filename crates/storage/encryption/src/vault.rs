@@ -45,12 +45,12 @@ pub struct Vault {
 
 /// The body of a successful response from the transit engine.
 #[derive(Deserialize)]
-struct Answer {
-    data: AnswerData,
+struct TransitResponse {
+    data: TransitData,
 }
 
 #[derive(Default, Deserialize)]
-struct AnswerData {
+struct TransitData {
     #[serde(default)]
     ciphertext: String,
     #[serde(default)]
@@ -98,15 +98,15 @@ impl Vault {
     }
 
     /// Calls the transit operation `verb` with the key `name`.
-    async fn ask(&self, verb: &str, name: &KeyName, question: serde_json::Value) -> Result<AnswerData> {
+    async fn ask(&self, verb: &str, name: &KeyName, question: serde_json::Value) -> Result<TransitData> {
         let token = self.token.token().await;
         let path = format!("/v1/{}/{verb}/{name}", self.mount);
-        let (status, answer) = self.call(Method::POST, &path, question.to_string(), &token).await?;
+        let (status, response) = self.call(Method::POST, &path, question.to_string(), &token).await?;
         if status.is_success() {
-            let answer = serde_json::from_slice::<Answer>(&answer);
-            return answer.map(|answer| answer.data).map_err(|_| unavailable("its response cannot be parsed"));
+            let response = serde_json::from_slice::<TransitResponse>(&response);
+            return response.map(|response| response.data).map_err(|_| unavailable("its response cannot be parsed"));
         }
-        let refusal: Refusal = serde_json::from_slice(&answer).unwrap_or_default();
+        let refusal: Refusal = serde_json::from_slice(&response).unwrap_or_default();
         let reason = refusal.errors.join("; ");
         if status == StatusCode::FORBIDDEN && (reason.contains("invalid token") || !self.knows(&token).await?) {
             return Err(unavailable("the Vault token has expired or was revoked: update the token file"));
@@ -131,8 +131,8 @@ impl Vault {
             .header("x-vault-request", "true")
             .body(body.into())
             .map_err(unavailable)?;
-        let answer = self.client.ask(request, LIMITS).await.map_err(unavailable)?;
-        Ok((answer.status(), answer.into_body()))
+        let response = self.client.ask(request, LIMITS).await.map_err(unavailable)?;
+        Ok((response.status(), response.into_body()))
     }
 }
 
@@ -159,8 +159,8 @@ impl KeyService for Vault {
                 "ciphertext": wrapped,
                 "associated_data": STANDARD.encode(context),
             });
-            let answer = self.ask("decrypt", name, question).await?;
-            let key = STANDARD.decode(Zeroizing::new(answer.plaintext).as_bytes()).map(Zeroizing::new);
+            let response = self.ask("decrypt", name, question).await?;
+            let key = STANDARD.decode(Zeroizing::new(response.plaintext).as_bytes()).map(Zeroizing::new);
             DataKey::from_bytes(&key.map_err(|_| unavailable("its response does not contain the key"))?)
         })
     }

@@ -32,13 +32,13 @@ fn serve(env: &Env, mut listener: Box<dyn Listener>) -> env::Task {
         "vault",
         Box::pin(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                answer_one(&mut stream).await;
+                respond_once(&mut stream).await;
             }
         }),
     )
 }
 
-async fn answer_one(stream: &mut Box<dyn Stream>) {
+async fn respond_once(stream: &mut Box<dyn Stream>) {
     let mut received = Vec::new();
     let (head, body) = loop {
         let mut chunk = [0; 4096];
@@ -55,9 +55,9 @@ async fn answer_one(stream: &mut Box<dyn Stream>) {
             break (head.to_owned(), body.to_owned());
         }
     };
-    let (status, answer) = respond(&head, &serde_json::from_str(&body).unwrap_or_default());
-    let answer = answer.to_string();
-    let text = format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\n\r\n{answer}", answer.len());
+    let (status, response) = respond(&head, &serde_json::from_str(&body).unwrap_or_default());
+    let response = response.to_string();
+    let text = format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\n\r\n{response}", response.len());
     stream.write_all(text.as_bytes()).await.unwrap();
 }
 

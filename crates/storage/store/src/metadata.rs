@@ -66,8 +66,8 @@ impl Metadata {
         reading: Reading,
         question: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
     ) -> Result<T> {
-        let answer = self.env.blocking(move || question(reading.view.as_ref())).await;
-        answer.map_err(Error::from)
+        let result = self.env.blocking(move || question(reading.view.as_ref())).await;
+        result.map_err(Error::from)
     }
 
     /// Like [`Metadata::ask`], for lookups of a few records. If they are in memory, the query runs on the calling
@@ -77,11 +77,11 @@ impl Metadata {
         reading: Reading,
         question: impl Fn(&dyn View) -> meta::Result<T> + Send + 'static,
     ) -> Result<T> {
-        let answer = match question(&InMemory(reading.view.as_ref())) {
+        let result = match question(&InMemory(reading.view.as_ref())) {
             Err(meta::Error::NotInMemory) => self.env.blocking(move || question(reading.view.as_ref())).await,
-            answer => answer,
+            result => result,
         };
-        answer.map_err(Error::from)
+        result.map_err(Error::from)
     }
 
     /// Returns a view that is not older than this call, and records its index.

@@ -108,7 +108,7 @@ impl Shards {
     pub(crate) fn cares_for(&self, topology: &Topology, target: Option<DiskId>) -> bool {
         match target.and_then(|disk| topology.disks().get(&disk)) {
             Some(cluster_disk) if cluster_disk.node == self.cluster().node() => true,
-            Some(cluster_disk) if cluster_disk.answers() => false,
+            Some(cluster_disk) if cluster_disk.is_responsive() => false,
             Some(_) | None => self.cluster().is_leader(),
         }
     }
@@ -116,16 +116,16 @@ impl Shards {
 
 /// Calls `ask` for each reachable disk that may hold a shard. Returns `false` if any such disk is unreachable.
 fn ask_disks(topology: &Topology, stripe: &Stripe, index: u8, mut ask: impl FnMut(DiskId, &DiskHandle)) -> bool {
-    let mut all_answer = true;
+    let mut all_respond = true;
     for disk in stripe.locations(topology.table(), index) {
         match topology.disk(disk) {
             Some(handle) => ask(disk, handle),
             // A handoff disk that has since left the cluster or been declared lost cannot have the shard.
             None if !topology.disks().contains_key(&disk) && stripe.is_at(index, disk) => {}
-            None => all_answer = false,
+            None => all_respond = false,
         }
     }
-    all_answer
+    all_respond
 }
 
 /// Returns whether a disk's index lists a shard as intact. A failed lookup counts as absent.

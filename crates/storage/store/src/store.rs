@@ -146,7 +146,7 @@ impl Store {
         let store =
             Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies, held, shadows, scans }) };
         let maintenance = Maintenance::new(store.clone(), memory_size);
-        maintenance.answer_operators();
+        maintenance.register_query_handler();
         Ok((store, maintenance, Queues { faults, discarded }))
     }
 
@@ -237,7 +237,7 @@ impl Store {
 
     /// Returns the number of disks in the cluster that are believed to be reachable.
     pub(crate) fn disks_in_service(&self) -> usize {
-        self.cluster().topology().disks().values().filter(|cluster_disk| cluster_disk.answers()).count()
+        self.cluster().topology().disks().values().filter(|cluster_disk| cluster_disk.is_responsive()).count()
     }
 
     /// Returns this node's open disks.

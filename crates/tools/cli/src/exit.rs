@@ -31,7 +31,7 @@ pub const TABLE: [(u8, &str); 4] = [
 pub struct UsageError(pub(crate) &'static str);
 
 /// Returns the exit code for the result of a yes-or-no check.
-pub fn answer(is_yes: bool) -> ExitCode {
+pub fn of_check(is_yes: bool) -> ExitCode {
     if is_yes { ExitCode::SUCCESS } else { ExitCode::from(NO) }
 }
 

@@ -113,8 +113,8 @@ fn messages_between_clusters_are_as_they_were() {
     samples.add_postcard(7, "Repair", &Write::Repair(Box::new(marker), vec![(Piece::Body, 6)]));
     let unreadable = Vec::from([Cause::ShardsLost, Cause::KeyMissing, Cause::Unavailable].map(|cause| (name(), cause)));
     samples.add_postcard(7, "Inspection", &Inspection { unreadable, next: Some(position()) });
-    let answers = [Readability::Readable, Readability::Inspecting, Readability::Unreadable(Vec::new())];
-    samples.add_postcard(7, "Readability", &answers);
+    let responses = [Readability::Readable, Readability::Inspecting, Readability::Unreadable(Vec::new())];
+    samples.add_postcard(7, "Readability", &responses);
     let difference = Difference { setting: "name".to_owned(), is_pending: true, note: "other".to_owned() };
     samples.add_postcard(7, "Comparison", &Comparison { stamp: Some([9; 16]), differences: vec![difference] });
     let inheritance = Inheritance {

@@ -190,8 +190,8 @@ impl Model for Multipart {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always(ONE_END, |_, state: &State| {
-                let answers = state.answered.iter().filter(|answered| **answered).count();
-                state.objects_made <= 1 && answers <= 1 && !(state.is_aborted && 0 < state.objects_made)
+                let responses = state.answered.iter().filter(|answered| **answered).count();
+                state.objects_made <= 1 && responses <= 1 && !(state.is_aborted && 0 < state.objects_made)
             }),
             Property::always(KEPT, |_, state: &State| {
                 let is_object = |write: usize| state.owners[write] == Owner::Object;

@@ -7,12 +7,12 @@ use axum::extract::{Path, State};
 use http::StatusCode;
 use identity::AccountEntry;
 
-use super::{AdminState, Answer, Sent};
+use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// Lists all accounts with their ids.
 #[utoipa::path(get, path = "/admin/v2/accounts", tag = "accounts", responses((status = 200, body = Accounts)))]
-pub(crate) async fn list_accounts(State(state): State<AdminState>) -> Answer<Accounts> {
+pub(crate) async fn list_accounts(State(state): State<AdminState>) -> ApiResult<Accounts> {
     let accounts = state.directory.accounts().list().await?;
     Ok(Json(Accounts { accounts: accounts.iter().map(describe).collect() }))
 }
@@ -30,7 +30,7 @@ pub(crate) async fn list_accounts(State(state): State<AdminState>) -> Answer<Acc
 pub(crate) async fn create_account(
     State(state): State<AdminState>,
     Sent(new): Sent<NewAccount>,
-) -> Answer<CreatedAccount> {
+) -> ApiResult<CreatedAccount> {
     let created = state.directory.accounts().create(new.name, new.email, None).await?;
     Ok(Json(CreatedAccount {
         access_key: created.access_key,
@@ -50,7 +50,7 @@ pub(crate) async fn create_account(
 pub(crate) async fn remove_account(
     State(state): State<AdminState>,
     Path(name): Path<String>,
-) -> Answer<ChangedAccount> {
+) -> ApiResult<ChangedAccount> {
     let accounts = state.directory.accounts().list().await?;
     if let Some(found) = accounts.iter().find(|entry| entry.account.display_name() == name)
         && let Some(bucket) = owned_bucket(&state, found.account.canonical_id()).await?

@@ -4,16 +4,16 @@ use admin_wire::activity::{Activity, Certificates};
 use axum::Json;
 use axum::extract::State;
 
-use super::{AdminState, Answer};
+use super::{AdminState, ApiResult};
 
 /// Returns this node's requests, errors and latency in the last hour, and the estimated time until the cluster is full.
 #[utoipa::path(get, path = "/admin/v2/activity", tag = "cluster", responses((status = 200, body = Activity)))]
-pub(crate) async fn activity(State(state): State<AdminState>) -> Answer<Activity> {
+pub(crate) async fn activity(State(state): State<AdminState>) -> ApiResult<Activity> {
     Ok(Json(state.history.activity(state.cluster.node().0)))
 }
 
 /// Returns the TLS certificates that this node presents to clients.
 #[utoipa::path(get, path = "/admin/v2/certificates", tag = "cluster", responses((status = 200, body = Certificates)))]
-pub(crate) async fn certificates(State(state): State<AdminState>) -> Answer<Certificates> {
+pub(crate) async fn certificates(State(state): State<AdminState>) -> ApiResult<Certificates> {
     Ok(Json(Certificates { certificates: (state.certificates)() }))
 }

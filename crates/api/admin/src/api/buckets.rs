@@ -11,7 +11,7 @@ use store::bucket::{self, Bucket};
 use store::{Error, Store};
 use utoipa::IntoParams;
 
-use super::{AdminState, Answer, Sent};
+use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// The number of buckets that are read per page.
@@ -74,7 +74,7 @@ pub(crate) struct Selection {
 pub(crate) async fn list_buckets(
     State(state): State<AdminState>,
     Query(Selection { prefix, after, limit }): Query<Selection>,
-) -> Answer<Buckets> {
+) -> ApiResult<Buckets> {
     let store = &state.store;
     let found = match limit {
         None if prefix.is_empty() && after.is_none() => with_usage(store).await?,
@@ -106,7 +106,10 @@ pub(crate) async fn list_buckets(
     params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = BucketQuota))
 )]
-pub(crate) async fn bucket_quota(State(state): State<AdminState>, Path(bucket): Path<String>) -> Answer<BucketQuota> {
+pub(crate) async fn bucket_quota(
+    State(state): State<AdminState>,
+    Path(bucket): Path<String>,
+) -> ApiResult<BucketQuota> {
     let bucket = state.store.buckets().find(&bucket).await?;
     let usage = state.store.buckets().usage(&bucket).await?;
     let quota = bucket.quota.unwrap_or_default();
@@ -130,7 +133,7 @@ pub(crate) async fn set_bucket_quota(
     State(state): State<AdminState>,
     Path(name): Path<String>,
     Sent(NewQuota { bytes, objects }): Sent<NewQuota>,
-) -> Answer<BucketQuota> {
+) -> ApiResult<BucketQuota> {
     let limits = Some(bucket::Quota { bytes, objects }).filter(|limits| *limits != bucket::Quota::default());
     let found = state.store.buckets().find(&name).await?;
     state.store.buckets().set_quota(&found, limits).await?;

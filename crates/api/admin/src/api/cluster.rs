@@ -6,7 +6,7 @@ use admin_wire::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
 use axum::Json;
 use axum::extract::State;
 
-use super::{AdminState, Answer};
+use super::{AdminState, ApiResult};
 use crate::{metrics, report};
 
 /// The validity period of a join token.
@@ -14,7 +14,7 @@ const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
 /// Returns the nodes, disks, health status and background work of the cluster.
 #[utoipa::path(get, path = "/admin/v2/cluster", tag = "cluster", responses((status = 200, body = Overview)))]
-pub(crate) async fn overview(State(state): State<AdminState>) -> Answer<Overview> {
+pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overview> {
     let mut overview = state.cluster.overview().await?;
     let metadata = async {
         // Without a quorum, these queries would only time out.
@@ -31,26 +31,26 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> Answer<Overview
 
 /// Creates a token with which nodes can join the cluster for 24 hours.
 #[utoipa::path(post, path = "/admin/v2/join-tokens", tag = "cluster", responses((status = 200, body = JoinToken)))]
-pub(crate) async fn create_join_token(State(state): State<AdminState>) -> Answer<JoinToken> {
+pub(crate) async fn create_join_token(State(state): State<AdminState>) -> ApiResult<JoinToken> {
     let token = state.cluster.create_join_token(TOKEN_VALIDITY).await?;
     Ok(Json(JoinToken { token }))
 }
 
 /// Creates a token for scraping metrics that contain bucket names. It is valid until the root secret is changed.
 #[utoipa::path(post, path = "/admin/v2/metrics-tokens", tag = "cluster", responses((status = 200, body = MetricsToken)))]
-pub(crate) async fn create_metrics_token(State(state): State<AdminState>) -> Answer<MetricsToken> {
+pub(crate) async fn create_metrics_token(State(state): State<AdminState>) -> ApiResult<MetricsToken> {
     Ok(Json(MetricsToken { token: metrics::metrics_token(&state.directory.root().credential) }))
 }
 
 /// Returns the placement table, which assigns the shards of each placement group to disks.
 #[utoipa::path(get, path = "/admin/v2/table", tag = "cluster", responses((status = 200, body = Table)))]
-pub(crate) async fn table(State(state): State<AdminState>) -> Answer<Table> {
+pub(crate) async fn table(State(state): State<AdminState>) -> ApiResult<Table> {
     Ok(Json(report::table(state.cluster.table_overview())))
 }
 
 /// Returns the feature level of the cluster, and the highest level that each node supports.
 #[utoipa::path(get, path = "/admin/v2/upgrade", tag = "cluster", responses((status = 200, body = Upgrade)))]
-pub(crate) async fn upgrade(State(state): State<AdminState>) -> Answer<Upgrade> {
+pub(crate) async fn upgrade(State(state): State<AdminState>) -> ApiResult<Upgrade> {
     Ok(Json(report::upgrade(state.cluster.upgrade().await?)))
 }
 
@@ -58,6 +58,6 @@ pub(crate) async fn upgrade(State(state): State<AdminState>) -> Answer<Upgrade> 
 ///
 /// A downgrade to the previous release is not possible afterwards.
 #[utoipa::path(post, path = "/admin/v2/upgrade/finish", tag = "cluster", responses((status = 200, body = Upgrade)))]
-pub(crate) async fn finish_upgrade(State(state): State<AdminState>) -> Answer<Upgrade> {
+pub(crate) async fn finish_upgrade(State(state): State<AdminState>) -> ApiResult<Upgrade> {
     Ok(Json(report::upgrade(state.cluster.finish_upgrade().await?)))
 }

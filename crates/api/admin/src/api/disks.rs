@@ -9,7 +9,7 @@ use axum::Json;
 use axum::extract::{Path, State};
 use cluster::DiskCommand;
 
-use super::{AdminState, Answer, Sent};
+use super::{AdminState, ApiResult, Sent};
 
 /// Adds a directory as a disk of a running node.
 #[utoipa::path(
@@ -24,7 +24,7 @@ pub(crate) async fn add_disk(
     State(state): State<AdminState>,
     Path(node): Path<u64>,
     Sent(new): Sent<NewDisk>,
-) -> Answer<ChangedDisk> {
+) -> ApiResult<ChangedDisk> {
     let directory = PathBuf::from(OsString::from_vec(new.directory.into_bytes()));
     let disk = state.cluster.add_disk(node, &directory).await?;
     Ok(Json(ChangedDisk { disk }))
@@ -38,7 +38,7 @@ pub(crate) async fn add_disk(
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
-pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {
+pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<ChangedDisk> {
     command(&state, &disk, DiskCommand::Remove).await
 }
 
@@ -50,7 +50,7 @@ pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Pat
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
-pub(crate) async fn drain_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {
+pub(crate) async fn drain_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<ChangedDisk> {
     command(&state, &disk, DiskCommand::Drain).await
 }
 
@@ -62,7 +62,7 @@ pub(crate) async fn drain_disk(State(state): State<AdminState>, Path(disk): Path
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
-pub(crate) async fn undrain_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {
+pub(crate) async fn undrain_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<ChangedDisk> {
     command(&state, &disk, DiskCommand::Undrain).await
 }
 
@@ -77,7 +77,7 @@ pub(crate) async fn undrain_disk(State(state): State<AdminState>, Path(disk): Pa
 pub(crate) async fn take_disk_offline(
     State(state): State<AdminState>,
     Path(disk): Path<String>,
-) -> Answer<ChangedDisk> {
+) -> ApiResult<ChangedDisk> {
     command(&state, &disk, DiskCommand::Offline).await
 }
 
@@ -89,11 +89,14 @@ pub(crate) async fn take_disk_offline(
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
 )]
-pub(crate) async fn take_disk_online(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<ChangedDisk> {
+pub(crate) async fn take_disk_online(
+    State(state): State<AdminState>,
+    Path(disk): Path<String>,
+) -> ApiResult<ChangedDisk> {
     command(&state, &disk, DiskCommand::Online).await
 }
 
-async fn command(state: &AdminState, disk: &str, command: DiskCommand) -> Answer<ChangedDisk> {
+async fn command(state: &AdminState, disk: &str, command: DiskCommand) -> ApiResult<ChangedDisk> {
     let disk = state.cluster.command_disk(disk, command).await?;
     Ok(Json(ChangedDisk { disk }))
 }

@@ -6,7 +6,7 @@ use axum::extract::State;
 use iam::SecretKey;
 use identity::{Error, ForeignIdentity};
 
-use super::{AdminState, Answer, Sent};
+use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// Imports a policy, group, user or access key from another object store, unless its name already exists.
@@ -20,7 +20,7 @@ use crate::refused::Refused;
 pub(crate) async fn import_identity(
     State(state): State<AdminState>,
     Sent(IdentityImport { name, identity, dry_run }): Sent<IdentityImport>,
-) -> Answer<Imported> {
+) -> ApiResult<Imported> {
     let identity = match identity {
         Identity::Policy { document } => ForeignIdentity::Policy(document),
         Identity::Group { policies } => ForeignIdentity::Group(policies),

@@ -71,7 +71,7 @@ pub struct AdminState {
 }
 
 /// The result of a handler.
-pub(crate) type Answer<T> = Result<Json<T>, Refused>;
+pub(crate) type ApiResult<T> = Result<Json<T>, Refused>;
 
 /// The header of the OpenAPI document. The rest is generated from the routes.
 #[derive(OpenApi)]

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::{Path, State};
 use cluster::NodeCommand;
 
-use super::{AdminState, Answer};
+use super::{AdminState, ApiResult};
 
 /// Drains the disks of a node, then removes the node permanently.
 #[utoipa::path(
@@ -16,7 +16,7 @@ use super::{AdminState, Answer};
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
 )]
-pub(crate) async fn remove_node(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<ChangedNode> {
+pub(crate) async fn remove_node(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<ChangedNode> {
     command(&state, node, NodeCommand::Remove).await
 }
 
@@ -28,7 +28,7 @@ pub(crate) async fn remove_node(State(state): State<AdminState>, Path(node): Pat
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
 )]
-pub(crate) async fn drain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<ChangedNode> {
+pub(crate) async fn drain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<ChangedNode> {
     command(&state, node, NodeCommand::Drain).await
 }
 
@@ -40,7 +40,7 @@ pub(crate) async fn drain_node(State(state): State<AdminState>, Path(node): Path
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
 )]
-pub(crate) async fn undrain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<ChangedNode> {
+pub(crate) async fn undrain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<ChangedNode> {
     command(&state, node, NodeCommand::Undrain).await
 }
 
@@ -52,12 +52,12 @@ pub(crate) async fn undrain_node(State(state): State<AdminState>, Path(node): Pa
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = Safety))
 )]
-pub(crate) async fn safe_to_stop(State(state): State<AdminState>, Path(node): Path<u64>) -> Answer<Safety> {
+pub(crate) async fn safe_to_stop(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<Safety> {
     let cluster::Safety { node, safe, reasons } = state.maintenance.judge_stop(node).await?;
     Ok(Json(Safety { node, safe, reasons }))
 }
 
-async fn command(state: &AdminState, node: u64, command: NodeCommand) -> Answer<ChangedNode> {
+async fn command(state: &AdminState, node: u64, command: NodeCommand) -> ApiResult<ChangedNode> {
     state.cluster.command_node(node, command).await?;
     Ok(Json(ChangedNode { node }))
 }

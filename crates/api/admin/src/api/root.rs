@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use iam::SecretKey;
 
-use super::{AdminState, Answer, Sent};
+use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// Replaces the first root secret with the second on all nodes. An error gives the reason why the rotation was not
@@ -30,7 +30,7 @@ pub type RootRotator = Arc<dyn Fn(SecretKey, SecretKey) -> BoxFuture<'static, Re
 pub(crate) async fn rotate_root_secret(
     State(state): State<AdminState>,
     Sent(new): Sent<NewRootSecret>,
-) -> Answer<Rotation> {
+) -> ApiResult<Rotation> {
     let secret = SecretKey::parse(&new.secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
     let Some(verified) = state.directory.verified_root_secret(&new.proof, &secret) else {
         let message = "the request has no valid proof of the current root secret: a session cannot rotate the secret";

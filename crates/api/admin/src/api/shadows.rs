@@ -7,7 +7,7 @@ use axum::extract::{Path, State};
 use http::StatusCode;
 use store::shadow::{Outcome, Pass, Source};
 
-use super::{AdminState, Answer, Sent};
+use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// Returns the progress of a bucket's shadow, or the outcome of its last shadow.
@@ -18,7 +18,7 @@ use crate::refused::Refused;
     params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = Shadow))
 )]
-pub(crate) async fn shadow_status(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<Shadow> {
+pub(crate) async fn shadow_status(State(state): State<AdminState>, Path(name): Path<String>) -> ApiResult<Shadow> {
     let (bucket, shadows) = (state.store.buckets().find(&name).await?, state.store.shadows());
     let source = shadows.source(&bucket).await?;
     let progress = shadows.progress(&bucket).await?.ok_or_else(no_shadow)?;
@@ -48,7 +48,7 @@ pub(crate) async fn begin_shadow(
     State(state): State<AdminState>,
     Path(name): Path<String>,
     Sent(new): Sent<NewShadow>,
-) -> Answer<Shadow> {
+) -> ApiResult<Shadow> {
     state.migration_sources.begin(&state.store, &name, source(new)?).await.map_err(|error| match error {
         shadow::Error::Store(store::Error::BucketNotEmpty) => conflict("a shadow requires an empty bucket"),
         shadow::Error::OtherSource { .. } => conflict(&error.to_string()),
@@ -74,7 +74,7 @@ pub(crate) async fn pace_shadow(
     State(state): State<AdminState>,
     Path(name): Path<String>,
     Sent(pace): Sent<ShadowPace>,
-) -> Answer<Shadow> {
+) -> ApiResult<Shadow> {
     let (bucket, shadows) = (state.store.buckets().find(&name).await?, state.store.shadows());
     let source = shadows.source(&bucket).await?.ok_or_else(no_shadow)?;
     shadows.set(&bucket, &paced(source, pace)).await?;
@@ -89,7 +89,7 @@ pub(crate) async fn pace_shadow(
     params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = Shadow))
 )]
-pub(crate) async fn abandon_shadow(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<Shadow> {
+pub(crate) async fn abandon_shadow(State(state): State<AdminState>, Path(name): Path<String>) -> ApiResult<Shadow> {
     state.store.shadows().abandon(&state.store.buckets().find(&name).await?).await?;
     shadow_status(State(state), Path(name)).await
 }

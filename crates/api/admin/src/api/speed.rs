@@ -4,7 +4,7 @@ use admin_wire::speed::{DiskSpeed, LinkSpeed, OwnNode};
 use axum::Json;
 use axum::extract::{Path, State};
 
-use super::{AdminState, Answer};
+use super::{AdminState, ApiResult};
 use crate::refused::Refused;
 
 /// Returns the number and the S3 address of this node.
@@ -23,7 +23,7 @@ pub(crate) async fn own_node(State(state): State<AdminState>) -> Json<OwnNode> {
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = DiskSpeed))
 )]
-pub(crate) async fn measure_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> Answer<DiskSpeed> {
+pub(crate) async fn measure_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<DiskSpeed> {
     let cluster::DiskSpeed { write, read } = state.cluster.measure_disk(&disk).await?;
     Ok(Json(DiskSpeed { write_bytes_per_second: write, read_bytes_per_second: read }))
 }
@@ -42,7 +42,7 @@ pub(crate) async fn measure_disk(State(state): State<AdminState>, Path(disk): Pa
 pub(crate) async fn measure_link(
     State(state): State<AdminState>,
     Path((node, target)): Path<(u64, u64)>,
-) -> Answer<LinkSpeed> {
+) -> ApiResult<LinkSpeed> {
     if node == target {
         return Err(Refused::invalid("a link test requires two different nodes"));
     }

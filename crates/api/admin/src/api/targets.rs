@@ -7,12 +7,12 @@ use axum::extract::{Path, State};
 use http::StatusCode;
 use notify::{Error, TargetStatus};
 
-use super::{AdminState, Answer, Sent};
+use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// Lists the notification targets and their queued events.
 #[utoipa::path(get, path = "/admin/v2/notify", tag = "notify", responses((status = 200, body = NotifyTargets)))]
-pub(crate) async fn notify_status(State(state): State<AdminState>) -> Answer<NotifyTargets> {
+pub(crate) async fn notify_status(State(state): State<AdminState>) -> ApiResult<NotifyTargets> {
     let target = |(name, TargetStatus { server, backlog, lag })| {
         let arn = format!("arn:stonecrop:sqs::{name}");
         NotifyTarget { name, arn, server, waiting: backlog.count, lag_seconds: lag.as_secs(), error: backlog.error }
@@ -30,7 +30,7 @@ pub(crate) async fn notify_status(State(state): State<AdminState>) -> Answer<Not
     params(("target" = String, Path, description = "The target, as NAME or NAME:kind")),
     responses((status = 200, body = NotifyTest))
 )]
-pub(crate) async fn test_target(State(state): State<AdminState>, Path(name): Path<String>) -> Answer<NotifyTest> {
+pub(crate) async fn test_target(State(state): State<AdminState>, Path(name): Path<String>) -> ApiResult<NotifyTest> {
     match state.notifier.test(&name).await {
         Ok(()) => Ok(Json(NotifyTest { error: None })),
         Err(Error::Undelivered { reason }) => Ok(Json(NotifyTest { error: Some(reason) })),
@@ -51,7 +51,7 @@ pub(crate) async fn discard_events(
     State(state): State<AdminState>,
     Path(name): Path<String>,
     Sent(Discard { count }): Sent<Discard>,
-) -> Answer<Discard> {
+) -> ApiResult<Discard> {
     Ok(Json(Discard { count: state.notifier.discard(&name, count.min(Discard::COUNT_MAX)).await.map_err(refused)? }))
 }
 

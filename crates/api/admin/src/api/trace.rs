@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::{AdminState, Answer};
+use super::{AdminState, ApiResult};
 use crate::refused::Refused;
 
 /// The cursor and filters of a trace request.
@@ -46,7 +46,7 @@ pub type TraceReader = Arc<dyn Fn(TraceQuestion) -> BoxFuture<'static, Trace> + 
 pub(crate) async fn trace(
     State(state): State<AdminState>,
     question: Result<Query<TraceQuestion>, QueryRejection>,
-) -> Answer<Trace> {
+) -> ApiResult<Trace> {
     let Query(question) = question.map_err(|error| Refused::invalid(error.body_text()))?;
     Ok(Json((state.trace)(question).await))
 }

@@ -10,13 +10,13 @@ use serde::Deserialize;
 use store::VersionCursor;
 use utoipa::IntoParams;
 
-use super::{AdminState, Answer};
+use super::{AdminState, ApiResult};
 use crate::refused::Refused;
 use crate::report;
 
 /// Reports the missing shards and the progress of their repair.
 #[utoipa::path(get, path = "/admin/v2/heal", tag = "work", responses((status = 200, body = HealStatus)))]
-pub(crate) async fn heal_status(State(state): State<AdminState>) -> Answer<HealStatus> {
+pub(crate) async fn heal_status(State(state): State<AdminState>) -> ApiResult<HealStatus> {
     Ok(Json(report::heal(state.maintenance.heal_report().await?)))
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Continuation {
 pub(crate) async fn lost_versions(
     State(state): State<AdminState>,
     Query(Continuation { after }): Query<Continuation>,
-) -> Answer<LostVersions> {
+) -> ApiResult<LostVersions> {
     let decode = |text: String| VersionCursor::decode(&hex::decode(text).ok()?);
     let after = after.map_or_else(|| Some(VersionCursor::default()), decode);
     let after = after.ok_or_else(|| Refused::invalid("`after` must be the value of `next` from a previous page"))?;
@@ -56,14 +56,14 @@ pub(crate) async fn lost_versions(
 
 /// Resumes repair if it was stopped, and starts a shard audit on all nodes.
 #[utoipa::path(post, path = "/admin/v2/heal/start", tag = "work", responses((status = 200, body = Ordered)))]
-pub(crate) async fn start_heal(State(state): State<AdminState>) -> Answer<Ordered> {
+pub(crate) async fn start_heal(State(state): State<AdminState>) -> ApiResult<Ordered> {
     let nodes = state.maintenance.begin_heal_everywhere().await?;
     Ok(Json(Ordered { silent: report::silent(&nodes) }))
 }
 
 /// Stops background repair and rebuilding until they are started again. The setting persists across restarts.
 #[utoipa::path(post, path = "/admin/v2/heal/stop", tag = "work", responses((status = 200, body = Done)))]
-pub(crate) async fn stop_heal(State(state): State<AdminState>) -> Answer<Done> {
+pub(crate) async fn stop_heal(State(state): State<AdminState>) -> ApiResult<Done> {
     state.cluster.pause(Work::Repair).await?;
     Ok(Json(Done {}))
 }
@@ -73,13 +73,13 @@ pub(crate) async fn stop_heal(State(state): State<AdminState>) -> Answer<Done> {
 /// Without this request, the data is found within minutes, or within a day in large clusters. The response is sent
 /// after at most 20 seconds, and an unfinished scan continues in the background.
 #[utoipa::path(post, path = "/admin/v2/reclaim", tag = "work", responses((status = 200, body = Reclaimed)))]
-pub(crate) async fn reclaim(State(state): State<AdminState>) -> Answer<Reclaimed> {
+pub(crate) async fn reclaim(State(state): State<AdminState>) -> ApiResult<Reclaimed> {
     Ok(Json(Reclaimed { writes: state.maintenance.reclaimer().order().await }))
 }
 
 /// Reports how much space each snapshot retains for data that its bucket no longer contains.
 #[utoipa::path(get, path = "/admin/v2/held", tag = "work", responses((status = 200, body = Held)))]
-pub(crate) async fn held(State(state): State<AdminState>) -> Answer<Held> {
+pub(crate) async fn held(State(state): State<AdminState>) -> ApiResult<Held> {
     let now = state.cluster.confirmed_time();
     let told = |store::snapshot::Held { snapshot, bytes }| HeldSnapshot {
         bytes,
@@ -93,7 +93,7 @@ pub(crate) async fn held(State(state): State<AdminState>) -> Answer<Held> {
 
 /// Reports the progress of rebalancing.
 #[utoipa::path(get, path = "/admin/v2/rebalance", tag = "work", responses((status = 200, body = RebalanceStatus)))]
-pub(crate) async fn rebalance_status(State(state): State<AdminState>) -> Answer<RebalanceStatus> {
+pub(crate) async fn rebalance_status(State(state): State<AdminState>) -> ApiResult<RebalanceStatus> {
     Ok(Json(report::rebalance(state.maintenance.rebalance_report().await)))
 }
 
@@ -101,27 +101,27 @@ pub(crate) async fn rebalance_status(State(state): State<AdminState>) -> Answer<
 ///
 /// The setting persists across restarts. New objects are still written to their assigned disks.
 #[utoipa::path(post, path = "/admin/v2/rebalance/pause", tag = "work", responses((status = 200, body = Done)))]
-pub(crate) async fn pause_rebalance(State(state): State<AdminState>) -> Answer<Done> {
+pub(crate) async fn pause_rebalance(State(state): State<AdminState>) -> ApiResult<Done> {
     state.cluster.pause(Work::Rebalance).await?;
     Ok(Json(Done {}))
 }
 
 /// Resumes rebalancing after a pause.
 #[utoipa::path(post, path = "/admin/v2/rebalance/resume", tag = "work", responses((status = 200, body = Done)))]
-pub(crate) async fn resume_rebalance(State(state): State<AdminState>) -> Answer<Done> {
+pub(crate) async fn resume_rebalance(State(state): State<AdminState>) -> ApiResult<Done> {
     state.cluster.resume(Work::Rebalance).await?;
     Ok(Json(Done {}))
 }
 
 /// Reports the scrub progress of each disk, the corruptions found, and the time of the next pass.
 #[utoipa::path(get, path = "/admin/v2/scrub", tag = "work", responses((status = 200, body = ScrubStatus)))]
-pub(crate) async fn scrub_status(State(state): State<AdminState>) -> Answer<ScrubStatus> {
+pub(crate) async fn scrub_status(State(state): State<AdminState>) -> ApiResult<ScrubStatus> {
     Ok(Json(report::scrub(state.maintenance.work_reports().await)))
 }
 
 /// Restarts the scrub of all disks from the beginning, at full speed.
 #[utoipa::path(post, path = "/admin/v2/scrub/start", tag = "work", responses((status = 200, body = Ordered)))]
-pub(crate) async fn start_scrub(State(state): State<AdminState>) -> Answer<Ordered> {
+pub(crate) async fn start_scrub(State(state): State<AdminState>) -> ApiResult<Ordered> {
     let nodes = state.maintenance.begin_scrub_everywhere().await;
     Ok(Json(Ordered { silent: report::silent(&nodes) }))
 }

@@ -24,7 +24,7 @@ use crate::failure::{Failure, Result};
 /// The host in signed requests. It is an IP address, so it is never taken for a bucket or website domain.
 const SERVER: &str = "http://127.0.0.1";
 /// Maximum size of a buffered response body, in bytes.
-const ANSWER_SIZE_MAX: usize = 16 << 20;
+const RESPONSE_SIZE_MAX: usize = 16 << 20;
 
 /// A builder for one API request.
 pub(crate) struct Call<'a> {
@@ -141,7 +141,7 @@ pub(crate) fn endpoint(url: &str, region: &str, keys: Option<&Keys>) -> s3_clien
 }
 
 async fn read(response: Response) -> Result<Bytes> {
-    axum::body::to_bytes(response.into_body(), ANSWER_SIZE_MAX).await.map_err(|_| Failure::unreadable())
+    axum::body::to_bytes(response.into_body(), RESPONSE_SIZE_MAX).await.map_err(|_| Failure::unreadable())
 }
 
 /// Parses an error response of the admin, S3 or IAM API.

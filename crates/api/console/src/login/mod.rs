@@ -83,8 +83,8 @@ pub(crate) async fn submit(request: &PageRequest) -> Result<Response> {
 
 /// Calls an STS action and returns the temporary credentials that it issues.
 async fn temporary(request: &PageRequest, action: &str, parameters: Parameters<'_>) -> Result<Keys> {
-    let answer: Element = request.api().iam(action, parameters).await?;
-    let text = |name| answer.at(&format!("*/Credentials/{name}")).to_owned();
+    let response: Element = request.api().iam(action, parameters).await?;
+    let text = |name| response.at(&format!("*/Credentials/{name}")).to_owned();
     Ok(Keys {
         access_key: text("AccessKeyId"),
         secret_key: text("SecretAccessKey"),

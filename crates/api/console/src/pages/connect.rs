@@ -52,8 +52,8 @@ pub(super) async fn create(request: &PageRequest) -> Result<Response> {
 }
 
 /// Extracts the access key and secret key from a CreateAccessKey response.
-pub(super) fn pair(answer: &Element) -> [&str; 2] {
-    [answer.at("*/AccessKey/AccessKeyId"), answer.at("*/AccessKey/SecretAccessKey")]
+pub(super) fn pair(response: &Element) -> [&str; 2] {
+    [response.at("*/AccessKey/AccessKeyId"), response.at("*/AccessKey/SecretAccessKey")]
 }
 
 /// Renders the page that shows a new key once. `bucket` may be empty.

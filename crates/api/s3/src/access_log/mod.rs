@@ -295,7 +295,7 @@ impl AccessLog {
             head,
             began: self.head.received_at,
             received_after: (0 < summary.received).then_some(received_after),
-            answered_after: self.turn_around.map(|turn_around| received_after + turn_around),
+            responded_after: self.turn_around.map(|turn_around| received_after + turn_around),
             address: self.head.remote.address,
             scheme: self.head.remote.scheme(),
             requester: self.requester.clone(),

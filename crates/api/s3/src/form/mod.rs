@@ -164,7 +164,7 @@ impl Sent {
     /// # Errors
     ///
     /// The error that ended the file early, if there is one, and otherwise the error of the PutObject.
-    pub(crate) fn answer(self, stored: Result<Response>) -> Result<Response> {
+    pub(crate) fn respond(self, stored: Result<Response>) -> Result<Response> {
         let stored = stored.map_err(|error| self.fault.lock().take().unwrap_or(error))?;
         let etag = stored.headers().get(ETAG).and_then(|etag| etag.to_str().ok()).unwrap_or_default();
         let field = |name| self.fields.get(name).map(String::as_str);
@@ -176,15 +176,15 @@ impl Sent {
             (None, Some("201")) => (StatusCode::CREATED, self.location.clone()),
             (None, _) => (StatusCode::NO_CONTENT, self.location.clone()),
         };
-        let mut answer = match status {
+        let mut response = match status {
             StatusCode::CREATED => response::xml(self.document(etag)),
             _ => response::empty(status),
         };
-        *answer.status_mut() = status;
+        *response.status_mut() = status;
         let more = stored.headers().iter().filter(|(name, _)| *name != CONTENT_LENGTH);
-        answer.headers_mut().extend(more.map(|(name, value)| (name.clone(), value.clone())));
-        response::set(answer.headers_mut(), LOCATION, &location);
-        Ok(answer)
+        response.headers_mut().extend(more.map(|(name, value)| (name.clone(), value.clone())));
+        response::set(response.headers_mut(), LOCATION, &location);
+        Ok(response)
     }
 
     fn redirection(&self, page: &str, etag: &str) -> String {

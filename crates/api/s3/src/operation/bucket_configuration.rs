@@ -52,9 +52,9 @@ pub(super) fn found<D: Document>(document: Option<&D>, missing: ErrorCode) -> Re
 
 /// GetBucketPolicy.
 pub(super) async fn get_bucket_policy(_: &Frontend, request: Request) -> Result<Response> {
-    let mut answer = found(request.settings().policy.as_ref(), ErrorCode::NoSuchBucketPolicy)?;
-    response::set(answer.headers_mut(), CONTENT_TYPE, "application/json");
-    Ok(answer)
+    let mut response = found(request.settings().policy.as_ref(), ErrorCode::NoSuchBucketPolicy)?;
+    response::set(response.headers_mut(), CONTENT_TYPE, "application/json");
+    Ok(response)
 }
 
 /// PutBucketPolicy.

@@ -38,10 +38,10 @@ pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Re
     let (store, access, key) = (frontend.store.clone(), request.access().clone(), request.key().to_owned());
     let copying = async move {
         let copied = store.copy_object(&source, &access.bucket, &key, copy).await.map_err(source_error)?;
-        let mut answer = encode("CopyObjectResult", &copied, customer_key.as_ref());
-        encryption::write_context(answer.headers_mut(), copied.result.encryption.as_ref());
-        lifecycle::announce_expiry_of(&store, &access, &key, &copied.result, answer.headers_mut()).await;
-        Ok::<_, Error>(answer)
+        let mut response = encode("CopyObjectResult", &copied, customer_key.as_ref());
+        encryption::write_context(response.headers_mut(), copied.result.encryption.as_ref());
+        lifecycle::announce_expiry_of(&store, &access, &key, &copied.result, response.headers_mut()).await;
+        Ok::<_, Error>(response)
     };
     frontend.run_detached(request.may_list, copying).await
 }
@@ -53,11 +53,11 @@ pub(super) fn encode(root: &'static str, copied: &Copied, customer_key: Option<&
     document.value("LastModified", timestamp::iso_8601(result.modified));
     document.text("ETag", &response::quoted(&result.etag));
     response::write_checksum(&mut document, result);
-    let mut answer = response::xml(document);
-    response::set_written(&mut answer, result);
-    response::set_source_version(answer.headers_mut(), *source_version);
-    encryption::write(answer.headers_mut(), result.encryption.as_ref(), customer_key);
-    answer
+    let mut response = response::xml(document);
+    response::set_written(&mut response, result);
+    response::set_source_version(response.headers_mut(), *source_version);
+    encryption::write(response.headers_mut(), result.encryption.as_ref(), customer_key);
+    response
 }
 
 /// Maps the error of a copy. It omits the delete marker headers, because they would describe the source.

@@ -25,7 +25,7 @@ const SMALL_OBJECTS: &str = "x-amz-transition-default-minimum-object-size";
 /// GetBucketLifecycleConfiguration.
 pub(super) async fn get_bucket_lifecycle_configuration(_: &Frontend, request: Request) -> Result<Response> {
     let document = request.settings().lifecycle.as_ref().ok_or(ErrorCode::NoSuchLifecycleConfiguration)?;
-    let mut found = response::xml_text(document.answer());
+    let mut found = response::xml_text(document.response_document());
     response::set(found.headers_mut(), HeaderName::from_static(SMALL_OBJECTS), document.small_objects.name());
     Ok(found)
 }

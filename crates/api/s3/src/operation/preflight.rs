@@ -46,12 +46,12 @@ pub(crate) async fn preflight(
                        not whitelisted by the resource's CORS spec.";
         Error::with_message(ErrorCode::AccessForbidden, message)
     })?;
-    let mut answer = response::empty(StatusCode::OK);
+    let mut response = response::empty(StatusCode::OK);
     if !request.headers.is_empty() {
-        set(answer.headers_mut(), ACCESS_CONTROL_ALLOW_HEADERS, &request.headers.join(", ").to_ascii_lowercase());
+        set(response.headers_mut(), ACCESS_CONTROL_ALLOW_HEADERS, &request.headers.join(", ").to_ascii_lowercase());
     }
-    write(answer.headers_mut(), &allowed);
-    Ok(answer)
+    write(response.headers_mut(), &allowed);
+    Ok(response)
 }
 
 /// Writes the CORS response headers.

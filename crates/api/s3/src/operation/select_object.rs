@@ -53,9 +53,9 @@ pub(super) async fn select_object_content(frontend: &Frontend, mut request: Requ
             event::failure(&error.into_document())
         })
     });
-    let mut answer = Response::new(Body::from_stream(stream::iter([first]).chain(rest).map(Ok::<_, Infallible>)));
-    response::set(answer.headers_mut(), CONTENT_TYPE, "application/octet-stream");
-    Ok(answer)
+    let mut response = Response::new(Body::from_stream(stream::iter([first]).chain(rest).map(Ok::<_, Infallible>)));
+    response::set(response.headers_mut(), CONTENT_TYPE, "application/octet-stream");
+    Ok(response)
 }
 
 async fn decode(frontend: &Frontend, request: &mut Request) -> Result<(Query, GetRequest)> {

@@ -59,7 +59,7 @@ async fn set(
         version => version,
     };
     frontend.store.object_settings().set_tags(bucket, key, version, tags).await?;
-    let mut answer = response::empty(status);
-    response::set_version(answer.headers_mut(), version);
-    Ok(answer)
+    let mut response = response::empty(status);
+    response::set_version(response.headers_mut(), version);
+    Ok(response)
 }

@@ -86,7 +86,7 @@ impl Queries {
 impl Turn {
     /// Starts `query`, whose last message is `End` or an error.
     pub(crate) fn start(self, env: &Env, query: Query, object: QueriedObject) -> Messages {
-        let (messages, answer) = mpsc::channel(2);
+        let (messages, response) = mpsc::channel(2);
         // Reserve a slot for the error, so that a slow client still learns that its response is incomplete.
         let last = messages.clone().try_reserve_owned().expect("the channel is new");
         let (runtime, clock) = (Handle::current(), env.clock.clone());
@@ -97,7 +97,7 @@ impl Turn {
                 last.send(Err(error.into()));
             }
         }));
-        answer
+        response
     }
 }
 

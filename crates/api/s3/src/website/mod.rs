@@ -72,7 +72,7 @@ impl Frontend {
             Err(Failed { error, error_page }) => {
                 log.set_error(&error);
                 let ids = [("RequestId", request_id), ("HostId", self.host_id.as_str())];
-                ErrorPage { error: &error, nested: error_page.as_ref(), ids }.answer(&head.method)
+                ErrorPage { error: &error, nested: error_page.as_ref(), ids }.respond(&head.method)
             }
         }
     }
@@ -184,7 +184,7 @@ fn redirect(page_request: &PageRequest<'_>, target: &RedirectTarget) -> Result<R
 
 fn to(status: StatusCode, location: &str) -> Result<Response> {
     let location = HeaderValue::try_from(location).map_err(|_| ErrorCode::InvalidUri)?;
-    let mut answer = response::empty(status);
-    answer.headers_mut().insert(LOCATION, location);
-    Ok(answer)
+    let mut response = response::empty(status);
+    response.headers_mut().insert(LOCATION, location);
+    Ok(response)
 }

@@ -19,17 +19,17 @@ pub(super) struct ErrorPage<'a> {
 
 impl ErrorPage<'_> {
     /// Builds the response to a request with `method`.
-    pub(super) fn answer(&self, method: &Method) -> Response {
+    pub(super) fn respond(&self, method: &Method) -> Response {
         let status = self.error.code().status();
-        let mut answer = response::empty(status);
+        let mut response = response::empty(status);
         for (name, value) in self.error.headers() {
-            response::set(answer.headers_mut(), name.clone(), value);
+            response::set(response.headers_mut(), name.clone(), value);
         }
-        response::set(answer.headers_mut(), CONTENT_TYPE, "text/html; charset=utf-8");
+        response::set(response.headers_mut(), CONTENT_TYPE, "text/html; charset=utf-8");
         if *method != Method::HEAD {
-            *answer.body_mut() = Body::from(self.text(status));
+            *response.body_mut() = Body::from(self.text(status));
         }
-        answer
+        response
     }
 
     fn text(&self, status: StatusCode) -> String {

@@ -95,16 +95,16 @@ mod tests {
             let clock = Arc::new(ManualClock::new(UnixMillis(0)));
             let spawn = SimSpawn::new(clock.clone(), Arc::new(Slow));
             let (sender, mut receiver) = mpsc::channel(1);
-            let (answer, mut answers) = mpsc::channel(1);
+            let (response, mut responses) = mpsc::channel(1);
             let echo = async move {
                 while let Some(number) = receiver.recv().await {
-                    answer.send(number).await.unwrap();
+                    response.send(number).await.unwrap();
                 }
             };
             let worker = spawn.worker(name.to_owned(), Box::pin(echo));
             for number in 0..3 {
                 sender.send(number).await.unwrap();
-                assert_eq!(answers.recv().await, Some(number));
+                assert_eq!(responses.recv().await, Some(number));
             }
             drop(sender);
             worker.join().await;

@@ -93,7 +93,7 @@ impl Lifecycle {
     }
 
     /// Returns the document for a GET response.
-    pub fn answer(&self) -> String {
+    pub fn response_document(&self) -> String {
         self.document().finish()
     }
 

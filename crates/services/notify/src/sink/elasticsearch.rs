@@ -10,7 +10,7 @@ use crate::dial::Dialer;
 use crate::message::{Message, Row};
 use crate::target::Target;
 
-const ANSWER_SIZE_MAX: usize = 4 << 20;
+const RESPONSE_SIZE_MAX: usize = 4 << 20;
 /// The index mappings. Users control keys and metadata names, which must neither determine field types nor exhaust the
 /// field limit of the index.
 const MAPPINGS: &str = r#"{"mappings": {"date_detection": false, "properties": {
@@ -63,17 +63,21 @@ impl Sink for Elasticsearch {
             if actions.is_empty() {
                 return Ok(());
             }
-            let answer = self.session.ask(Method::POST, &self.path, actions).await?;
-            check_status(answer.status())?;
-            let body = Limited::new(answer.into_body(), ANSWER_SIZE_MAX).collect().await?.to_bytes();
+            let response = self.session.ask(Method::POST, &self.path, actions).await?;
+            check_status(response.status())?;
+            let body = Limited::new(response.into_body(), RESPONSE_SIZE_MAX).collect().await?.to_bytes();
             check_items(&serde_json::from_slice(&body)?)
         })
     }
 }
 
-fn check_items(answer: &Value) -> Attempt<()> {
+fn check_items(response: &Value) -> Attempt<()> {
     let mut results =
-        answer["items"].as_array().into_iter().flatten().flat_map(|item| [&item["index"], &item["delete"]]);
+        response["items"].as_array().into_iter().flatten().flat_map(|item| [&item["index"], &item["delete"]]);
     let reason = results.find_map(|result| result["error"]["reason"].as_str());
-    if answer["errors"] == false { Ok(()) } else { Err(reason.unwrap_or("invalid response from the bulk API").into()) }
+    if response["errors"] == false {
+        Ok(())
+    } else {
+        Err(reason.unwrap_or("invalid response from the bulk API").into())
+    }
 }

@@ -40,8 +40,8 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let plain = Connect::new(format!("stonecrop{:014x}", dialer.env.random_u128() >> 72));
     sink.write(vec![Packet::Connect(Connect { keep_alive: KEEP_ALIVE_SECONDS, login, ..plain })]).await?;
     match sink.read().await? {
-        Packet::ConnAck(answer) if answer.code == ConnectReturnCode::Success => Ok(Box::new(sink)),
-        Packet::ConnAck(answer) => Err(format!("the broker refused the connection: {:?}", answer.code).into()),
+        Packet::ConnAck(response) if response.code == ConnectReturnCode::Success => Ok(Box::new(sink)),
+        Packet::ConnAck(response) => Err(format!("the broker refused the connection: {:?}", response.code).into()),
         _ => Err("invalid response from the broker".into()),
     }
 }

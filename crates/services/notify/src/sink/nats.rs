@@ -68,10 +68,10 @@ impl Nats {
         for Message { id, body, .. } in messages {
             let mut headers = HeaderMap::new();
             headers.insert("Nats-Msg-Id", id.as_str());
-            let answer = self.client.request_with_headers(self.subject.clone(), headers, body.clone().into()).await?;
-            let answer: Value = serde_json::from_slice(&answer.payload)?;
-            if !answer["error"].is_null() || !answer["seq"].is_u64() {
-                return Err(answer["error"]["description"]
+            let response = self.client.request_with_headers(self.subject.clone(), headers, body.clone().into()).await?;
+            let response: Value = serde_json::from_slice(&response.payload)?;
+            if !response["error"].is_null() || !response["seq"].is_u64() {
+                return Err(response["error"]["description"]
                     .as_str()
                     .unwrap_or("invalid response from JetStream")
                     .into());

@@ -13,7 +13,7 @@ use crate::target::Target;
 
 const CONNECTION_COUNT: usize = 8;
 /// The maximum number of response bytes that are drained in order to reuse the connection.
-const ANSWER_SIZE_MAX: usize = 64 << 10;
+const RESPONSE_SIZE_MAX: usize = 64 << 10;
 
 pub(super) const KIND: Kind = Kind {
     name: "webhook",
@@ -44,9 +44,9 @@ impl Sink for Webhook {
 
 async fn post(session: &mut HttpSession, path: &str, messages: Vec<&Message>) -> Attempt<()> {
     for message in messages {
-        let answer = session.ask(Method::POST, path, message.body.clone()).await?;
-        check_status(answer.status())?;
-        drop(Limited::new(answer.into_body(), ANSWER_SIZE_MAX).collect().await);
+        let response = session.ask(Method::POST, path, message.body.clone()).await?;
+        check_status(response.status())?;
+        drop(Limited::new(response.into_body(), RESPONSE_SIZE_MAX).collect().await);
     }
     Ok(())
 }

@@ -18,21 +18,21 @@ fn csv_is_read_and_written_in_any_dialect() {
         ("", "", "", ""),
     ] {
         let query = query(ALL, &format!("<CSV>{input}</CSV>"), &format!("<CSV>{output}</CSV>"));
-        assert_eq!(answer(&query, object), expected, "{object:?}");
+        assert_eq!(select_text(&query, object), expected, "{object:?}");
     }
     for object in [&b"\xFF\xFEa\0"[..], b"a\0,\0", b"\xC3,\xA4"] {
-        assert_eq!(answer(&query(ALL, CSV, CSV), object), "InvalidTextEncoding");
+        assert_eq!(select_text(&query(ALL, CSV, CSV), object), "InvalidTextEncoding");
     }
 }
 
 #[test]
 fn json_keeps_its_order_and_its_digits_and_must_be_valid() {
     let object = r#"{"z":123456789012345678901234567890.10,"a":[1E400,true,null,{}],"s":"\"\\ä\n"}"#;
-    assert_eq!(answer(&query(ALL, JSON, JSON), object).trim(), object);
-    assert_eq!(answer(&query(ALL, JSON, CSV), r#"{"a":"\ud83c\udf31","b":[1,2]}"#), "🌱,\"[1,2]\"\n");
+    assert_eq!(select_text(&query(ALL, JSON, JSON), object).trim(), object);
+    assert_eq!(select_text(&query(ALL, JSON, CSV), r#"{"a":"\ud83c\udf31","b":[1,2]}"#), "🌱,\"[1,2]\"\n");
     for broken in ["{", "[1,]", "[1 2]", "{1:2}", "{\"a\"}", "01", "nul", "\"a", "\"\\x\"", "}", &"[".repeat(100_000)] {
         for statement in [ALL, "SELECT * FROM S3Object[*].other"] {
-            assert_eq!(answer(&query(statement, JSON, JSON), broken), "JSONParsingError", "{broken:.9}");
+            assert_eq!(select_text(&query(statement, JSON, JSON), broken), "JSONParsingError", "{broken:.9}");
         }
     }
 }
@@ -43,7 +43,7 @@ fn each_record_belongs_to_one_scan_range_wherever_they_meet() {
     let windows = "<CSV><RecordDelimiter>\r\n</RecordDelimiter></CSV>";
     let lines = "\u{feff}{\"a\":1}\r\n\n  {\"a\":2} 5\n{\"a\":3}\n";
     for (format, object) in [(CSV, table), (NAMED_CSV, table), (windows, table), (LINES, lines)] {
-        let whole = answer(&query(ALL, format, JSON), object);
+        let whole = select_text(&query(ALL, format, JSON), object);
         for cut in 1..object.len() + 2 {
             assert_eq!(halves(format, object.as_bytes(), cut).concat(), whole, "{format} at {cut}");
         }
@@ -52,7 +52,7 @@ fn each_record_belongs_to_one_scan_range_wherever_they_meet() {
         [("<Start>1</Start><End>4</End>", "C,D\n"), ("<End>5</End>", "E,F\n"), ("<End>0</End>", "")]
     {
         let query = request(CSV, CSV, &format!("<ScanRange>{range}</ScanRange>")).unwrap();
-        assert_eq!(answer(&query, "A,B\nC,D\nE,F\n"), expected);
+        assert_eq!(select_text(&query, "A,B\nC,D\nE,F\n"), expected);
     }
 }
 
@@ -67,7 +67,7 @@ fn records_are_bounded_and_documents_are_not() {
         ("SELECT COUNT(*) FROM S3Object", JSON, &document, "OverMaxRecordSize"),
         ("SELECT COUNT(*) FROM S3Object[*][*]", JSON, &document, "2\n"),
     ] {
-        assert_eq!(answer(&query(statement, format, CSV), object), expected, "{statement}");
+        assert_eq!(select_text(&query(statement, format, CSV), object), expected, "{statement}");
     }
 }
 

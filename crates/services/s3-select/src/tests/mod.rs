@@ -13,15 +13,16 @@ use crate::fuzzing::{self, ALL, CSV, JSON, LINES, NAMED_CSV, PARQUET, query, req
 use crate::query::ScanRange;
 
 /// Returns the records of a query, or its error code.
-fn answer(query: &Query, object: impl AsRef<[u8]>) -> String {
+fn select_text(query: &Query, object: impl AsRef<[u8]>) -> String {
     fuzzing::run(query, object.as_ref(), 1000).unwrap_or_else(|error| error.code().as_str().to_owned())
 }
 
 /// Returns the results for the two scan ranges that meet at `cut`.
 fn halves(format: &str, object: &[u8], cut: usize) -> [String; 2] {
     let ranges = [(Some(0), Some(cut as u64 - 1)), (Some(cut as u64), None)];
-    ranges
-        .map(|(start, end)| answer(&Query { scan_range: ScanRange { start, end }, ..query(ALL, format, JSON) }, object))
+    ranges.map(|(start, end)| {
+        select_text(&Query { scan_range: ScanRange { start, end }, ..query(ALL, format, JSON) }, object)
+    })
 }
 
 /// Runs the fuzz target on `count` mutations of `input`.

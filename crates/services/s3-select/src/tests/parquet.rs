@@ -27,8 +27,8 @@ fn forged(depth: u8, page: &[u8]) -> Vec<u8> {
 fn every_encoding_gives_the_same_rows() {
     let some = query("SELECT s.items[0].n, price * 2 FROM S3Object s WHERE day > `2024-02-29`", PARQUET, CSV);
     for name in SAMPLES {
-        assert_eq!(answer(&query(ALL, PARQUET, JSON), sample(name)), ROWS, "{name}");
-        assert_eq!(answer(&some, sample(name)), "7,-0.10\n", "{name}");
+        assert_eq!(select_text(&query(ALL, PARQUET, JSON), sample(name)), ROWS, "{name}");
+        assert_eq!(select_text(&some, sample(name)), "7,-0.10\n", "{name}");
     }
 }
 
@@ -52,7 +52,7 @@ fn what_a_file_claims_is_not_believed() {
         (ALL, b"\xFF\xFF\xFF\xFFPAR1".to_vec(), "ParquetParsingError"),
         (ALL, Vec::new(), "ParquetParsingError"),
     ] {
-        assert_eq!(answer(&query(statement, PARQUET, CSV), file), expected, "{statement}");
+        assert_eq!(select_text(&query(statement, PARQUET, CSV), file), expected, "{statement}");
     }
 }
 

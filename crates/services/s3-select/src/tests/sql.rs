@@ -5,13 +5,13 @@ use super::*;
 /// Checks each line of `table`, which is a case, `=>`, and the expected records separated by spaces.
 fn check(table: &str, ask: impl Fn(&str) -> String) {
     let cases = table.trim().lines().map(|line| line.trim().split_once(" => ").unwrap());
-    let answers = cases.map(|(case, expected)| (case, expected, ask(case).trim_end().replace('\n', " ")));
-    let wrong: Vec<_> = answers.filter(|(_, expected, found)| expected != found).collect();
+    let responses = cases.map(|(case, expected)| (case, expected, ask(case).trim_end().replace('\n', " ")));
+    let wrong: Vec<_> = responses.filter(|(_, expected, found)| expected != found).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 fn evaluate(expressions: &str) -> String {
-    answer(&query(&format!("SELECT {expressions} FROM S3Object"), CSV, CSV), "row")
+    select_text(&query(&format!("SELECT {expressions} FROM S3Object"), CSV, CSV), "row")
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn statements_on_csv_are_answered_or_refused() {
         SELECT 'a FROM S3Object => LexerInvalidLiteral
         SELECT NULLIF(1) FROM S3Object => EvaluatorInvalidArguments
         SELECT SQRT(1) FROM S3Object => UnsupportedFunction"#;
-    check(table, |statement| answer(&query(statement, NAMED_CSV, JSON), "Name,n,N\na,1,x\nb,10\n"));
+    check(table, |statement| select_text(&query(statement, NAMED_CSV, JSON), "Name,n,N\na,1,x\nb,10\n"));
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn paths_lead_into_json() {
         SELECT r FROM S3Object[*].rules[*] r WHERE 6 IN r.tags => {"r":{"tags":[5,6]}}
         SELECT s.rules[*] FROM S3Object s => ParseInvalidPathComponent
         SELECT * FROM S3Object.rules => ParseInvalidPathComponent"#;
-    check(table, |statement| answer(&query(statement, JSON, JSON), object));
+    check(table, |statement| select_text(&query(statement, JSON, JSON), object));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use placement::{DiskId, NodeId};
 
 use super::refusal::Taken;
 use crate::cluster::Cluster;
-use crate::disks::monitor::answer;
+use crate::disks::monitor::with_timeout;
 use crate::disks::substitutes::{Use, find_use};
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
@@ -128,7 +128,7 @@ impl Cluster {
             topology.disks().iter().filter(|(id, cluster_disk)| **id != disk && cluster_disk.local().is_some())
         {
             let (hook, path) = (hook.clone(), cluster_disk.path.clone());
-            if answer(&self.env, self.env.blocking(move || hook(&path))).await.is_some_and(|done| done.is_ok()) {
+            if with_timeout(&self.env, self.env.blocking(move || hook(&path))).await.is_some_and(|done| done.is_ok()) {
                 return Ok(());
             }
         }
@@ -143,7 +143,7 @@ impl Cluster {
 
 /// Refuses to take away the last working disk of a node, which needs a disk for its metadata.
 fn refuse_last(fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
-    let mut others = fleet.disks().filter(|(of, id, entry)| *of == node && *id != disk && entry.state.answers());
+    let mut others = fleet.disks().filter(|(of, id, entry)| *of == node && *id != disk && entry.state.is_responsive());
     if others.next().is_none() { Err(Error::LastDisk { node }) } else { Ok(()) }
 }
 

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::cluster::Cluster;
-use crate::disks::monitor::{Monitor, answer};
+use crate::disks::monitor::{Monitor, with_timeout};
 use crate::disks::{Found, Site, look, resolve};
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 
 /// Timeout for a remote node to add a disk.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -58,14 +58,14 @@ impl Handler for Additions {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
         Box::pin(async move {
             let Request { path } = call.parse()?;
-            Some(Answer::new(&self.add(path).await))
+            Some(Response::new(&self.add(path).await))
         })
     }
 }
 
 impl Monitor {
     /// Adds a directory and sends the result to the requester.
-    pub(crate) async fn answer_addition(&mut self, addition: Addition) {
+    pub(crate) async fn handle_addition(&mut self, addition: Addition) {
         let Addition { path, outcome } = addition;
         let added = self.add(path).await.map_err(|error| reason(&error));
         // The requester may have timed out. An added disk stays added.
@@ -82,7 +82,7 @@ impl Monitor {
         let (env, named, start) = (self.env.clone(), path.clone(), self.disks.start());
         let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));
         let silent = || disk::Error::Failed { path: path.clone(), reason: "the disk is not responding".to_owned() };
-        let site = answer(&self.env, looked).await.ok_or_else(silent)??;
+        let site = with_timeout(&self.env, looked).await.ok_or_else(silent)??;
         let formatted = self.refuse(&Fleet::read(view.as_ref())?, &site)?;
         let replaces = self.disks.roster().at(&site.path).map(|(disk, _)| disk).filter(|disk| Some(*disk) != formatted);
         let (disk, cluster_disk) = self.disks.add(site.path.clone(), formatted, replaces).await?;
@@ -161,8 +161,8 @@ impl Cluster {
             self.additions.add(path.to_path_buf()).await
         } else {
             let call = Call::new(Method::AddDisk, &Request { path: path.to_path_buf() }, DEADLINE);
-            let answer = self.links.peers.call(NodeId(node), call).await;
-            let outcome = answer.and_then(|answer| answer.parse::<Outcome>(NodeId(node)));
+            let response = self.links.peers.call(NodeId(node), call).await;
+            let outcome = response.and_then(|response| response.parse::<Outcome>(NodeId(node)));
             outcome.unwrap_or_else(|error| Err(error.to_string()))
         };
         outcome.map(|disk| disk.to_string()).map_err(|reason| Error::NotAdded { node, reason })

@@ -61,8 +61,8 @@ impl ClusterDisk {
     }
 
     /// Returns whether the disk and its node are believed to be working.
-    pub fn answers(&self) -> bool {
-        self.state.answers()
+    pub fn is_responsive(&self) -> bool {
+        self.state.is_responsive()
     }
 
     /// Sets the desired state.

@@ -37,7 +37,7 @@ pub(crate) const SCRUB_PAUSE_MIN: Duration = Duration::from_secs(60);
 const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
 
 /// Timeout for a disk to respond to a check or to close. A slower disk is considered hung.
-const ANSWER_DEADLINE: Duration = Duration::from_secs(30);
+const DISK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Free space above the reserve that a full disk needs to accept shards again. A disk grows in steps of this size.
 const SPACE_MIN: u64 = 16 << 20;
@@ -89,7 +89,7 @@ impl Monitor {
                 Some(addition) = self.additions.recv() => addition,
                 () = self.env.clock.sleep(self.config.probe_interval) => continue,
             };
-            self.answer_addition(addition).await;
+            self.handle_addition(addition).await;
         }
     }
 
@@ -146,7 +146,7 @@ impl Monitor {
             return;
         }
         self.reread_at = now + self.config.log_reread_period;
-        match answer(&self.env, self.consensus.engine().reread_log()).await {
+        match with_timeout(&self.env, self.consensus.engine().reread_log()).await {
             Some(Ok(0)) => {}
             Some(Ok(damaged)) => tracing::warn!(damaged, "metadata log scrub found and repaired corruption"),
             Some(Err(error)) => tracing::error!(%error, "metadata log scrub failed: the log is not intact"),
@@ -156,7 +156,7 @@ impl Monitor {
 
     /// Checks an open disk and publishes its state. Takes it out of service if it has failed.
     async fn check(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Arc<Disk>) {
-        let Some(checked) = answer(&self.env, disk.check()).await else {
+        let Some(checked) = with_timeout(&self.env, disk.check()).await else {
             return self.take_out(id, cluster_disk, disk, "the disk is not responding".to_owned()).await;
         };
         let doubt = match checked {
@@ -166,7 +166,7 @@ impl Monitor {
             disk::DiskState::Closed => return,
         };
         // If the disk cannot report its usage, the next check detects the failure.
-        let full = answer(&self.env, disk.usage()).await.is_some_and(|usage| usage.is_ok_and(is_full));
+        let full = with_timeout(&self.env, disk.usage()).await.is_some_and(|usage| usage.is_ok_and(is_full));
         if full {
             // This call makes the metadata engine reclaim the space of deleted records. While the disk is full, no
             // command may arrive to trigger that.
@@ -204,7 +204,7 @@ impl Monitor {
             }
         });
         self.consensus.engine().retire_mirror(&meta_directory(&cluster_disk.path));
-        match answer(&self.env, disk.close()).await {
+        match with_timeout(&self.env, disk.close()).await {
             Some(Ok(())) => {}
             Some(Err(error)) => tracing::debug!(disk = %id, %error, "failed disk did not close cleanly"),
             None => tracing::warn!(disk = %id, "timeout while closing a failed disk: its threads remain blocked"),
@@ -430,11 +430,11 @@ fn is_full(usage: disk::Usage) -> bool {
 }
 
 /// Awaits `asked` with the disk timeout. Returns `None` if the disk hangs.
-pub(crate) async fn answer<T>(env: &Env, asked: impl Future<Output = T>) -> Option<T> {
+pub(crate) async fn with_timeout<T>(env: &Env, asked: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;
-        answer = asked => Some(answer),
-        () = env.clock.sleep(ANSWER_DEADLINE) => None,
+        response = asked => Some(response),
+        () = env.clock.sleep(DISK_TIMEOUT) => None,
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use env::Env;
 use parking_lot::Mutex;
 
-use crate::disks::monitor::answer;
+use crate::disks::monitor::with_timeout;
 
 /// Runs at most one probe per path at a time. A hung disk thus occupies one thread, and cannot exhaust the pool.
 pub(crate) struct DiskProbes {
@@ -46,7 +46,7 @@ impl DiskProbes {
             let _under_way = under_way;
             probe()
         });
-        answer(&self.env, probed).await
+        with_timeout(&self.env, probed).await
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
         // Timers of this clock expire immediately.
         let env = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..Env::real() };
         let probes = DiskProbes::new(env);
-        let (begun, (answer, hangs)) = (Arc::new(AtomicUsize::new(0)), std::sync::mpsc::sync_channel::<()>(0));
+        let (begun, (sender, hangs)) = (Arc::new(AtomicUsize::new(0)), std::sync::mpsc::sync_channel::<()>(0));
         let hangs = Arc::new(Mutex::new(hangs));
         for _ in 0..20 {
             let (begun, hangs) = (begun.clone(), hangs.clone());
@@ -73,7 +73,7 @@ mod tests {
             });
             assert_eq!(found.await, None);
         }
-        answer.send(()).unwrap();
+        sender.send(()).unwrap();
         assert_eq!(begun.load(Ordering::SeqCst), 1);
         while !probes.under_way.lock().is_empty() {
             tokio::task::yield_now().await;

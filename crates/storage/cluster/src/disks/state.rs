@@ -159,13 +159,13 @@ impl DiskState {
     }
 
     /// Returns whether the disk can serve reads.
-    pub fn answers(self) -> bool {
+    pub fn is_responsive(self) -> bool {
         self.is_wanted() && matches!(self.observed, ObservedState::InService { .. } | ObservedState::Suspect { .. })
     }
 
     /// Returns whether the disk accepts new shards.
     pub fn takes_shards(self) -> bool {
-        self.answers() && !self.is_full()
+        self.is_responsive() && !self.is_full()
     }
 
     /// Returns whether calls to the disk are worth trying. This includes a disk whose node is unreachable.
@@ -259,8 +259,8 @@ mod tests {
         let used = |desired| {
             SEEN.map(|observed| {
                 let state = DiskState::new(desired, observed);
-                assert_eq!(state.answers(), state.takes_shards(), "none is full");
-                (state.is_in_service(), state.answers(), state.is_open())
+                assert_eq!(state.is_responsive(), state.takes_shards(), "none is full");
+                (state.is_in_service(), state.is_responsive(), state.is_open())
             })
         };
         let (all, some, open, none) =
@@ -271,7 +271,7 @@ mod tests {
             assert_eq!(used(desired), [none; 5], "{desired:?}");
         }
         let full = DiskState::default().seen(ObservedState::Suspect { full: true });
-        assert!(full.answers() && full.is_full() && !full.takes_shards());
+        assert!(full.is_responsive() && full.is_full() && !full.takes_shards());
     }
 
     #[test]

@@ -11,7 +11,7 @@ use placement::{DiskId, NodeId, RackId};
 use tokio::sync::watch;
 
 use crate::disks::cluster_disk::ClusterDisk;
-use crate::disks::monitor::answer;
+use crate::disks::monitor::with_timeout;
 use crate::health::capacity::DiskCapacities;
 use crate::rpc::Peers;
 use crate::topology::{Publisher, Topology};
@@ -51,7 +51,7 @@ impl AvailabilityTracker {
 
     /// Records which disks are unavailable.
     pub(crate) fn see_disks(&self, now: Duration, topology: &Topology) {
-        let silent = topology.disks().iter().filter(|(_, cluster_disk)| !cluster_disk.answers());
+        let silent = topology.disks().iter().filter(|(_, cluster_disk)| !cluster_disk.is_responsive());
         keep_since(&mut self.0.lock().silent, now, silent.map(|(disk, _)| *disk));
     }
 
@@ -63,7 +63,7 @@ impl AvailabilityTracker {
     fn is_complete(&self, topology: &Topology) -> bool {
         let availability = self.0.lock();
         let is_known = |(disk, cluster_disk): (&DiskId, &ClusterDisk)| {
-            !cluster_disk.answers() || availability.file_systems.contains_key(disk)
+            !cluster_disk.is_responsive() || availability.file_systems.contains_key(disk)
         };
         topology.disks().iter().all(is_known)
     }
@@ -94,7 +94,7 @@ impl Watcher {
         publisher: &Arc<Publisher>,
         availability_tracker: &AvailabilityTracker,
     ) -> Self {
-        if let Some(capacities) = answer(env, DiskCapacities::of_node(env, node, publisher)).await {
+        if let Some(capacities) = with_timeout(env, DiskCapacities::of_node(env, node, publisher)).await {
             availability_tracker.see_file_systems(&capacities);
         }
         Self {

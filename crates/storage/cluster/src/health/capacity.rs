@@ -10,7 +10,7 @@ use placement::{DiskId, NodeId, Profile};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 use crate::topology::Publisher;
 
 /// Timeout for a node to respond.
@@ -45,13 +45,15 @@ impl DiskCapacities {
     pub(crate) async fn ask(env: &Env, node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
         let others = peers.nodes().into_iter().filter(|other| *other != node);
         let asked = others.map(|other| async move {
-            let answer = peers.call(other, Call::new(Method::DiskRooms, &(), DEADLINE)).await;
-            (other, answer.and_then(|answer| answer.parse::<BTreeMap<DiskId, DiskCapacity>>(other)))
+            let response = peers.call(other, Call::new(Method::DiskRooms, &(), DEADLINE)).await;
+            (other, response.and_then(|response| response.parse::<BTreeMap<DiskId, DiskCapacity>>(other)))
         });
         let mut capacities = Self::of_node(env, node, publisher).await;
-        for (node, answer) in join_all(asked).await {
-            match answer {
-                Ok(answer) => capacities.0.extend(answer.into_iter().map(|(disk, capacity)| (disk, (node, capacity)))),
+        for (node, response) in join_all(asked).await {
+            match response {
+                Ok(response) => {
+                    capacities.0.extend(response.into_iter().map(|(disk, capacity)| (disk, (node, capacity))))
+                }
                 Err(error) => tracing::debug!(%error, "node did not report its disk capacities"),
             }
         }
@@ -99,7 +101,7 @@ pub(crate) struct CapacityHandler {
 
 impl Handler for CapacityHandler {
     fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
-        Box::pin(async { Some(Answer::new(&own_capacities(&self.env, &self.publisher).await)) })
+        Box::pin(async { Some(Response::new(&own_capacities(&self.env, &self.publisher).await)) })
     }
 }
 

@@ -20,7 +20,7 @@ use rand_chacha::rand_core::SeedableRng;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
 /// Maximum number of queued incoming messages. Further messages are dropped, which SWIM tolerates.
 const QUEUE_LENGTH: usize = 256;
@@ -102,7 +102,7 @@ impl Handler for GossipHandler {
     fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
         // SWIM tolerates lost messages.
         let _ = self.0.try_send(call.head);
-        Box::pin(async { Some(Answer::default()) })
+        Box::pin(async { Some(Response::default()) })
     }
 }
 
@@ -328,10 +328,10 @@ mod tests {
     fn greeting() -> Vec<Bytes> {
         let [mut one, mut other] =
             [1, 2].map(|node| Foca::new(life(node), config(), ChaCha8Rng::from_seed([7; 32]), PostcardCodec));
-        let (mut asked, mut answered) = (Effects::default(), Effects::default());
+        let (mut asked, mut responded) = (Effects::default(), Effects::default());
         one.announce(life(2), &mut asked).unwrap();
-        other.handle_data(&asked.messages[0].1, &mut answered).unwrap();
-        [asked, answered].into_iter().flat_map(|effects| effects.messages).map(|(_, message)| message).collect()
+        other.handle_data(&asked.messages[0].1, &mut responded).unwrap();
+        [asked, responded].into_iter().flat_map(|effects| effects.messages).map(|(_, message)| message).collect()
     }
 
     #[test]
@@ -339,11 +339,11 @@ mod tests {
         let [mut one, mut other] = [life(1), Life { node: 2, generation: 5 }]
             .map(|life| Foca::new(life, config(), ChaCha8Rng::from_seed([7; 32]), PostcardCodec));
         one.apply_many([Member::new(life(2), 0, State::Down)].into_iter(), false, &mut Effects::default()).unwrap();
-        let [mut asked, mut answered, mut heard] = [(); 3].map(|()| Effects::default());
+        let [mut asked, mut responded, mut heard] = [(); 3].map(|()| Effects::default());
         one.announce(last_life(&one, NodeId(2)), &mut asked).unwrap();
-        outlive(&mut other, &asked.messages[0].1, &mut answered).unwrap();
-        other.handle_data(&asked.messages[0].1, &mut answered).unwrap();
-        one.handle_data(&answered.messages[0].1, &mut heard).unwrap();
+        outlive(&mut other, &asked.messages[0].1, &mut responded).unwrap();
+        other.handle_data(&asked.messages[0].1, &mut responded).unwrap();
+        one.handle_data(&responded.messages[0].1, &mut heard).unwrap();
         assert_eq!(heard.up, [NodeId(2)]);
     }
 

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
-use crate::rpc::{Answer, Call, CallError, Handler, HandlerFuture, Method, Peers};
+use crate::rpc::{Call, CallError, Handler, HandlerFuture, Method, Peers, Response};
 use crate::topology::Publisher;
 
 /// The duration of each measurement, and the timeout for a whole test on a remote node.
@@ -124,8 +124,8 @@ impl SpeedMeter {
     }
 
     async fn ask<T: for<'de> Deserialize<'de>>(&self, node: NodeId, question: Question) -> Measured<T> {
-        let answer = self.peers.call(node, Call::new(Method::Measure, &question, DEADLINE)).await;
-        answer.and_then(|answer| answer.parse(node)).map_err(|error| error.to_string())?
+        let response = self.peers.call(node, Call::new(Method::Measure, &question, DEADLINE)).await;
+        response.and_then(|response| response.parse(node)).map_err(|error| error.to_string())?
     }
 }
 
@@ -133,9 +133,9 @@ impl Handler for SpeedMeter {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
         Box::pin(async move {
             Some(match call.parse()? {
-                Question::Discard => Answer::new(&()),
-                Question::Disk(disk) => Answer::new(&self.disk(disk).await),
-                Question::LinkTo(target) => Answer::new(&self.link(target).await),
+                Question::Discard => Response::new(&()),
+                Question::Disk(disk) => Response::new(&self.disk(disk).await),
+                Question::LinkTo(target) => Response::new(&self.link(target).await),
             })
         })
     }

@@ -27,7 +27,7 @@ use tokio::sync::watch;
 
 use crate::error::Result;
 use crate::membership::discovery::resolve;
-use crate::rpc::{Answer, Call, DoorFault, Handler, HandlerFuture, Method, Peers, Tls};
+use crate::rpc::{Call, DoorFault, Handler, HandlerFuture, Method, Peers, Response, Tls};
 use crate::security::{Announcement, NodeCredentials};
 
 /// Timeout for a node to respond.
@@ -107,12 +107,12 @@ impl Directory {
         Ok(())
     }
 
-    async fn answer(&self, call: Call) -> Option<Answer> {
+    async fn respond(&self, call: Call) -> Option<Response> {
         let heard = call.parse()?;
         if let Err(error) = self.hear(heard) {
             tracing::warn!(%error, "cannot announce this node's address");
         }
-        Some(Answer::new(&self.announcements()))
+        Some(Response::new(&self.announcements()))
     }
 }
 
@@ -128,7 +128,7 @@ fn enter(announcements: &mut BTreeMap<NodeId, Announcement>, announcement: Annou
 
 impl Handler for Directory {
     fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(self.answer(call))
+        Box::pin(self.respond(call))
     }
 }
 
@@ -162,8 +162,8 @@ pub(crate) async fn announce(
             _ = stopping.wait_for(|stopping| *stopping) => return,
             told = telling => told,
         };
-        for (answer, address) in told {
-            match answer.map(|answer| answer.parse(NodeId(0))) {
+        for (response, address) in told {
+            match response.map(|response| response.parse(NodeId(0))) {
                 Ok(Ok(heard)) => {
                     told_at.insert(address, (announcements.clone(), begun));
                     if let Err(error) = directory.hear(heard) {

@@ -27,7 +27,7 @@ use crate::disks::{Found, Site};
 use crate::error::Result;
 use crate::links::{Links, listen};
 use crate::membership::bootstrap::refuse_unreadable;
-use crate::rpc::{Answer, Call, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Server, Tls, ask_stranger};
+use crate::rpc::{Call, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Response, Server, Tls, ask_stranger};
 use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
 
 /// Timeout for a machine's response, and for a DNS lookup.
@@ -80,19 +80,19 @@ impl Introduction {
         Self { secret, fingerprint: fingerprint(&credentials.authority), state: Mutex::new(state) }
     }
 
-    fn answer(&self, call: &Call) -> Option<Answer> {
+    fn respond(&self, call: &Call) -> Option<Response> {
         let Question { nonce, proof } = call.parse()?;
         if !self.secret.has_asked(&nonce, &proof) {
             return None;
         }
         let state = *self.state.lock();
-        Some(Answer::new(&SignedState { state, proof: prove(&self.secret, &nonce, &self.fingerprint, &state) }))
+        Some(Response::new(&SignedState { state, proof: prove(&self.secret, &nonce, &self.fingerprint, &state) }))
     }
 }
 
 impl Handler for Introduction {
     fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(async move { self.answer(&call) })
+        Box::pin(async move { self.respond(&call) })
     }
 }
 
@@ -185,7 +185,7 @@ async fn discover(env: &Env, levels: &Arc<FeatureLevels>, address: &str, discove
         state: Mutex::new(Standing::Blank { machine: own, first: None }),
     });
     let server = Server::new(env.clone(), levels.clone(), Arc::new(Tls::new(env, &credentials)?));
-    server.answer(&[Method::Introduce], introduction.clone());
+    server.register(&[Method::Introduce], introduction.clone());
     let listener = listen(env, address).await?;
     let stopping = watch::Sender::new(false);
     let listener = env.spawn.task("gathering", Box::pin(server.run(listener, stopping.subscribe())));
@@ -241,8 +241,8 @@ async fn ask(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address:
     let mut nonce = [0; 32];
     env.entropy.fill(&mut nonce);
     let call = Call::new(Method::Introduce, &Question { nonce, proof: secret.ask(&nonce) }, DEADLINE);
-    let (answer, fingerprint) = match ask_stranger(env, levels, &address, None, call).await {
-        Ok(answered) => answered,
+    let (response, fingerprint) = match ask_stranger(env, levels, &address, None, call).await {
+        Ok(result) => result,
         Err(DoorFault::Failed(reason)) => {
             tracing::debug!(address, reason, "no response to cluster discovery");
             return None;
@@ -252,7 +252,7 @@ async fn ask(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address:
             return None;
         }
     };
-    let signed_state: SignedState = answer.parse(NodeId(0)).ok()?;
+    let signed_state: SignedState = response.parse(NodeId(0)).ok()?;
     let is_authentic = prove(secret, &nonce, &fingerprint, &signed_state.state) == signed_state.proof;
     if !is_authentic {
         tracing::warn!(address, "machine at this address has a different cluster secret");

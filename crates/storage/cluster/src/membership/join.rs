@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::membership::discovery::resolve;
 use crate::membership::nodes::{AUTHORITY, CaDocument, NODES, NodeRecord, Nodes, TOKENS, Tokens};
 use crate::rpc::{
-    Answer, Call, CallError, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Peers, ask_stranger,
+    Call, CallError, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Peers, Response, ask_stranger,
 };
 use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeFile, NodeKey, PublicKey};
 
@@ -119,8 +119,8 @@ impl JoinClient<'_> {
             rack: self.rack.to_owned(),
         };
         let call = Call::new(Method::Join, &request, DEADLINE);
-        let (answer, _) = ask_stranger(env, levels, seed, Some(self.token.fingerprint), call).await?;
-        answer.parse(NodeId(0)).map_err(|error| DoorFault::Failed(error.to_string()))
+        let (response, _) = ask_stranger(env, levels, seed, Some(self.token.fingerprint), call).await?;
+        response.parse(NodeId(0)).map_err(|error| DoorFault::Failed(error.to_string()))
     }
 
     fn admitted(&self, admission: Admission) -> NodeFile {
@@ -192,16 +192,16 @@ impl JoinHandler {
         node == self.node || !matches!(asked.await, Err(CallError::Unreachable { .. }))
     }
 
-    async fn answer(&self, call: Call) -> Option<Answer> {
+    async fn respond(&self, call: Call) -> Option<Response> {
         let request: Request = call.parse()?;
         let reply = self.reply(request, call.reaches).await.unwrap_or_else(|error| Reply::Later(error.to_string()));
-        Some(Answer::new(&reply))
+        Some(Response::new(&reply))
     }
 }
 
 impl Handler for JoinHandler {
     fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(self.answer(call))
+        Box::pin(self.respond(call))
     }
 }
 

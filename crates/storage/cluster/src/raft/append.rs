@@ -36,7 +36,7 @@ struct UnderWay {
     vote: Vote<u64>,
     before: Option<LogId<u64>>,
     last: LogId<u64>,
-    answer: oneshot::Receiver<RpcResult<AppendEntriesResponse<u64>>>,
+    response: oneshot::Receiver<RpcResult<AppendEntriesResponse<u64>>>,
     task: Task,
 }
 
@@ -67,30 +67,30 @@ impl Appends {
             self.under_way = Some(begin(link.clone(), request, last, self.patience));
         }
         let under_way = self.under_way.as_mut().expect("an append is in progress or was started above");
-        let answer = match (&mut under_way.answer).await {
-            Ok(answer) => answer,
+        let response = match (&mut under_way.response).await {
+            Ok(response) => response,
             // The task always sends a result unless it panics.
             Err(_) => Err(Link::broken("the append task panicked")),
         };
         let sent = under_way.last;
         self.under_way = None;
-        let next = if answer.is_ok() { self.patience / 2 } else { self.patience * 2 };
+        let next = if response.is_ok() { self.patience / 2 } else { self.patience * 2 };
         self.patience = next.clamp(PATIENCE[0], PATIENCE[1]);
-        Ok(match answer? {
+        Ok(match response? {
             AppendEntriesResponse::Success if sent < last => AppendEntriesResponse::PartialSuccess(Some(sent)),
             AppendEntriesResponse::PartialSuccess(Some(matching)) if last <= matching => AppendEntriesResponse::Success,
-            answer => answer,
+            response => response,
         })
     }
 }
 
 fn begin(link: Link, request: AppendEntriesRequest<Types>, last: LogId<u64>, patience: Duration) -> UnderWay {
     let (vote, before) = (request.vote, request.prev_log_id);
-    let (sender, answer) = oneshot::channel();
+    let (sender, response) = oneshot::channel();
     let sending = link.clone();
     let task = link.begin(async move {
         // The receiver is gone if the leader was deposed.
         let _ = sender.send(sending.ask(Method::RaftAppend, &request, patience).await);
     });
-    UnderWay { vote, before, last, answer, task }
+    UnderWay { vote, before, last, response, task }
 }

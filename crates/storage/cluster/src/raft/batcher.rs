@@ -37,13 +37,13 @@ pub(crate) struct Proposal {
     /// Whether an earlier attempt had an unknown outcome, and may take effect.
     pub(crate) attempted: bool,
     /// The channel for the result. The receiver may be gone.
-    pub(crate) answer: oneshot::Sender<meta::Result<Outcome>>,
+    pub(crate) responder: oneshot::Sender<meta::Result<Outcome>>,
 }
 
 /// The outcome of one attempt to commit a batch.
 enum Decided {
     /// The result of each command, in order.
-    Answers(Vec<meta::Result<Outcome>>),
+    Results(Vec<meta::Result<Outcome>>),
     /// The batch had no effect and never will. It can be retried at the current leader.
     Nothing,
     /// The batch may take effect, now or later.
@@ -83,11 +83,11 @@ impl Batcher {
                 return;
             }
             match self.decide(&proposals).await {
-                Decided::Answers(answers) => {
-                    assert_eq!(answers.len(), proposals.len(), "every command in a batch has an outcome");
-                    for (proposal, answer) in proposals.into_iter().zip(answers) {
+                Decided::Results(responses) => {
+                    assert_eq!(responses.len(), proposals.len(), "every command in a batch has an outcome");
+                    for (proposal, response) in proposals.into_iter().zip(responses) {
                         // The caller may have stopped waiting.
-                        let _ = proposal.answer.send(settled(answer, proposal.attempted));
+                        let _ = proposal.responder.send(settled(response, proposal.attempted));
                     }
                     return;
                 }
@@ -96,7 +96,7 @@ impl Batcher {
                     let (again, unknown): (Vec<_>, Vec<_>) =
                         proposals.into_iter().partition(|proposal| proposal.command.is_replayable());
                     for proposal in unknown {
-                        let _ = proposal.answer.send(Err(meta::Error::Undecided));
+                        let _ = proposal.responder.send(Err(meta::Error::Undecided));
                     }
                     proposals = again;
                     proposals.iter_mut().for_each(|proposal| proposal.attempted = true);
@@ -113,10 +113,10 @@ impl Batcher {
     fn without_expired(&self, proposals: Vec<Proposal>) -> Vec<Proposal> {
         let now = self.clock.monotonic();
         let (expired, waiting): (Vec<_>, Vec<_>) =
-            proposals.into_iter().partition(|proposal| proposal.expires <= now || proposal.answer.is_closed());
+            proposals.into_iter().partition(|proposal| proposal.expires <= now || proposal.responder.is_closed());
         for proposal in expired {
             let error = if proposal.attempted { meta::Error::Undecided } else { meta::Error::NoQuorum };
-            let _ = proposal.answer.send(Err(error));
+            let _ = proposal.responder.send(Err(error));
         }
         waiting
     }
@@ -131,7 +131,7 @@ impl Batcher {
             () = &mut expired => return Decided::Nothing,
         };
         let Some(leader) = leader else {
-            return Decided::Answers(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect());
+            return Decided::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect());
         };
         if leader == self.node { self.write(proposals, expired).await } else { self.forward(leader, proposals).await }
     }
@@ -147,14 +147,14 @@ impl Batcher {
         };
         match outcome {
             ProposalOutcome::Decided(outcomes) if Bug::AnswersSwapped.is_planted() => {
-                Decided::Answers(outcomes.into_iter().rev().map(Ok).collect())
+                Decided::Results(outcomes.into_iter().rev().map(Ok).collect())
             }
-            ProposalOutcome::Decided(outcomes) => Decided::Answers(outcomes.into_iter().map(Ok).collect()),
+            ProposalOutcome::Decided(outcomes) => Decided::Results(outcomes.into_iter().map(Ok).collect()),
             ProposalOutcome::Nothing => Decided::Nothing,
             ProposalOutcome::Unknown => Decided::Unknown,
             ProposalOutcome::Failed(reason) => {
                 tracing::error!(reason, commands = proposals.len(), "Raft rejected a batch of commands");
-                Decided::Answers(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
+                Decided::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
             }
         }
     }
@@ -171,14 +171,14 @@ impl Batcher {
     async fn forward(&mut self, leader: NodeId, proposals: &[Proposal]) -> Decided {
         let commands = proposals.iter().map(|proposal| proposal.encoded.clone()).collect();
         let call = Call::new(Method::Propose, &Forwarded { commands }, self.forward_deadline(proposals));
-        let answered = tokio::select! {
+        let result = tokio::select! {
             biased;
-            answered = self.peers.call(leader, call) => answered,
+            result = self.peers.call(leader, call) => result,
             () = self.leaders.deposed(leader) => return Decided::Unknown,
         };
-        match answered.and_then(|answer| answer.parse::<ForwardedReply>(leader)) {
-            Ok(ForwardedReply::Decided(answers)) if answers.len() == proposals.len() => {
-                Decided::Answers(answers.into_iter().map(|answer| answer.map_err(Refused::into)).collect())
+        match result.and_then(|response| response.parse::<ForwardedReply>(leader)) {
+            Ok(ForwardedReply::Decided(responses)) if responses.len() == proposals.len() => {
+                Decided::Results(responses.into_iter().map(|response| response.map_err(Refused::into)).collect())
             }
             Ok(ForwardedReply::Decided(_) | ForwardedReply::NotLeader | ForwardedReply::Unknown) => Decided::Unknown,
             Err(error) if error.may_have_effect() => {

@@ -16,7 +16,7 @@ openraft::declare_raft_types!(
     /// The type configuration for openraft.
     pub(crate) Types:
         D = Batch,
-        R = Answers,
+        R = BatchOutcomes,
         NodeId = u64,
         Node = BasicNode,
         Entry = openraft::Entry<Types>,
@@ -54,7 +54,7 @@ pub(crate) struct BatchContent {
 
 /// The results of a batch's commands, in order. Empty for other entries.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Answers(pub(crate) Vec<Outcome>);
+pub(crate) struct BatchOutcomes(pub(crate) Vec<Outcome>);
 
 /// A Raft snapshot, identified by the root hashes of its trees. Its pages are transferred separately, beforehand.
 pub(crate) enum StateSnapshot {

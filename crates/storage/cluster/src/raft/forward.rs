@@ -17,7 +17,7 @@ use super::heartbeats::Heartbeats;
 use super::outcome::ProposalOutcome;
 use super::proposer::Proposer;
 use super::reader::Waiting;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 
 /// Encoded commands that are forwarded to the leader.
 #[derive(Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub(super) enum ForwardedReply {
     /// The result of each command, in order.
     Decided(Vec<Result<Outcome, Refused>>),
     /// The node is not the leader. The outcome is unknown, because release 0.1 also sends this for an overwritten
-    /// entry. A node that is certain that the commands had no effect refuses the call instead ([`Answer::refusal`]).
+    /// entry. A node that is certain that the commands had no effect refuses the call instead ([`Response::refusal`]).
     NotLeader,
     /// The commands may take effect.
     Unknown,
@@ -71,7 +71,7 @@ impl ConsensusHandler {
     /// The methods that it handles.
     pub(crate) const METHODS: [Method; 4] = [Method::RaftAppend, Method::RaftVote, Method::Propose, Method::ReadIndex];
 
-    async fn propose(&self, forwarded: Forwarded) -> Option<Answer> {
+    async fn propose(&self, forwarded: Forwarded) -> Option<Response> {
         let is_sane = forwarded.commands.len() <= COMMANDS_MAX
             && forwarded.commands.iter().all(|encoded| encoded.len() <= COMMAND_BYTES_MAX);
         if !is_sane {
@@ -97,20 +97,20 @@ impl ConsensusHandler {
         }
         if accepted.is_empty() {
             let refused = refusals.into_iter().flatten().map(Err).collect();
-            return Some(Answer::new(&ForwardedReply::Decided(refused)));
+            return Some(Response::new(&ForwardedReply::Decided(refused)));
         }
         let mut outcomes = match self.proposer.decide(accepted).await {
             ProposalOutcome::Decided(outcomes) => outcomes.into_iter(),
-            ProposalOutcome::Nothing => return Some(Answer::refusal()),
+            ProposalOutcome::Nothing => return Some(Response::refusal()),
             ProposalOutcome::Unknown | ProposalOutcome::Failed(_) => {
-                return Some(Answer::new(&ForwardedReply::Unknown));
+                return Some(Response::new(&ForwardedReply::Unknown));
             }
         };
-        let answers = refusals.into_iter().map(|refusal| match refusal {
+        let responses = refusals.into_iter().map(|refusal| match refusal {
             Some(refused) => Some(Err(refused)),
             None => outcomes.next().map(Ok),
         });
-        answers.collect::<Option<Vec<_>>>().map(|answers| Answer::new(&ForwardedReply::Decided(answers)))
+        responses.collect::<Option<Vec<_>>>().map(|responses| Response::new(&ForwardedReply::Decided(responses)))
     }
 
     /// Returns the log index that a read starting now must see, or `None` if this node cannot determine it.
@@ -124,7 +124,7 @@ impl ConsensusHandler {
         receiver.await.ok()?.ok()
     }
 
-    async fn answer(&self, call: Call) -> Option<Answer> {
+    async fn respond(&self, call: Call) -> Option<Response> {
         match call.method {
             Method::RaftAppend => {
                 let request: AppendEntriesRequest<Types> = call.parse()?;
@@ -134,14 +134,14 @@ impl ConsensusHandler {
                 }
                 let newest = self.raft.metrics().borrow().vote;
                 self.heartbeats.note_heard(&request.vote, &newest, self.clock.monotonic());
-                Some(Answer::new(&self.raft.append_entries(request).await))
+                Some(Response::new(&self.raft.append_entries(request).await))
             }
             Method::RaftVote => {
                 let request: VoteRequest<u64> = call.parse()?;
-                Some(Answer::new(&self.raft.vote(request).await))
+                Some(Response::new(&self.raft.vote(request).await))
             }
             Method::Propose => self.propose(call.parse()?).await,
-            Method::ReadIndex => Some(Answer::new(&self.read_index().await)),
+            Method::ReadIndex => Some(Response::new(&self.read_index().await)),
             _ => None,
         }
     }
@@ -149,6 +149,6 @@ impl ConsensusHandler {
 
 impl Handler for ConsensusHandler {
     fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(self.answer(call))
+        Box::pin(self.respond(call))
     }
 }

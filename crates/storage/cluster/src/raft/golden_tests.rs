@@ -13,7 +13,7 @@ use super::entry::{self, Batch, Entry, Types};
 use super::forward::{Forwarded, ForwardedReply, Refused};
 use super::transfer::Transfer;
 
-type Answer<T> = Result<T, RaftError<u64>>;
+type RaftResult<T> = Result<T, RaftError<u64>>;
 type AppendAnswer = AppendEntriesResponse<u64>;
 
 fn log_id(index: u64) -> LogId<u64> {
@@ -81,17 +81,17 @@ fn golden_raft_calls() {
     for (level, name, entry) in entries() {
         samples.add_postcard(level, &format!("append-{name}"), &append(vec![entry]));
     }
-    let answers = variants!(AppendAnswer {
+    let responses = variants!(AppendAnswer {
         Success: [AppendAnswer::Success],
         PartialSuccess: [AppendAnswer::PartialSuccess(Some(log_id(300)))],
         Conflict: [AppendAnswer::Conflict],
         HigherVote: [AppendAnswer::HigherVote(vote())],
     });
-    answers.into_iter().for_each(|(name, answer)| samples.add_postcard(1, &name, &Answer::Ok(answer)));
-    samples.add_postcard(1, "stopped", &Answer::<AppendAnswer>::Err(RaftError::Fatal(Fatal::Stopped)));
+    responses.into_iter().for_each(|(name, response)| samples.add_postcard(1, &name, &RaftResult::Ok(response)));
+    samples.add_postcard(1, "stopped", &RaftResult::<AppendAnswer>::Err(RaftError::Fatal(Fatal::Stopped)));
     samples.add_postcard(1, "vote", &VoteRequest { vote: Vote::new(4, 2), last_log_id: Some(log_id(300)) });
     let granted = VoteResponse { vote: vote(), vote_granted: true, last_log_id: Some(log_id(300)) };
-    samples.add_postcard(1, "voted", &Answer::Ok(granted));
+    samples.add_postcard(1, "voted", &RaftResult::Ok(granted));
     samples.add_postcard(1, "snapshot", &Transfer { vote: vote(), header: header() });
     samples.add_postcard(1, "taken-over", &Some(SnapshotResponse::new(vote())));
     samples.check();

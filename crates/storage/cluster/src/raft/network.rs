@@ -72,9 +72,9 @@ impl Link {
             heartbeats.note_told(self.target, env.clock.monotonic());
         }
         let called = peers.call(self.target, Call::new(method, question, deadline)).await;
-        let answer = called.and_then(|answer| answer.parse::<Result<A, RaftError<u64>>>(self.target));
-        match answer {
-            Ok(Ok(answer)) => Ok(answer),
+        let response = called.and_then(|response| response.parse::<Result<A, RaftError<u64>>>(self.target));
+        match response {
+            Ok(Ok(response)) => Ok(response),
             Ok(Err(error)) => Err(RPCError::RemoteError(RemoteError::new(self.target.0, error))),
             Err(CallError::Expired { .. }) => {
                 let action = if method == Method::RaftVote { RPCTypes::Vote } else { RPCTypes::AppendEntries };
@@ -134,12 +134,12 @@ impl RaftNetwork<Types> for Connection {
         let mut cancelled = std::pin::pin!(cancel);
         loop {
             let call = Call::new(Method::RaftSnapshot, &transfer, SNAPSHOT_DEADLINE);
-            let answered = tokio::select! {
+            let result = tokio::select! {
                 biased;
                 closed = &mut cancelled => return Err(StreamingError::Closed(closed)),
-                answered = self.link.network.peers.call(self.link.target, call) => answered,
+                result = self.link.network.peers.call(self.link.target, call) => result,
             };
-            match answered.and_then(|answer| answer.parse::<Option<SnapshotResponse<u64>>>(self.link.target)) {
+            match result.and_then(|reply| reply.parse::<Option<SnapshotResponse<u64>>>(self.link.target)) {
                 Ok(Some(response)) => return Ok(response),
                 Ok(None) => {
                     let error = io::Error::other("the node could not fetch the snapshot");

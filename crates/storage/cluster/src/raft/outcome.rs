@@ -52,11 +52,11 @@ pub(super) async fn decide(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome 
 
 /// Returns the result to report to the proposer. If an earlier attempt may take effect (`attempted`), results that are
 /// not final become `Undecided`.
-pub(super) fn settled(answer: meta::Result<Outcome>, attempted: bool) -> meta::Result<Outcome> {
+pub(super) fn settled(result: meta::Result<Outcome>, attempted: bool) -> meta::Result<Outcome> {
     if !attempted || Bug::RefusalsFinal.is_planted() {
-        return answer;
+        return result;
     }
-    match answer {
+    match result {
         Ok(Ok(reply)) => Ok(Ok(reply)),
         // A used write ID most likely means that the earlier attempt was applied.
         Ok(Err(refusal)) if !refusal.may_be_lifted() && refusal != Refusal::WriteIdUsed => Ok(Err(refusal)),
@@ -110,7 +110,7 @@ mod tests {
         let (mut state, mut on_their_way, mut attempted) = (State::default(), 0, false);
         let told = loop {
             state.live(dice, &mut on_their_way);
-            let answer = match dice(6) {
+            let result = match dice(6) {
                 0 | 1 => {
                     on_their_way += 1;
                     attempted = true;
@@ -120,7 +120,7 @@ mod tests {
                 3 => Err(meta::Error::Overloaded),
                 _ => Ok(state.apply()),
             };
-            break settled(answer, attempted);
+            break settled(result, attempted);
         };
         while 0 < on_their_way {
             state.live(dice, &mut on_their_way);

@@ -45,9 +45,10 @@ pub(crate) async fn restore_from_peers(engine: &MetaEngine, peers: &Arc<Peers>, 
 
 async fn restore_from(engine: &MetaEngine, peers: &Arc<Peers>, node: NodeId) -> Result<u64, String> {
     let call = Call::new(Method::Offer, &engine.restore_index_min(), SNAPSHOT_DEADLINE);
-    let answer = peers.call(node, call).await;
-    let header =
-        answer.and_then(|answer| answer.parse::<Option<SnapshotHeader>>(node)).map_err(|error| error.to_string())?;
+    let response = peers.call(node, call).await;
+    let header = response
+        .and_then(|response| response.parse::<Option<SnapshotHeader>>(node))
+        .map_err(|error| error.to_string())?;
     let header = header.ok_or("the other node has no snapshot as recent as this node's state")?;
     let source = Source { node, peers: peers.clone() };
     engine.restore_from_peer(&header, &source).await.map_err(|error| error.to_string())?;

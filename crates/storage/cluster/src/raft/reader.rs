@@ -139,33 +139,34 @@ impl Reader {
             let (peers, call) = (self.peers.clone(), call.clone());
             async move { (node, peers.call(NodeId(node), call).await) }
         };
-        let mut answers: FuturesUnordered<_> = others.into_iter().map(ask).collect();
+        let mut responses: FuturesUnordered<_> = others.into_iter().map(ask).collect();
         let mut followers = BTreeSet::from([self.node.0]);
         let is_majority = |config: &BTreeSet<u64>, followers: &BTreeSet<u64>| {
             config.len() < 2 * config.intersection(followers).count()
         };
         while !voters.iter().all(|config| is_majority(config, &followers)) {
-            let Some((node, answer)) = answers.next().await else { return false };
-            let answer = answer
-                .and_then(|answer| answer.parse::<Result<AppendEntriesResponse<u64>, RaftError<u64>>>(NodeId(node)));
-            match answer {
+            let Some((node, response)) = responses.next().await else { return false };
+            let response = response.and_then(|response| {
+                response.parse::<Result<AppendEntriesResponse<u64>, RaftError<u64>>>(NodeId(node))
+            });
+            match response {
                 Ok(Ok(AppendEntriesResponse::Success)) => drop(followers.insert(node)),
-                Ok(answer) => tracing::debug!(node, ?answer, "voter rejected this node as leader"),
+                Ok(response) => tracing::debug!(node, answer = ?response, "voter rejected this node as leader"),
                 Err(error) => tracing::debug!(%error, "voter did not confirm this node as leader"),
             }
         }
-        self.peers.see_out(answers);
+        self.peers.see_out(responses);
         vote.is_committed()
     }
 
     /// Requests the read index from `leader`. Gives up as soon as another leader is known.
     async fn ask(&self, leader: NodeId, mut leaders: LeaderWatch) -> Option<u64> {
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answer = self.peers.call(leader, Call::new(Method::ReadIndex, &(), self.deadline)) => answer,
+            response = self.peers.call(leader, Call::new(Method::ReadIndex, &(), self.deadline)) => response,
             () = leaders.deposed(leader) => return None,
         };
-        match answer.and_then(|answer| answer.parse::<Option<u64>>(leader)) {
+        match response.and_then(|response| response.parse::<Option<u64>>(leader)) {
             Ok(index) => index,
             Err(error) => {
                 tracing::debug!(%error, "leader did not return a read index");

@@ -12,7 +12,7 @@ use openraft::{
 };
 use tokio::sync::watch;
 
-use super::entry::{self, Answers, Entry, StateSnapshot, Types};
+use super::entry::{self, BatchOutcomes, Entry, StateSnapshot, Types};
 use super::log_store::{Recent, failure, invalid};
 
 type StorageResult<T> = Result<T, StorageError<u64>>;
@@ -56,18 +56,18 @@ impl StateMachine {
         entry::decode_membership(&bytes).map_err(|error| invalid(ErrorSubject::StateMachine, ErrorVerb::Read, &error))
     }
 
-    async fn apply_entry(&self, entry: Entry) -> StorageResult<Answers> {
+    async fn apply_entry(&self, entry: Entry) -> StorageResult<BatchOutcomes> {
         let id = entry::log_id(&entry.log_id);
         match entry.payload {
             EntryPayload::Blank => {
                 self.engine.apply_blank(id);
-                Ok(Answers(Vec::new()))
+                Ok(BatchOutcomes(Vec::new()))
             }
             EntryPayload::Membership(membership) => {
                 let stored = StoredMembership::new(Some(entry.log_id), membership);
                 let fail = |error| invalid(ErrorSubject::Apply(entry.log_id), ErrorVerb::Write, &error);
                 self.engine.apply_membership(id, entry::encode_membership(&stored).map_err(fail)?);
-                Ok(Answers(Vec::new()))
+                Ok(BatchOutcomes(Vec::new()))
             }
             EntryPayload::Normal(batch) => {
                 let (engine, content) = (self.engine.clone(), batch.content().clone());
@@ -83,7 +83,7 @@ impl StateMachine {
                 if batch.content().commands.iter().any(Command::sets_document) {
                     self.progress.documents.send_modify(|count| *count += 1);
                 }
-                Ok(Answers(outcomes))
+                Ok(BatchOutcomes(outcomes))
             }
         }
     }
@@ -137,21 +137,21 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok((self.engine.applied().map(entry::raft_log_id), membership))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<Answers>>
+    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<BatchOutcomes>>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         // Collected first: the iterator of a generic caller may not be held across an await.
         let entries: Vec<Entry> = entries.into_iter().collect();
-        let mut answers = Vec::with_capacity(entries.len());
+        let mut responses = Vec::with_capacity(entries.len());
         for entry in entries {
             let index = entry.log_id.index;
-            answers.push(self.apply_entry(entry).await?);
+            responses.push(self.apply_entry(entry).await?);
             self.recent.release(index);
             self.progress.applied.send_replace(index);
         }
-        Ok(answers)
+        Ok(responses)
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {

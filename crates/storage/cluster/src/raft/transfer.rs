@@ -15,7 +15,7 @@ use tokio::sync::Mutex;
 
 use super::entry::Types;
 use super::state_machine::StateMachine;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
 /// Timeout for one batch of pages.
 const PAGES_DEADLINE: Duration = Duration::from_secs(20);
@@ -62,12 +62,12 @@ impl TransferHandler {
         self.raft.install_full_snapshot(transfer.vote, snapshot).await.ok()
     }
 
-    async fn answer(&self, from: NodeId, call: Call) -> Option<Answer> {
+    async fn respond(&self, from: NodeId, call: Call) -> Option<Response> {
         match call.method {
-            Method::RaftSnapshot => Some(Answer::new(&self.take_over(from, call.parse()?).await)),
+            Method::RaftSnapshot => Some(Response::new(&self.take_over(from, call.parse()?).await)),
             Method::Offer => {
                 let header = self.engine.snapshot_since(call.parse()?).await;
-                Some(Answer::new(&header.unwrap_or_else(|error| {
+                Some(Response::new(&header.unwrap_or_else(|error| {
                     tracing::warn!(%error, node = from.0, "cannot take a snapshot of the metadata");
                     None
                 })))
@@ -76,7 +76,7 @@ impl TransferHandler {
                 let request: PageRequest = call.parse()?;
                 let pages = self.engine.serve(request).await;
                 let failed = pages.as_ref().err().map(ToString::to_string);
-                Some(Answer { body: pages.into_iter().collect(), ..Answer::new(&failed) })
+                Some(Response { body: pages.into_iter().collect(), ..Response::new(&failed) })
             }
             _ => None,
         }
@@ -85,7 +85,7 @@ impl TransferHandler {
 
 impl Handler for TransferHandler {
     fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(self.answer(from, call))
+        Box::pin(self.respond(from, call))
     }
 }
 
@@ -93,10 +93,10 @@ impl PageSource for Source {
     fn pages(&self, request: PageRequest) -> PagesFuture<'_> {
         Box::pin(async move {
             let call = Call::new(Method::Pages, &request, PAGES_DEADLINE);
-            let answer = self.peers.call(self.node, call).await;
-            let pages = answer.and_then(|answer| {
-                let failed: Option<String> = answer.parse(self.node)?;
-                Ok(failed.map_or_else(|| Ok(answer.body.into_iter().next().unwrap_or_default()), Err))
+            let response = self.peers.call(self.node, call).await;
+            let pages = response.and_then(|response| {
+                let failed: Option<String> = response.parse(self.node)?;
+                Ok(failed.map_or_else(|| Ok(response.body.into_iter().next().unwrap_or_default()), Err))
             });
             match pages {
                 Ok(Ok(pages)) => Ok::<Bytes, _>(pages),

@@ -179,7 +179,7 @@ pub(crate) struct Call {
 
 /// An RPC response. Errors that are specific to the method are encoded in its head.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     /// The method's postcard-encoded result.
     pub(crate) head: Bytes,
     /// The bulk data, in consecutive pieces. A received body has at most one piece.
@@ -258,7 +258,7 @@ impl Call {
     }
 }
 
-impl Answer {
+impl Response {
     /// Creates a response with a head and no body.
     pub(crate) fn new(head: &impl Serialize) -> Self {
         Self { head: encode(head), ..Self::default() }
@@ -284,7 +284,7 @@ fn encode(head: &impl Serialize) -> Bytes {
 }
 
 /// The result of a [`Handler`]. `None` rejects the call as malformed.
-pub(crate) type HandlerFuture<'a> = Pin<Box<dyn Future<Output = Option<Answer>> + Send + 'a>>;
+pub(crate) type HandlerFuture<'a> = Pin<Box<dyn Future<Output = Option<Response>> + Send + 'a>>;
 
 /// Handles the calls of one or more methods.
 pub(crate) trait Handler: Send + Sync + 'static {

@@ -22,7 +22,7 @@ mod timeless;
 mod tls;
 mod wire;
 
-pub(crate) use call::{Answer, Call, CallError, Handler, HandlerFuture, Method};
+pub(crate) use call::{Call, CallError, Handler, HandlerFuture, Method, Response};
 pub(crate) use levels::FeatureLevels;
 pub(crate) use peers::{DoorFault, Peers, ask_stranger};
 pub(crate) use server::Server;

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::Semaphore;
 
-use super::call::{Answer, Call, CallError, Class, Method};
+use super::call::{Call, CallError, Class, Method, Response};
 use super::levels::{self, FeatureLevels};
 use super::resolver::Resolver;
 use super::tls::{Tls, connect_as_stranger, is_of_another_cluster};
@@ -151,8 +151,8 @@ impl Peers {
     /// Returns whether any peer reports that this node was removed from the cluster. Removal is permanent.
     pub(crate) async fn say_removed(&self) -> bool {
         let ask = |node| self.call(node, Call::new(Method::OldestReader, &(), CONNECT_DEADLINE));
-        let answers = join_all(self.nodes().into_iter().map(ask)).await;
-        answers.iter().any(|answer| matches!(answer, Err(CallError::Forbidden { .. })))
+        let responses = join_all(self.nodes().into_iter().map(ask)).await;
+        responses.iter().any(|response| matches!(response, Err(CallError::Forbidden { .. })))
     }
 
     /// Calls `node`. If the future is dropped, the call may still take effect.
@@ -160,7 +160,7 @@ impl Peers {
     /// # Errors
     ///
     /// A [`CallError`], which shows whether the call may have taken effect.
-    pub(crate) async fn call(&self, node: NodeId, call: Call) -> Result<Answer, CallError> {
+    pub(crate) async fn call(&self, node: NodeId, call: Call) -> Result<Response, CallError> {
         self.follow(node, call, &mut Progress::default()).await
     }
 
@@ -187,11 +187,11 @@ impl Peers {
         progress.highest
     }
 
-    async fn follow(&self, node: NodeId, call: Call, progress: &mut Progress) -> Result<Answer, CallError> {
+    async fn follow(&self, node: NodeId, call: Call, progress: &mut Progress) -> Result<Response, CallError> {
         let mut expired = self.env.clock.sleep(call.deadline);
         tokio::select! {
             biased;
-            answer = self.attempt(node, call, progress) => answer,
+            response = self.attempt(node, call, progress) => response,
             () = &mut expired => match progress.sent {
                 true => Err(CallError::Expired { node }),
                 false => Err(CallError::Unreachable { node, reason: "connection timed out".to_owned() }),
@@ -199,7 +199,7 @@ impl Peers {
         }
     }
 
-    async fn attempt(&self, node: NodeId, call: Call, progress: &mut Progress) -> Result<Answer, CallError> {
+    async fn attempt(&self, node: NodeId, call: Call, progress: &mut Progress) -> Result<Response, CallError> {
         let unreachable = |reason: String| CallError::Unreachable { node, reason };
         let address = self.address(node).ok_or_else(|| unreachable("the node is not a cluster member".to_owned()))?;
         let pool = self.pool(node, call.method.class());
@@ -232,10 +232,10 @@ impl Peers {
             StatusCode::FORBIDDEN => return Err(CallError::Forbidden { node }),
             status => return Err(broken(format!("the node responded with {status}"))),
         }
-        let answer = wire::read_answer(&self.env, response).await.map_err(broken)?;
+        let reply = wire::read_response(&self.env, response).await.map_err(broken)?;
         connection.used_at = self.env.clock.monotonic();
         pool.keep(connection);
-        Ok(answer)
+        Ok(reply)
     }
 
     fn pool(&self, node: NodeId, class: Class) -> Arc<Pool> {
@@ -291,7 +291,7 @@ pub(crate) async fn ask_stranger(
     address: &str,
     expected: Option<[u8; 32]>,
     call: Call,
-) -> Result<(Answer, [u8; 32]), DoorFault> {
+) -> Result<(Response, [u8; 32]), DoorFault> {
     let mut expired = env.clock.sleep(call.deadline);
     let asked = async {
         let failed = |error: &dyn std::error::Error| DoorFault::Failed(error.to_string());
@@ -303,7 +303,7 @@ pub(crate) async fn ask_stranger(
     };
     tokio::select! {
         biased;
-        answer = asked => answer,
+        response = asked => response,
         () = &mut expired => Err(DoorFault::Failed("the request timed out".to_owned())),
     }
 }
@@ -335,7 +335,7 @@ impl Tls {
         levels: &FeatureLevels,
         address: &str,
         call: Call,
-    ) -> Result<Answer, DoorFault> {
+    ) -> Result<Response, DoorFault> {
         let mut expired = env.clock.sleep(call.deadline);
         let asked = async {
             let failed = |error: std::io::Error| match is_of_another_cluster(&error) {
@@ -348,7 +348,7 @@ impl Tls {
         };
         tokio::select! {
             biased;
-            answer = asked => answer,
+            response = asked => response,
             () = &mut expired => Err(DoorFault::Failed("the request timed out".to_owned())),
         }
     }
@@ -361,21 +361,21 @@ async fn exchange<S: env::Stream>(
     address: &str,
     levels: &FeatureLevels,
     call: Call,
-) -> Result<Answer, DoorFault> {
+) -> Result<Response, DoorFault> {
     let failed = |error: hyper::Error| DoorFault::Failed(error.to_string());
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(failed)?;
-    let answered = async {
+    let pending = async {
         let (request, _) = wire::request(address, levels, call);
         let response = sender.send_request(request).await.map_err(failed)?;
         match response.status() {
-            StatusCode::OK => wire::read_answer(env, response).await.map_err(DoorFault::Failed),
+            StatusCode::OK => wire::read_response(env, response).await.map_err(DoorFault::Failed),
             StatusCode::BAD_REQUEST => Err(DoorFault::NotUnderstood),
             status => Err(DoorFault::Failed(format!("the node responded with {status}"))),
         }
     };
     tokio::select! {
         biased;
-        answer = answered => answer,
+        reply = pending => reply,
         ended = connection => Err(DoorFault::Failed(format!("the connection was closed: {ended:?}"))),
     }
 }

@@ -43,14 +43,14 @@ impl Resolver {
         let known = self.known.lock().get(name).cloned();
         let lookup = || {
             let (resolver, name, resolving) = (self.clone(), name.to_owned(), env.net.resolve(host.to_owned(), port));
-            let (sender, answer) = oneshot::channel();
+            let (sender, response) = oneshot::channel();
             // The lookup runs in its own task, so that a late result is cached for the next connection.
             let task = async move {
                 let known = |addresses: &Vec<_>| Known { addresses: addresses.clone(), next_lookup: Duration::ZERO };
                 drop(sender.send(resolving.await.inspect(|addresses| resolver.remember(&name, known(addresses)))));
             };
             env.spawn.task("lookup", Box::pin(task));
-            async { answer.await.map_err(io::Error::other)? }
+            async { response.await.map_err(io::Error::other)? }
         };
         let Some(Known { addresses, next_lookup }) = known else { return connect_any(env, &lookup().await?).await };
         let now = env.clock.monotonic();
@@ -67,12 +67,12 @@ impl Resolver {
         connect_any(env, &found.unwrap_or(addresses)).await
     }
 
-    fn remember(&self, name: &str, answer: Known) {
+    fn remember(&self, name: &str, response: Known) {
         let mut known = self.known.lock();
         if NAMES_MAX <= known.len() {
             known.clear();
         }
-        known.insert(name.to_owned(), answer);
+        known.insert(name.to_owned(), response);
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use env::{Clock, Env, Listener, Stream};
-use http::{Request, Response, StatusCode};
+use http::{Request, StatusCode};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -102,7 +102,7 @@ impl Server {
     }
 
     /// Registers `handler` for `methods`. A call without a handler is refused as overload, so that the caller retries.
-    pub(crate) fn answer(&self, methods: &[Method], handler: Arc<dyn Handler>) {
+    pub(crate) fn register(&self, methods: &[Method], handler: Arc<dyn Handler>) {
         let mut handlers = self.handlers.write();
         for &method in methods {
             handlers.insert(method, handler.clone());
@@ -181,18 +181,18 @@ impl Server {
         }
     }
 
-    async fn respond(&self, from: Option<NodeId>, request: Request<Incoming>) -> Response<Pieces> {
-        let answered = self.answer_request(from, request).await;
-        let mut response = answered.unwrap_or_else(wire::refusal);
+    async fn respond(&self, from: Option<NodeId>, request: Request<Incoming>) -> http::Response<Pieces> {
+        let result = self.handle_request(from, request).await;
+        let mut response = result.unwrap_or_else(wire::refusal);
         response.headers_mut().insert(levels::HIGHEST, self.levels.highest().into());
         response
     }
 
-    async fn answer_request(
+    async fn handle_request(
         &self,
         from: Option<NodeId>,
         request: Request<Incoming>,
-    ) -> Result<Response<Pieces>, StatusCode> {
+    ) -> Result<http::Response<Pieces>, StatusCode> {
         let (level, method) = Method::of_path(request.uri().path()).ok_or(StatusCode::BAD_REQUEST)?;
         let is_member = from.is_some_and(|from| !self.banned.read().contains(&from));
         if !is_member && !method.is_open() {
@@ -221,16 +221,21 @@ impl Server {
         self.hand_over(handler.as_ref(), from.unwrap_or(NodeId(0)), call).await
     }
 
-    async fn hand_over(&self, handler: &dyn Handler, from: NodeId, call: Call) -> Result<Response<Pieces>, StatusCode> {
+    async fn hand_over(
+        &self,
+        handler: &dyn Handler,
+        from: NodeId,
+        call: Call,
+    ) -> Result<http::Response<Pieces>, StatusCode> {
         let mut expired = self.env.clock.sleep(call.deadline);
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answer = handler.handle(from, call) => answer,
+            response = handler.handle(from, call) => response,
             // The caller has timed out.
             () = &mut expired => return Err(StatusCode::REQUEST_TIMEOUT),
         };
-        let answer = answer.ok_or(StatusCode::BAD_REQUEST)?;
-        if answer.is_refusal { Err(StatusCode::SERVICE_UNAVAILABLE) } else { Ok(wire::response(answer)) }
+        let response = response.ok_or(StatusCode::BAD_REQUEST)?;
+        if response.is_refusal { Err(StatusCode::SERVICE_UNAVAILABLE) } else { Ok(wire::response(response)) }
     }
 
     fn turns(&self, class: Class) -> &Semaphore {

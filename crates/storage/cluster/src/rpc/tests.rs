@@ -25,7 +25,7 @@ struct Echo;
 
 impl Handler for Echo {
     fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(async move { Some(Answer { body: call.body, ..Answer::new(&(from, call.head.to_vec())) }) })
+        Box::pin(async move { Some(Response { body: call.body, ..Response::new(&(from, call.head.to_vec())) }) })
     }
 }
 
@@ -62,9 +62,9 @@ impl Net for Counted {
 /// Starts node 2, which echoes shard reads and never responds to page requests.
 async fn start(door: &Door) -> Listening {
     let listening = Listening::start(door, NodeId(2)).await;
-    listening.server.answer(&[Method::ShardRead], Arc::new(Echo));
-    listening.server.answer(&[Method::Pages], Arc::new(Silent));
-    listening.server.answer(&[Method::Join], Arc::new(Echo));
+    listening.server.register(&[Method::ShardRead], Arc::new(Echo));
+    listening.server.register(&[Method::Pages], Arc::new(Silent));
+    listening.server.register(&[Method::Join], Arc::new(Echo));
     listening
 }
 
@@ -84,10 +84,10 @@ async fn a_call_reaches_its_handler_with_the_caller_s_identity_and_comes_back() 
     let running = start(&door).await;
     let peers = caller(&door, &running);
     for _ in 0..3 {
-        let answer = peers.call(NodeId(2), call(Method::ShardRead)).await.unwrap();
-        let (from, head): (NodeId, Vec<u8>) = answer.parse(NodeId(2)).unwrap();
+        let response = peers.call(NodeId(2), call(Method::ShardRead)).await.unwrap();
+        let (from, head): (NodeId, Vec<u8>) = response.parse(NodeId(2)).unwrap();
         assert_eq!((from, head), (NodeId(1), postcard::to_stdvec(&"question").unwrap()));
-        assert_eq!(answer.body.concat().len(), 6 + (1 << 20));
+        assert_eq!(response.body.concat().len(), 6 + (1 << 20));
     }
     running.stop().await;
     let gone = peers.call(NodeId(2), call(Method::ShardRead)).await;
@@ -187,8 +187,8 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
     peers.use_tls(tls.clone());
     peers.set_addresses([(NodeId(2), running.address.clone())].into());
     tls.renew(&door.credentials(NodeId(5))).unwrap();
-    let answer = peers.call(NodeId(2), call(Method::ShardRead)).await.unwrap();
-    let (from, _): (NodeId, Vec<u8>) = answer.parse(NodeId(2)).unwrap();
+    let response = peers.call(NodeId(2), call(Method::ShardRead)).await.unwrap();
+    let (from, _): (NodeId, Vec<u8>) = response.parse(NodeId(2)).unwrap();
     assert_eq!(from, NodeId(5));
     running.stop().await;
 }
@@ -211,26 +211,28 @@ async fn levels(env: &Env, own: FeatureLevel, highest: FeatureLevel) -> Arc<Feat
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_answer_each_other_as_far_as_their_programs_reach() {
     let door = Door::open(Env::real());
-    type Expected = fn(&Result<Answer, CallError>) -> bool;
+    type Expected = fn(&Result<Response, CallError>) -> bool;
     type Case = (&'static str, (FeatureLevel, FeatureLevel), (FeatureLevel, FeatureLevel), Expected);
-    let answered: Expected = |answer| answer.is_ok();
+    let responded: Expected = |response| response.is_ok();
     let cases: [Case; 6] = [
-        ("of one release", (1, 1), (1, 1), answered),
-        ("the caller can do more", (1, 2), (1, 1), answered),
-        ("the caller lags behind", (1, 2), (2, 2), answered),
-        ("the callee lags behind", (2, 3), (1, 2), answered),
-        ("the callee is too old", (2, 2), (1, 1), |answer| matches!(answer, Err(CallError::Behind { highest: 1, .. }))),
-        ("the caller is too old", (1, 1), (2, 2), |answer| matches!(answer, Err(CallError::Overloaded { .. }))),
+        ("of one release", (1, 1), (1, 1), responded),
+        ("the caller can do more", (1, 2), (1, 1), responded),
+        ("the caller lags behind", (1, 2), (2, 2), responded),
+        ("the callee lags behind", (2, 3), (1, 2), responded),
+        ("the callee is too old", (2, 2), (1, 1), |response| {
+            matches!(response, Err(CallError::Behind { highest: 1, .. }))
+        }),
+        ("the caller is too old", (1, 1), (2, 2), |response| matches!(response, Err(CallError::Overloaded { .. }))),
     ];
     for (name, caller, callee, expected) in cases {
         let listening = Listening::start_with(&door, NodeId(2), levels(&door.env, callee.0, callee.1).await).await;
-        listening.server.answer(&[Method::ShardRead], Arc::new(Echo));
+        listening.server.register(&[Method::ShardRead], Arc::new(Echo));
         let levels = levels(&door.env, caller.0, caller.1).await;
         let peers = door.peers_with(NodeId(1), &[(NodeId(2), &listening.address)], levels);
         // The call is small. A refusal can arrive before a large call is fully sent, and is then lost with the
         // connection.
-        let answer = peers.call(NodeId(2), Call::new(Method::ShardRead, &"question", DEADLINE)).await;
-        assert!(expected(&answer), "{name}: {answer:?}");
+        let response = peers.call(NodeId(2), Call::new(Method::ShardRead, &"question", DEADLINE)).await;
+        assert!(expected(&response), "{name}: {response:?}");
         // A refusal also reports the level.
         assert_eq!(peers.highest_level_of(NodeId(2), DEADLINE).await, Some(callee.1), "{name}");
         listening.stop().await;

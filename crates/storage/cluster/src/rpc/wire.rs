@@ -15,12 +15,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Buffers, Clock, Env};
-use http::{HeaderMap, HeaderName, Request, Response, StatusCode};
+use http::{HeaderMap, HeaderName, Request, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::assembly::Assembly;
-use super::call::{Answer, Call, Method};
+use super::call::{Call, Method, Response};
 use super::levels::{self, FeatureLevels};
 
 const HEAD: HeaderName = HeaderName::from_static("x-head");
@@ -130,26 +130,26 @@ pub(crate) async fn read_call(env: &Env, method: Method, request: Request<Incomi
     Ok(Call { method, head, body, deadline, reaches })
 }
 
-/// Builds the HTTP response for `answer`.
-pub(crate) fn response(answer: Answer) -> Response<Pieces> {
-    let head_size = answer.head.len();
-    let mut response = Response::new(Pieces::new(answer.head, answer.body));
+/// Builds the HTTP response for `reply`.
+pub(crate) fn response(reply: Response) -> http::Response<Pieces> {
+    let head_size = reply.head.len();
+    let mut response = http::Response::new(Pieces::new(reply.head, reply.body));
     response.headers_mut().insert(HEAD, head_size.into());
     response
 }
 
 /// Builds an empty response with `status`.
-pub(crate) fn refusal(status: StatusCode) -> Response<Pieces> {
-    let mut response = Response::new(Pieces::new(Bytes::new(), Vec::new()));
+pub(crate) fn refusal(status: StatusCode) -> http::Response<Pieces> {
+    let mut response = http::Response::new(Pieces::new(Bytes::new(), Vec::new()));
     *response.status_mut() = status;
     response
 }
 
 /// Reads the head and body of an HTTP response.
-pub(crate) async fn read_answer(env: &Env, response: Response<Incoming>) -> Result<Answer, String> {
+pub(crate) async fn read_response(env: &Env, response: http::Response<Incoming>) -> Result<Response, String> {
     let head_size = number(response.headers(), &HEAD).ok_or("the response has no message head")?;
     let (head, body) = read_pieces(env.clock.as_ref(), &env.buffers, head_size, response.into_body()).await?;
-    Ok(Answer { head, body, is_refusal: false })
+    Ok(Response { head, body, is_refusal: false })
 }
 
 fn number(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {

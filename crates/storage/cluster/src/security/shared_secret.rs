@@ -40,10 +40,10 @@ impl ClusterSecret {
         self.ask(nonce).ct_eq(proof).into()
     }
 
-    /// Returns the responder's proof of the secret for `nonce` and `answer`. The proof is bound to the `fingerprint` of
-    /// the responder's CA, so that a man in the middle cannot relay it.
-    pub(crate) fn prove(&self, nonce: &[u8; 32], fingerprint: &[u8; 32], answer: &[u8]) -> [u8; 32] {
-        self.derive(&[PROOF, nonce, fingerprint, answer])
+    /// Returns the responder's proof of the secret for `nonce` and `response`. The proof is bound to the `fingerprint`
+    /// of the responder's CA, so that a man in the middle cannot relay it.
+    pub(crate) fn prove(&self, nonce: &[u8; 32], fingerprint: &[u8; 32], response: &[u8]) -> [u8; 32] {
+        self.derive(&[PROOF, nonce, fingerprint, response])
     }
 
     /// Returns the value that admits a node to the cluster in place of a token's secret.

@@ -74,10 +74,10 @@ impl Breaker {
         self.silent_since.get_or_insert(now.saturating_sub(self.silence));
     }
 
-    /// Records the end of a call. `answered` is whether the node responded, or `None` if the call was cancelled.
-    pub(crate) fn end(&mut self, now: Duration, answered: Option<bool>) {
+    /// Records the end of a call. `responded` is whether the node responded, or `None` if the call was cancelled.
+    pub(crate) fn end(&mut self, now: Duration, responded: Option<bool>) {
         self.pending = self.pending.checked_sub(1).expect("the call was counted when it started");
-        match answered {
+        match responded {
             Some(true) => {
                 self.state = State::Closed;
                 self.failures = 0;

@@ -17,7 +17,7 @@ use super::breaker::Breaker;
 use super::budget::RetryBudget;
 use super::message::{Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, encode_checksums};
 use crate::disks::handle::{Destination, DiskHandle, ShardError};
-use crate::rpc::{Answer, Call, CallError, Method, Peers};
+use crate::rpc::{Call, CallError, Method, Peers, Response};
 
 /// Timeout of a call to a remote disk.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -93,17 +93,17 @@ impl RemoteDisk {
         };
         let mut call = Call::new(Method::ShardAppend, &head, DEADLINE);
         call.body = vec![encode_checksums(framed.checksums()).into(), framed.payload().clone()];
-        let answer = self.link.call(call, self.admission).await?;
-        self.link.outcome(&answer)
+        let response = self.link.call(call, self.admission).await?;
+        self.link.outcome(&response)
     }
 
     /// See [`DiskHandle::read`].
     pub(crate) async fn read(&self, shard: &ShardIdentity, range: Range<u64>) -> Result<Bytes, ShardError> {
         let size = range.end.saturating_sub(range.start);
         let head = Read { disk: self.disk, shard: (*shard).into(), start: range.start, end: range.end };
-        let answer = self.link.call_again(Call::new(Method::ShardRead, &head, DEADLINE), self.admission).await?;
-        let expected: u64 = self.link.outcome(&answer)?;
-        let body = answer.body.into_iter().next().unwrap_or_default();
+        let response = self.link.call_again(Call::new(Method::ShardRead, &head, DEADLINE), self.admission).await?;
+        let expected: u64 = self.link.outcome(&response)?;
+        let body = response.body.into_iter().next().unwrap_or_default();
         if body.len() as u64 != size || crc_fast::crc64_nvme(&body) != expected {
             return Err(self.link.unavailable("the shard was corrupted in transit"));
         }
@@ -116,8 +116,9 @@ impl RemoteDisk {
         for shards in shards.chunks(LOOKUP_MAX) {
             let names = shards.iter().map(|shard| (*shard).into()).collect();
             let head = Lookup { disk: self.disk, shards: names };
-            let answer = self.link.call_again(Call::new(Method::ShardLookup, &head, DEADLINE), self.admission).await?;
-            let found: Vec<Option<Entry>> = self.link.outcome(&answer)?;
+            let response =
+                self.link.call_again(Call::new(Method::ShardLookup, &head, DEADLINE), self.admission).await?;
+            let found: Vec<Option<Entry>> = self.link.outcome(&response)?;
             if found.len() != shards.len() {
                 return Err(self.link.unavailable("the response does not match the request"));
             }
@@ -131,8 +132,8 @@ impl RemoteDisk {
         let mut count = 0;
         for writes in writes.chunks(DELETE_MAX) {
             let head = Delete { disk: self.disk, writes: writes.to_vec() };
-            let answer = self.link.call(Call::new(Method::ShardDelete, &head, DEADLINE), self.admission).await?;
-            count += self.link.outcome::<u64>(&answer)?;
+            let response = self.link.call(Call::new(Method::ShardDelete, &head, DEADLINE), self.admission).await?;
+            count += self.link.outcome::<u64>(&response)?;
         }
         Ok(count)
     }
@@ -141,27 +142,27 @@ impl RemoteDisk {
 /// A guard that reports the end of a call to the breaker when it is dropped.
 struct Counted<'a> {
     link: &'a Link,
-    answered: Option<bool>,
+    responded: Option<bool>,
 }
 
 impl Drop for Counted<'_> {
     fn drop(&mut self) {
-        self.link.breaker.lock().end(self.link.env.clock.monotonic(), self.answered);
+        self.link.breaker.lock().end(self.link.env.clock.monotonic(), self.responded);
     }
 }
 
 impl Link {
     /// Calls the node, unless its circuit breaker rejects the call.
-    async fn call(&self, call: Call, admission: Admission) -> Result<Answer, ShardError> {
+    async fn call(&self, call: Call, admission: Admission) -> Result<Response, ShardError> {
         self.attempt(call, admission).await.map_err(|error| self.unavailable(error))
     }
 
     /// As [`Link::call`], for idempotent calls. Retries once after a broken connection, if the retry budget allows it.
-    async fn call_again(&self, call: Call, admission: Admission) -> Result<Answer, ShardError> {
+    async fn call_again(&self, call: Call, admission: Admission) -> Result<Response, ShardError> {
         match self.attempt(call.clone(), admission).await {
-            Ok(answer) => {
+            Ok(response) => {
                 self.retries.lock().earn();
-                Ok(answer)
+                Ok(response)
             }
             Err(CallError::Broken { .. }) if self.retries.lock().spend() => {
                 metrics::counter!("stonecrop_node_calls_repeated_total").increment(1);
@@ -171,7 +172,7 @@ impl Link {
         }
     }
 
-    async fn attempt(&self, call: Call, admission: Admission) -> Result<Answer, CallError> {
+    async fn attempt(&self, call: Call, admission: Admission) -> Result<Response, CallError> {
         let (node, now) = (self.node, self.env.clock.monotonic());
         match admission {
             Admission::Always => self.breaker.lock().force(now),
@@ -181,15 +182,15 @@ impl Link {
                 return Err(CallError::Unreachable { node, reason: "the node has not responded recently".to_owned() });
             }
         }
-        let mut counted = Counted { link: self, answered: None };
-        let answer = self.peers.call(node, call).await;
+        let mut counted = Counted { link: self, responded: None };
+        let response = self.peers.call(node, call).await;
         // An overloaded node is still alive.
-        counted.answered = Some(matches!(answer, Ok(_) | Err(CallError::Overloaded { .. })));
-        answer
+        counted.responded = Some(matches!(response, Ok(_) | Err(CallError::Overloaded { .. })));
+        response
     }
 
-    fn outcome<T: DeserializeOwned>(&self, answer: &Answer) -> Result<T, ShardError> {
-        answer.parse::<Outcome<T>>(self.node).unwrap_or_else(|error| Err(self.unavailable(error)))
+    fn outcome<T: DeserializeOwned>(&self, response: &Response) -> Result<T, ShardError> {
+        response.parse::<Outcome<T>>(self.node).unwrap_or_else(|error| Err(self.unavailable(error)))
     }
 
     fn unavailable(&self, reason: impl ToString) -> ShardError {

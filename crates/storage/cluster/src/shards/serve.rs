@@ -18,7 +18,7 @@ use super::message::{
     Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, encode_checksums, payload_offset,
 };
 use crate::disks::handle::{self, Destination, ShardError};
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 use crate::topology::{Publisher, Topology};
 
 /// Maximum concurrent calls to one disk, which limits the work that a hung disk can hold.
@@ -42,7 +42,7 @@ pub(crate) struct ShardService {
 }
 
 /// The response to a call, or `None` if the call is malformed.
-type Answered = Option<Answer>;
+type Handled = Option<Response>;
 
 impl ShardService {
     /// The methods that it handles.
@@ -54,7 +54,7 @@ impl ShardService {
         Self { env, publisher, gates: Mutex::default() }
     }
 
-    async fn append(&self, head: Append, mut body: Bytes) -> Answered {
+    async fn append(&self, head: Append, mut body: Bytes) -> Handled {
         let payload = body.split_off(payload_offset(body.len())?);
         let work = async {
             let (disk, _turn) = self.enter(head.disk).await?;
@@ -64,10 +64,10 @@ impl ShardService {
             let shard = Shard { framed, group: group.0, epoch: epoch.0, intent_epoch };
             Ok::<(), ShardError>(disk.append(shard).await?)
         };
-        Some(answer(work.await))
+        Some(reply_with(work.await))
     }
 
-    async fn read(&self, head: Read) -> Answered {
+    async fn read(&self, head: Read) -> Handled {
         let size = head.end.checked_sub(head.start).filter(|size| *size <= READ_SIZE_MAX);
         size?;
         let work = async {
@@ -75,12 +75,12 @@ impl ShardService {
             Ok::<Bytes, ShardError>(disk.read(&head.shard.into(), head.start..head.end).await?)
         };
         let read = work.await;
-        let mut answer = answer(read.as_ref().map(|bytes| crc_fast::crc64_nvme(bytes)));
-        answer.body = read.into_iter().collect();
-        Some(answer)
+        let mut response = reply_with(read.as_ref().map(|bytes| crc_fast::crc64_nvme(bytes)));
+        response.body = read.into_iter().collect();
+        Some(response)
     }
 
-    async fn lookup(&self, head: Lookup) -> Answered {
+    async fn lookup(&self, head: Lookup) -> Handled {
         if LOOKUP_MAX < head.shards.len() {
             return None;
         }
@@ -90,10 +90,10 @@ impl ShardService {
             let entries = disk.lookup_all(&shards).await?;
             Ok::<_, ShardError>(entries.into_iter().map(|entry| entry.map(Entry::from)).collect::<Vec<_>>())
         };
-        Some(answer(work.await))
+        Some(reply_with(work.await))
     }
 
-    async fn delete(&self, head: Delete) -> Answered {
+    async fn delete(&self, head: Delete) -> Handled {
         if DELETE_MAX < head.writes.len() {
             return None;
         }
@@ -101,7 +101,7 @@ impl ShardService {
             let (disk, _turn) = self.enter(head.disk).await?;
             handle::delete_writes(&disk, &head.writes).await
         };
-        Some(answer(work.await))
+        Some(reply_with(work.await))
     }
 
     fn disk(&self, disk: DiskId) -> Outcome<Arc<Disk>> {
@@ -136,7 +136,7 @@ impl ShardService {
         }
     }
 
-    async fn respond(&self, call: Call) -> Answered {
+    async fn respond(&self, call: Call) -> Handled {
         let body = call.body.first().cloned().unwrap_or_default();
         match call.method {
             Method::ShardAppend => self.append(call.parse()?, body).await,
@@ -154,8 +154,8 @@ impl Handler for ShardService {
         async move {
             tokio::select! {
                 biased;
-                answered = self.respond(call) => answered,
-                () = self.env.clock.sleep(patience) => Some(answer(Err::<(), _>(unavailable("the disk timed out")))),
+                result = self.respond(call) => result,
+                () = self.env.clock.sleep(patience) => Some(reply_with(Err::<(), _>(unavailable("the disk timed out")))),
             }
         }
         .boxed()
@@ -179,6 +179,6 @@ fn unavailable(reason: &str) -> ShardError {
     ShardError::Unavailable { reason: reason.to_owned() }
 }
 
-fn answer<T: Serialize, E: Serialize>(outcome: Result<T, E>) -> Answer {
-    Answer::new(&outcome)
+fn reply_with<T: Serialize, E: Serialize>(outcome: Result<T, E>) -> Response {
+    Response::new(&outcome)
 }

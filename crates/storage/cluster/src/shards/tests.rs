@@ -54,7 +54,7 @@ impl Pair {
 
         let door = Door::open(env.clone());
         let listening = Listening::start(&door, OWNER).await;
-        listening.server.answer(&ShardService::METHODS, Arc::new(ShardService::new(env.clone(), publisher.clone())));
+        listening.server.register(&ShardService::METHODS, Arc::new(ShardService::new(env.clone(), publisher.clone())));
         let peers = door.peers(NodeId(1), &[(OWNER, &listening.address)]);
         let handle = RemoteDisks::new(env, peers.clone()).handle(OWNER, DISK);
         Self { disk, handle, peers, publisher, files, listening }

@@ -8,7 +8,7 @@ use env::{Env, UnixMillis};
 use tokio::sync::watch;
 
 use super::{Reading, Timekeeper, file};
-use crate::disks::monitor::answer;
+use crate::disks::monitor::with_timeout;
 use crate::topology::Publisher;
 
 /// Maximum interval between saved readings. After a power failure, only the time up to the last one is confirmed.
@@ -74,6 +74,6 @@ impl Keeper {
         self.kept = Some(reading);
         let (env, content) = (self.env.clone(), (self.number, reading));
         // The timeout keeps a hung disk from blocking the shutdown.
-        answer(&self.env, self.env.blocking(move || file::write(&env, &disks, content))).await;
+        with_timeout(&self.env, self.env.blocking(move || file::write(&env, &disks, content))).await;
     }
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::{CONFIRMED_FROM, ERROR_MILLIS, Others, Shown, Times, millis};
 use crate::raft::RaftConsensus;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method, Peers};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
 /// The polling interval.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -52,7 +52,7 @@ impl ClockHandler {
 impl Handler for ClockHandler {
     fn handle(&self, _from: NodeId, _call: Call) -> HandlerFuture<'_> {
         let read = ClockRead { clock: self.clock.now().0, boot: self.boot };
-        Box::pin(async move { Some(Answer::new(&read)) })
+        Box::pin(async move { Some(Response::new(&read)) })
     }
 }
 
@@ -106,14 +106,14 @@ impl ClockReader {
             (membership.voter_ids().collect(), membership.nodes().map(|(node, _)| *node).collect())
         };
         let others = members.into_iter().filter(|member| *member != self.node.0);
-        let mut answers = join_all(others.map(|other| async move { (other, self.read_clock(other).await) })).await;
-        answers.sort_by_key(|(other, _)| !voters.contains(other));
+        let mut responses = join_all(others.map(|other| async move { (other, self.read_clock(other).await) })).await;
+        responses.sort_by_key(|(other, _)| !voters.contains(other));
         let (mut votes, mut silent) = (voters.contains(&self.node.0), 0);
         let (mut voting, mut following) = (Vec::new(), Vec::new());
         let mut machines = BTreeSet::from([self.boot]);
-        for (other, answer) in answers {
+        for (other, response) in responses {
             let is_voter = voters.contains(&other);
-            match answer {
+            match response {
                 // Nodes on the same machine share one clock, which counts once.
                 Some((boot, _)) if boot.is_some() && !machines.insert(boot) => votes |= is_voter && boot == self.boot,
                 Some((_, shown)) if is_voter => voting.push(shown),
@@ -127,8 +127,8 @@ impl ClockReader {
     }
 
     async fn read_clock(&self, node: u64) -> Option<(Option<u128>, Shown)> {
-        let answer = self.peers.call(NodeId(node), Call::new(Method::ReadClock, &(), DEADLINE)).await;
-        let ClockRead { clock, boot } = answer.and_then(|answer| answer.parse(NodeId(node))).ok()?;
+        let response = self.peers.call(NodeId(node), Call::new(Method::ReadClock, &(), DEADLINE)).await;
+        let ClockRead { clock, boot } = response.and_then(|response| response.parse(NodeId(node))).ok()?;
         Some((boot, Shown { node, clock, boot_millis: millis(self.env.clock.boot_time()) }))
     }
 

@@ -21,8 +21,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const PROBE: Duration = Duration::from_secs(2);
 
 /// The node's disk timeout. In these tests, it expires only while a test enables it for a hung disk.
-const ANSWER: Duration = Duration::from_secs(30);
-const ANSWER_HERE: Duration = Duration::from_secs(2);
+const DISK_TIMEOUT: Duration = Duration::from_secs(30);
+const DISK_TIMEOUT_HERE: Duration = Duration::from_secs(2);
 
 /// Sleeps of at least this length end only when the test calls `let_season_pass`.
 const SEASON: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -53,8 +53,8 @@ impl Clock for TickingClock {
                     seasons.acquire_owned().await.expect("the semaphore is never closed").forget()
                 }
                 PROBE => ticks.acquire_owned().await.expect("the semaphore is never closed").forget(),
-                ANSWER if disks_time_out => {
-                    assert!(tokio::time::timeout(ANSWER_HERE, std::future::pending::<()>()).await.is_err())
+                DISK_TIMEOUT if disks_time_out => {
+                    assert!(tokio::time::timeout(DISK_TIMEOUT_HERE, std::future::pending::<()>()).await.is_err())
                 }
                 // All other timeouts never expire.
                 _ => std::future::pending().await,

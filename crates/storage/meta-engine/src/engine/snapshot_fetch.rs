@@ -140,10 +140,10 @@ impl Fetching {
     }
 
     /// Processes a response. Blocks.
-    pub(super) fn take(&self, answer: Bytes) -> Result<()> {
+    pub(super) fn take(&self, response: Bytes) -> Result<()> {
         let mut slot = self.progress.lock();
         let mut progress = slot.take().ok_or(Error::SnapshotGone)?;
-        let taken = progress.walk.take(answer, &mut progress.writer);
+        let taken = progress.walk.take(response, &mut progress.writer);
         // A bad response changes nothing, so the progress is kept. After a failed pack write it is discarded.
         if matches!(taken, Ok(()) | Err(prolly::Error::Malformed { .. } | prolly::Error::Gone)) {
             *slot = Some(progress);
@@ -193,9 +193,9 @@ impl MetaEngine {
                 Step::Ask(request) => request,
                 Step::Done(fetched) => return Ok(*fetched),
             };
-            let answer = source.pages(request).await?;
+            let response = source.pages(request).await?;
             let core = self.core.clone();
-            self.env.blocking(move || core.fetching.take(answer)).await?;
+            self.env.blocking(move || core.fetching.take(response)).await?;
         }
     }
 }

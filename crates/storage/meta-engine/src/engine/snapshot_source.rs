@@ -27,7 +27,7 @@ const LEASES_MAX: usize = 4;
 /// A snapshot stays pinned for this long after the last request for it.
 const LEASE_TIME: Duration = Duration::from_secs(120);
 /// No further page is added to a response of this size, in bytes. One large value may exceed it by 8 MiB.
-const ANSWER_BYTES_MAX: usize = 2 << 20;
+const RESPONSE_BYTES_MAX: usize = 2 << 20;
 
 /// Describes a snapshot that another node can fetch. The header does not pin the snapshot. If its pages are gone, the
 /// fetching node must request a newer header.
@@ -203,7 +203,7 @@ impl SnapshotSource {
     /// [`Error::SnapshotGone`], [`meta::Error::Overloaded`], or [`Error::Trees`] if the request is malformed.
     pub(super) fn serve(&self, request: &PageRequest) -> Result<Bytes> {
         let base = self.lease(request.number)?;
-        Ok(prolly::sync::answer(base.ground().packs.as_ref(), &request.wants, ANSWER_BYTES_MAX)?.into())
+        Ok(prolly::sync::respond(base.ground().packs.as_ref(), &request.wants, RESPONSE_BYTES_MAX)?.into())
     }
 
     /// Returns the snapshot with this number, and takes or renews its lease.

@@ -54,9 +54,9 @@ impl PageSource for Road {
         Box::pin(async move {
             let left = self.requests_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
             left.map_err(|_| meta::Error::Stopping)?;
-            let answer = self.to.serve(request.clone()).await?;
-            self.bytes.fetch_add((request.wants.len() + answer.len()) as u64, Ordering::SeqCst);
-            Ok(answer)
+            let response = self.to.serve(request.clone()).await?;
+            self.bytes.fetch_add((request.wants.len() + response.len()) as u64, Ordering::SeqCst);
+            Ok(response)
         })
     }
 }

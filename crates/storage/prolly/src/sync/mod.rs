@@ -5,7 +5,7 @@
 //! ```
 //!
 //! The follower's [`Walk`] requests pages by hash. With each, it sends four-byte fingerprints of the records that its
-//! own tree has in that key range. The server's [`answer()`] sends only the other records. The walk does not descend
+//! own tree has in that key range. The server's [`respond()`] sends only the other records. The walk does not descend
 //! below a record that both sides have, because equal inner records mean equal subtrees.
 //!
 //! Each page is rebuilt from the local and the received records, and must match the requested hash. It is written after
@@ -19,5 +19,5 @@ mod serve;
 mod walk;
 mod wire;
 
-pub use serve::answer;
+pub use serve::respond;
 pub use walk::{Goal, Walk};

@@ -15,7 +15,7 @@ use crate::store::PageStore;
 /// # Errors
 ///
 /// [`Malformed`](crate::Error::Malformed) if the request cannot be decoded.
-pub fn answer(pages: &dyn PageStore, request: &[u8], bytes_max: usize) -> Result<Vec<u8>> {
+pub fn respond(pages: &dyn PageStore, request: &[u8], bytes_max: usize) -> Result<Vec<u8>> {
     let mut request = Message::new(Bytes::copy_from_slice(request));
     let mut out = Vec::new();
     while !request.is_empty() && out.len() < bytes_max {

@@ -218,14 +218,14 @@ impl Walk {
     /// [`Gone`](Error::Gone) if the server no longer has a page, [`Malformed`](Error::Malformed) if the response does
     /// not match the request, and any error from the sink. After a sink error the walk must be dropped. After the
     /// others it may continue, with the same server or another.
-    pub fn take(&mut self, answer: Bytes, sink: &mut dyn PageSink) -> Result<()> {
-        let mut answer = Message::new(answer);
-        if answer.is_empty() && !self.asked.is_empty() {
+    pub fn take(&mut self, response: Bytes, sink: &mut dyn PageSink) -> Result<()> {
+        let mut response = Message::new(response);
+        if response.is_empty() && !self.asked.is_empty() {
             return Err(Error::Malformed { what: "page sync message", reason: "the response is empty" });
         }
         let mut parts = Vec::new();
-        while !answer.is_empty() && parts.len() < self.asked.len() {
-            parts.push(answer.part()?);
+        while !response.is_empty() && parts.len() < self.asked.len() {
+            parts.push(response.part()?);
         }
         if parts.contains(&Part::Gone) {
             return Err(Error::Gone);

@@ -260,9 +260,9 @@ mod tests {
     fn messages_round_trip_and_no_cut_or_flip_panics() {
         let wanted =
             Wanted { kind: Kind::Page, hash: Hash::of_blob(b"x"), location: PLACE, have: vec![[1, 2, 3, 4]; 9] };
-        let (mut request, mut answer) = (Vec::new(), Vec::new());
+        let (mut request, mut response) = (Vec::new(), Vec::new());
         wanted.encode(&mut request);
-        parts().iter().for_each(|part| part.encode(&mut answer));
+        parts().iter().for_each(|part| part.encode(&mut response));
         let read = |bytes: &[u8]| {
             let mut message = Message::new(Bytes::copy_from_slice(bytes));
             let mut parts = Vec::new();
@@ -272,14 +272,14 @@ mod tests {
             Ok::<_, Error>(parts)
         };
         assert_eq!(Message::new(request.clone().into()).wanted().unwrap(), wanted);
-        assert_eq!(read(&answer).unwrap(), parts());
+        assert_eq!(read(&response).unwrap(), parts());
         for cut in 0..request.len() {
             assert!(Message::new(request[..cut].to_vec().into()).wanted().is_err());
         }
-        for position in 0..answer.len() {
+        for position in 0..response.len() {
             // Decoding may fail or yield other data, which the hash check would reject. It must not panic.
-            let _ = read(&answer[..position]);
-            let mut flipped = answer.clone();
+            let _ = read(&response[..position]);
+            let mut flipped = response.clone();
             flipped[position] ^= 0x91;
             let _ = read(&flipped);
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{pages_by_level, random_model};
-use crate::sync::{Goal, Walk, answer};
+use crate::sync::{Goal, Walk, respond};
 use crate::testing::{CONFIG, Habit, Measure, Model, Random, World, cases, params, random_batch, read_all};
 use crate::{Error, PackWriter, PacksConfig, RootRef, Schema, Tree};
 
@@ -16,12 +16,12 @@ fn goal(local: &Tree, remote: &Tree) -> Goal {
 }
 
 /// Exchanges messages until the walk is complete. Returns the bytes transferred and the roots.
-fn carry(walk: &mut Walk, there: &World, writer: &mut PackWriter, answer_bytes_max: usize) -> (usize, Vec<RootRef>) {
+fn carry(walk: &mut Walk, there: &World, writer: &mut PackWriter, response_bytes_max: usize) -> (usize, Vec<RootRef>) {
     let mut carried = 0;
     while let Some(request) = walk.request() {
-        let answer = answer(&*there.pages(), &request, answer_bytes_max).unwrap();
-        carried += request.len() + answer.len();
-        walk.take(answer.into(), writer).unwrap();
+        let response = respond(&*there.pages(), &request, response_bytes_max).unwrap();
+        carried += request.len() + response.len();
+        walk.take(response.into(), writer).unwrap();
     }
     (carried, walk.roots().unwrap())
 }
@@ -66,9 +66,9 @@ fn p16_catching_up_ends_at_equal_roots_wherever_it_is_cut() {
             // Exchange a few messages and lose some of them. The remote tree then changes.
             for _ in 0..random.below(6) {
                 let Some(request) = walk.request() else { break };
-                let answer = answer(&*there.pages(), &request, 1 + random.below(9000) as usize).unwrap();
+                let response = respond(&*there.pages(), &request, 1 + random.below(9000) as usize).unwrap();
                 if random.below(3) != 0 {
-                    walk.take(answer.into(), &mut writer).unwrap();
+                    walk.take(response.into(), &mut writer).unwrap();
                 }
             }
             remote = remote.each_ref().map(|tree| edited(&mut random, tree));
@@ -116,13 +116,13 @@ fn nothing_that_is_sent_is_taken_for_something_else() {
         let mut walk = walk(&here, vec![goal(&local, &remote)]);
         let mut refused = 0;
         while let Some(request) = walk.request() {
-            let mut answer = answer(&*there.pages(), &request, 8000).unwrap();
+            let mut response = respond(&*there.pages(), &request, 8000).unwrap();
             if refused < 20 && random.below(2) == 0 {
-                let position = random.below(answer.len() as u64) as usize;
-                answer[position] ^= 1 << random.below(8);
-                answer.truncate(answer.len() - random.below(2) as usize * position);
+                let position = random.below(response.len() as u64) as usize;
+                response[position] ^= 1 << random.below(8);
+                response.truncate(response.len() - random.below(2) as usize * position);
             }
-            match walk.take(answer.into(), &mut writer) {
+            match walk.take(response.into(), &mut writer) {
                 Ok(()) => {}
                 // A corrupted location goes unnoticed until the sender is asked for it.
                 Err(Error::Gone) => walk = walk.redirect(vec![goal(&local, &remote)]).unwrap(),
@@ -140,8 +140,8 @@ fn what_is_gone_is_said_to_be() {
     let remote = there.build(&random_model(&mut Random(1), 300));
     let mut walk = walk(&here, vec![goal(&here.empty(), &remote)]);
     let request = walk.request().unwrap();
-    let answer = answer(&*here.pages(), &request, 8000).unwrap();
-    assert!(matches!(walk.take(answer.into(), &mut here.packs.writer()), Err(Error::Gone)));
+    let response = respond(&*here.pages(), &request, 8000).unwrap();
+    assert!(matches!(walk.take(response.into(), &mut here.packs.writer()), Err(Error::Gone)));
     assert_eq!((walk.request(), walk.roots()), (Some(request), None));
 }
 

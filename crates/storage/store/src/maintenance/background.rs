@@ -126,7 +126,7 @@ fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>
     let topology = maintenance.shared.store.cluster().topology();
     let leads = maintenance.shared.store.cluster().is_leader();
     let counted = |cluster_disk: &ClusterDisk| {
-        cluster_disk.node == maintenance.shared.store.cluster().node() || (leads && !cluster_disk.answers())
+        cluster_disk.node == maintenance.shared.store.cluster().node() || (leads && !cluster_disk.is_responsive())
     };
     let cluster_disks = topology.disks().iter().filter(|(_, cluster_disk)| counted(cluster_disk));
     let disks = cluster_disks

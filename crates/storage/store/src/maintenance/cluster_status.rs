@@ -145,7 +145,7 @@ impl Queue {
 
 impl Maintenance {
     /// Registers the handler for the queries that other nodes send on behalf of operators.
-    pub(crate) fn answer_operators(&self) {
+    pub(crate) fn register_query_handler(&self) {
         let shared = Arc::downgrade(&self.shared);
         let respond = move |question: Vec<u8>| {
             let maintenance = shared.upgrade().map(|shared| Self { shared });
@@ -173,11 +173,11 @@ impl Maintenance {
     /// Sends a query to all nodes, including this one.
     async fn ask_all(&self, question: Question) -> Vec<NodeWork> {
         let asked = postcard::to_stdvec(&question).expect("queries are plain values, which always encode");
-        let mut answers = self.shared.store.cluster().queries(Topic::Work).ask_others(&asked).await;
+        let mut responses = self.shared.store.cluster().queries(Topic::Work).ask_others(&asked).await;
         let own = postcard::to_stdvec(&self.obey(question).await).expect("reports are plain values");
-        answers.insert(self.shared.store.cluster().node(), Ok(own));
-        let parsed = answers.into_iter().map(|(node, answer)| {
-            let report = answer.and_then(|bytes| {
+        responses.insert(self.shared.store.cluster().node(), Ok(own));
+        let parsed = responses.into_iter().map(|(node, response)| {
+            let report = response.and_then(|bytes| {
                 postcard::from_bytes::<Option<WorkReport>>(&bytes).map_err(|error| error.to_string())
             });
             let (report, error) = match report {
@@ -270,8 +270,10 @@ impl Maintenance {
     pub async fn judge_stop(&self, node: u64) -> cluster::Result<Safety> {
         let mut safety = self.shared.store.cluster().judge_stop(node).await?;
         let topology = self.shared.store.cluster().topology();
-        let cluster_disks =
-            topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node.0 != node && cluster_disk.answers());
+        let cluster_disks = topology
+            .disks()
+            .iter()
+            .filter(|(_, cluster_disk)| cluster_disk.node.0 != node && cluster_disk.is_responsive());
         let others: BTreeSet<_> = cluster_disks.map(|(disk, _)| *disk).collect();
         let table = topology.table().clone();
         let endangered = move |view: &dyn View| {

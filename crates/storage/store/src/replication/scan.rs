@@ -89,7 +89,8 @@ impl Records<'_> {
     async fn conditions(self) -> Result<blake3::Hash> {
         let urgent = self.store.metadata().query(|view| query::repair_queue(view, None, LOST_STRIPES_MAX)).await?;
         let topology = self.store.cluster().topology();
-        let disks = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.answers()).map(|(disk, _)| disk.0);
+        let disks =
+            topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.is_responsive()).map(|(disk, _)| disk.0);
         let lost = urgent.iter().filter(|entry| entry.spare_shards < 0).map(|entry| (entry.write_id.0, entry.stripe));
         Ok(blake3::hash(&replication_wire::message::encode(&(Vec::from_iter(disks), Vec::from_iter(lost)))))
     }

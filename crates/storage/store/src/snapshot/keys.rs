@@ -199,11 +199,11 @@ impl Snapshots<'_> {
         }
         let reading = self.metadata.read_since(first.found_at.max(second.found_at)).await?;
         let (first, second) = (first.id, second.id);
-        let answer = self.metadata.ask(reading, move |view| {
+        let result = self.metadata.ask(reading, move |view| {
             let are_there = query::bucket_by_id(view, first)?.is_some() && query::bucket_by_id(view, second)?.is_some();
             are_there.then(|| question(view)).transpose()
         });
-        answer.await?.ok_or(Error::NoSuchBucket)
+        result.await?.ok_or(Error::NoSuchBucket)
     }
 }
 

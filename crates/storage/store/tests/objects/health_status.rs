@@ -133,7 +133,7 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
 
 /// Returns the number of groups with more unreachable disks than the parity, and the total number of groups.
 fn unreadable_groups(topology: &Topology) -> (usize, usize) {
-    let is_lost = |slot: &&Slot| slot.write_target().is_none_or(|disk| !topology.disks()[&disk].answers());
+    let is_lost = |slot: &&Slot| slot.write_target().is_none_or(|disk| !topology.disks()[&disk].is_responsive());
     let groups = topology.table().groups();
     let all = groups.len();
     (groups.filter(|(_, group)| 4 < group.slots.iter().filter(is_lost).count()).count(), all)

@@ -145,7 +145,7 @@ impl World {
         for member in &self.members {
             let mut topologies = member.cluster.subscribe();
             let known = topologies.wait_for(|topology| {
-                topology.disks().values().all(|disk| disk.answers() != absent.contains(&disk.path))
+                topology.disks().values().all(|disk| disk.is_responsive() != absent.contains(&disk.path))
             });
             let known = tokio::time::timeout(PATIENCE, known).await.map(|known| drop(known.unwrap()));
             assert!(known.is_ok(), "without {absent:?}: {}", member.store.health_status().sentence());

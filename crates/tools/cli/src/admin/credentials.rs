@@ -20,12 +20,12 @@ const LACKING: &str =
 /// file's permissions control access.
 pub(super) async fn find(asking: &Session) -> anyhow::Result<Keys> {
     let lacking = || UsageError(LACKING);
-    let answer = asking.request(Request::plain("/-/credentials-file")).await.map_err(|error| {
+    let response = asking.request(Request::plain("/-/credentials-file")).await.map_err(|error| {
         // Credentials would not help if the server is unreachable or the address is wrong.
         let is_elsewhere = error.is::<s3_client::Error>() || error.is::<S3Address>();
         if is_elsewhere { error } else { error.context(lacking()) }
     })?;
-    let path = PathBuf::from(read::<CredentialsFile>(&answer)?.file);
+    let path = PathBuf::from(read::<CredentialsFile>(&response)?.file);
     let text = read_text(asking.env.files.as_ref(), &path).with_context(lacking)?;
     (asking.hooks.decode_root_keys)(text.as_bytes())
         .with_context(|| format!("{path:?} is corrupt"))

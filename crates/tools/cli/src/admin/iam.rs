@@ -24,8 +24,8 @@ impl Iam<'_> {
         form.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
         let called = async { Connection::open(&self.0.env, &self.0.endpoint).await?.call_iam(form).await };
         match self.0.in_time(called).await? {
-            Ok(answer) => {
-                Element::parse(&answer.body, &format!("{action}Response")).ok().context("cannot parse the response")
+            Ok(response) => {
+                Element::parse(&response.body, &format!("{action}Response")).ok().context("cannot parse the response")
             }
             Err(Error::Refused { status, body, .. }) => match Element::parse(body.as_bytes(), "ErrorResponse") {
                 Ok(refusal) => {
@@ -53,10 +53,10 @@ impl Iam<'_> {
         loop {
             let mut parameters = parameters.to_vec();
             parameters.extend((!marker.is_empty()).then_some(("Marker", marker.as_str())));
-            let answer = self.call(action, &parameters).await?;
-            let members = find(&answer, &list).into_iter().flat_map(|list| list.children("member"));
+            let response = self.call(action, &parameters).await?;
+            let members = find(&response, &list).into_iter().flat_map(|list| list.children("member"));
             rows.extend(members.map(|member| paths.map(|path| text(member, path))));
-            marker = text(&answer, &format!("{action}Result/Marker"));
+            marker = text(&response, &format!("{action}Result/Marker"));
             if marker.is_empty() {
                 return Ok(rows);
             }

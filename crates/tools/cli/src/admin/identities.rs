@@ -177,8 +177,8 @@ async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
         PolicyAction::Show { name } => {
             let about = ("PolicyArn", &*policy_arn(iam, name).await?);
             let version = text(&iam.call("GetPolicy", &[about]).await?, "GetPolicyResult/Policy/DefaultVersionId");
-            let answer = iam.call("GetPolicyVersion", &[about, ("VersionId", &version)]).await?;
-            let escaped = text(&answer, "GetPolicyVersionResult/PolicyVersion/Document");
+            let response = iam.call("GetPolicyVersion", &[about, ("VersionId", &version)]).await?;
+            let escaped = text(&response, "GetPolicyVersionResult/PolicyVersion/Document");
             let json: Value = serde_json::from_str(&percent_decode_str(&escaped).decode_utf8()?)?;
             Reply { text: format!("{}\n", printable_json(&format!("{json:#}"))), json }
         }
@@ -233,8 +233,8 @@ async fn change_attachment(iam: Iam<'_>, verb: &str, policy: &str, holder: &Hold
 async fn key(iam: Iam<'_>, action: &AccessKeyAction) -> anyhow::Result<Reply> {
     Ok(match action {
         AccessKeyAction::Create { user } => {
-            let answer = iam.call("CreateAccessKey", &[("UserName", user)]).await?;
-            let member = |name| text(&answer, &format!("CreateAccessKeyResult/AccessKey/{name}"));
+            let response = iam.call("CreateAccessKey", &[("UserName", user)]).await?;
+            let member = |name| text(&response, &format!("CreateAccessKeyResult/AccessKey/{name}"));
             let (key, secret) = (member("AccessKeyId"), member("SecretAccessKey"));
             let text = format!("access key  {key}\nsecret key  {secret}\nThe secret key is shown only once.\n");
             Reply { json: json!({ "user": user, "access_key": key, "secret_key": secret }), text }

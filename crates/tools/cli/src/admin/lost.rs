@@ -19,7 +19,7 @@ const INCOMPLETE: &str = "The list is incomplete: repair has not examined all un
 /// Prints one line for each version. The advice goes to standard error.
 pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     // The status is read first, so that the list has everything that repair had found by then.
-    let seen: Overview = read(&terminal::plain_answer(&session.request(Request::get("cluster")).await?))?;
+    let seen: Overview = read(&terminal::plain_response(&session.request(Request::get("cluster")).await?))?;
     let (mut request, mut count) = (Some(Request::of(&arguments.command)), 0);
     while let Some(asked) = request.take() {
         let LostVersions { versions, next } = read(&session.request(asked).await?)?;
@@ -29,7 +29,7 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
         count += versions.len();
         request = next.map(|next| Request::of(&arguments.command).with_query(&format!("after={next}")));
     }
-    let status: HealStatus = read(&terminal::plain_answer(&session.request(Request::get("heal")).await?))?;
+    let status: HealStatus = read(&terminal::plain_response(&session.request(Request::get("heal")).await?))?;
     if let Some(unreadable) = &status.unreadable {
         // Otherwise only snapshots or unfinished uploads have the data, and the summary names them.
         eprint!("{}", if 0 < count { advice(unreadable) } else { names(unreadable)? + &advice(unreadable) });
@@ -40,7 +40,7 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
     if let Some(verdict) = unexamined {
         eprintln!("{}\n{INCOMPLETE}", verdict.sentence);
     }
-    Ok(exit::answer(count == 0 && status.unreadable.is_none() && unexamined.is_none()))
+    Ok(exit::of_check(count == 0 && status.unreadable.is_none() && unexamined.is_none()))
 }
 
 fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {

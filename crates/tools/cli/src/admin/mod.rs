@@ -94,21 +94,21 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
     if let AdminCommand::Token = command {
         parity::confirm_another_disk(session, Consent::AskOnTerminal, "Create a join token for more nodes?").await?;
     }
-    let mut answer = session.ask(command).await?;
+    let mut response = session.ask(command).await?;
     if let AdminCommand::SafeToStop { node: None } = command {
-        let OwnNode { node, .. } = text::read(&answer)?;
-        answer = session.ask(&AdminCommand::SafeToStop { node: Some(node) }).await?;
+        let OwnNode { node, .. } = text::read(&response)?;
+        response = session.ask(&AdminCommand::SafeToStop { node: Some(node) }).await?;
     }
     if *json {
-        terminal::print_json(&answer)?
+        terminal::print_json(&response)?
     } else {
-        terminal::print(&shown(command, &answer)?)
+        terminal::print(&shown(command, &response)?)
     }
-    if let Some(goal) = wait::Goal::of(command, &answer)? {
+    if let Some(goal) = wait::Goal::of(command, &response)? {
         goal.reach(session).await?;
     }
-    let is_no = matches!(command, AdminCommand::SafeToStop { .. }) && !text::read::<Safety>(&answer)?.safe;
-    Ok(exit::answer(!is_no))
+    let is_no = matches!(command, AdminCommand::SafeToStop { .. }) && !text::read::<Safety>(&response)?.safe;
+    Ok(exit::of_check(!is_no))
 }
 
 /// Repeats the request every `period`. A terminal is redrawn in place, and JSON output has one line per response.
@@ -118,11 +118,11 @@ async fn follow(session: &Session, arguments: &AdminArguments, period: Duration)
         terminal::print(&format!("{HOME}{CLEAR_BELOW}"));
     }
     loop {
-        let answer = session.ask(command).await?;
+        let response = session.ask(command).await?;
         if *json {
-            terminal::print_json_line(&answer)?;
+            terminal::print_json_line(&response)?;
         } else {
-            let text = shown(command, &answer)?;
+            let text = shown(command, &response)?;
             terminal::print(&if terminal::is_watched() { in_place(&text) } else { text + "\n" });
         }
         session.env.clock.sleep(period).await;
@@ -135,8 +135,8 @@ fn in_place(text: &str) -> String {
 }
 
 /// Formats a response as text, with unprintable characters escaped.
-fn shown(command: &AdminCommand, answer: &Value) -> anyhow::Result<String> {
-    text::of(command, &terminal::plain_answer(answer))
+fn shown(command: &AdminCommand, response: &Value) -> anyhow::Result<String> {
+    text::of(command, &terminal::plain_response(response))
 }
 
 /// Returns the `--watch` setting, or `None` if the command does not support it.

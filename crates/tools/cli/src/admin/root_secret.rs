@@ -20,13 +20,13 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
     let (secret, is_generated) = read_or_generate(session, file)?;
     let proof = (session.hooks.rotation_proof)(&session.keys.1, &secret);
     let new = NewRootSecret { secret_key: secret.expose().to_owned(), proof };
-    let answer = session.request(Request::new(Method::PUT, "root-secret").with(&new)).await;
-    let mut answer =
-        answer.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
-    let Rotation { nodes } = text::read(&terminal::plain_answer(&answer))?;
+    let response = session.request(Request::new(Method::PUT, "root-secret").with(&new)).await;
+    let mut response =
+        response.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
+    let Rotation { nodes } = text::read(&terminal::plain_response(&response))?;
     if arguments.json {
-        answer["generated"] = is_generated.into();
-        terminal::print_json(&answer)?;
+        response["generated"] = is_generated.into();
+        terminal::print_json(&response)?;
     } else {
         terminal::print(&if is_generated {
             format!("A new secret was generated in {file:?}.\n")

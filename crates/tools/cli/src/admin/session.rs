@@ -81,16 +81,16 @@ impl Session {
 
     /// Sends the request for `command`. If the server lacks the route, retries in the format of release 0.1.
     pub(super) async fn ask(&self, command: &AdminCommand) -> anyhow::Result<Value> {
-        let answered = async {
+        let pending = async {
             match self.send(Request::of(command)).await {
                 Err(Error::Refused { status: StatusCode::NOT_FOUND, body, .. }) if lacks_route(&body) => {
                     self.send(v1::of(command)).await
                 }
-                answered => answered,
+                pending => pending,
             }
         };
         let is_removal = matches!(command, AdminCommand::Disk(DiskAction::Remove { .. }));
-        self.read(if is_removal { REMOVAL_TIME_LIMIT } else { TIME_LIMIT }, answered).await
+        self.read(if is_removal { REMOVAL_TIME_LIMIT } else { TIME_LIMIT }, pending).await
     }
 
     /// Sends `request` in this release's format, without a fallback.
@@ -102,24 +102,24 @@ impl Session {
     async fn read(
         &self,
         limit: Duration,
-        answered: impl Future<Output = s3_client::Result<Bytes>>,
+        pending: impl Future<Output = s3_client::Result<Bytes>>,
     ) -> anyhow::Result<Value> {
-        match self.within(limit, answered).await? {
-            Ok(answer) => serde_json::from_slice(&answer).context("cannot parse the response"),
+        match self.within(limit, pending).await? {
+            Ok(response) => serde_json::from_slice(&response).context("cannot parse the response"),
             Err(Error::Refused { body, .. }) if is_s3(&body) => Err(S3Address { url: self.url.clone() }.into()),
             Err(Error::Refused { status, body, .. }) => bail!("{} ({status})", plain(&reason(status, &body))),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Awaits `answered` with the default timeout.
-    pub(super) async fn in_time<T>(&self, answered: impl Future<Output = T>) -> anyhow::Result<T> {
-        self.within(TIME_LIMIT, answered).await
+    /// Awaits `pending` with the default timeout.
+    pub(super) async fn in_time<T>(&self, pending: impl Future<Output = T>) -> anyhow::Result<T> {
+        self.within(TIME_LIMIT, pending).await
     }
 
-    async fn within<T>(&self, limit: Duration, answered: impl Future<Output = T>) -> anyhow::Result<T> {
+    async fn within<T>(&self, limit: Duration, pending: impl Future<Output = T>) -> anyhow::Result<T> {
         tokio::select! {
-            answered = answered => Ok(answered),
+            pending = pending => Ok(pending),
             () = self.env.clock.sleep(limit) => {
                 let (node, seconds) = (&self.url, limit.as_secs());
                 bail!("the node at {node} timed out after {seconds} seconds: select another node with --endpoint")

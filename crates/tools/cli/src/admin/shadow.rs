@@ -29,25 +29,25 @@ pub(super) async fn run(
     let path = format!("buckets/{}/shadow", wanted.name);
     let request = request(session.hooks, &path, wanted)?;
     let is_question = request.method == Method::GET || wanted.wait.wait;
-    let mut answer = session.request(request).await?;
+    let mut response = session.request(request).await?;
     let line = StatusLine::new();
     let shadow = loop {
-        let shadow: Shadow = read(&terminal::plain_answer(&answer))?;
+        let shadow: Shadow = read(&terminal::plain_response(&response))?;
         if !wanted.wait.wait || shadow.state != ShadowState::Copying {
             break shadow;
         }
         line.set(progress_line(&shadow));
         session.env.clock.sleep(LOOK_PERIOD).await;
-        answer = session.request(Request::get(&path)).await?;
+        response = session.request(Request::get(&path)).await?;
     };
     drop(line);
     if arguments.json {
-        terminal::print_json(&answer)?
+        terminal::print_json(&response)?
     } else {
         terminal::print(&text(&shadow))
     }
     let is_verified = shadow.state == ShadowState::Complete && shadow.previous.is_some_and(|pass| pass.conflicts == 0);
-    Ok(exit::answer(is_verified || !is_question))
+    Ok(exit::of_check(is_verified || !is_question))
 }
 
 fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow::Result<Request> {

@@ -17,17 +17,17 @@ pub(super) async fn run(
     arguments: &AdminArguments,
     action: &NotifyAction,
 ) -> anyhow::Result<ExitCode> {
-    let (answer, text, is_good) = match action {
+    let (response, text, is_good) = match action {
         NotifyAction::Status => {
-            let answer = session.request(Request::get("notify")).await?;
-            let NotifyTargets { targets } = read(&terminal::plain_answer(&answer))?;
-            (answer, status(&targets), targets.iter().all(|target| target.error.is_none()))
+            let response = session.request(Request::get("notify")).await?;
+            let NotifyTargets { targets } = read(&terminal::plain_response(&response))?;
+            (response, status(&targets), targets.iter().all(|target| target.error.is_none()))
         }
         NotifyAction::Test { name } => {
-            let answer = session.request(Request::post(&format!("notify/{name}/test"))).await?;
-            match read(&terminal::plain_answer(&answer))? {
-                NotifyTest { error: None } => (answer, format!("{name}: test succeeded\n"), true),
-                NotifyTest { error: Some(error) } => (answer, format!("{name}: test failed: {error}\n"), false),
+            let response = session.request(Request::post(&format!("notify/{name}/test"))).await?;
+            match read(&terminal::plain_response(&response))? {
+                NotifyTest { error: None } => (response, format!("{name}: test succeeded\n"), true),
+                NotifyTest { error: Some(error) } => (response, format!("{name}: test failed: {error}\n"), false),
             }
         }
         NotifyAction::Discard { name, count } => {
@@ -36,11 +36,11 @@ pub(super) async fn run(
         }
     };
     if arguments.json {
-        terminal::print_json(&answer)?
+        terminal::print_json(&response)?
     } else {
         terminal::print(&text)
     }
-    Ok(exit::answer(is_good))
+    Ok(exit::of_check(is_good))
 }
 
 async fn discard(session: &Session, name: &str, wanted: usize) -> anyhow::Result<usize> {

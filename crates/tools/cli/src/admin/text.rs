@@ -14,13 +14,13 @@ use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, No
 use crate::terminal::{Column, Table, Tone};
 
 /// Formats the response to `command`.
-pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<String> {
+pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<String> {
     Ok(match command {
-        AdminCommand::Info(_) => overview::of(&read(answer)?)?,
-        AdminCommand::Token => format!("{}\n", read::<JoinToken>(answer)?.token),
-        AdminCommand::Activity => activity::of(&read(answer)?),
-        AdminCommand::Certificates => activity::certificates(&read(answer)?),
-        AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(answer)?.token),
+        AdminCommand::Info(_) => overview::of(&read(response)?)?,
+        AdminCommand::Token => format!("{}\n", read::<JoinToken>(response)?.token),
+        AdminCommand::Activity => activity::of(&read(response)?),
+        AdminCommand::Certificates => activity::certificates(&read(response)?),
+        AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(response)?.token),
         AdminCommand::Trace(_)
         | AdminCommand::Speedtest(_)
         | AdminCommand::Notify(_)
@@ -29,34 +29,34 @@ pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Strin
         | AdminCommand::Bucket(BucketAction::Shadow(_)) => {
             unreachable!("these commands print their own output")
         }
-        AdminCommand::Account(action) => account(action, answer)?,
+        AdminCommand::Account(action) => account(action, response)?,
         AdminCommand::Disk(action) => {
-            format!("disk {} {}\n", read::<ChangedDisk>(answer)?.disk, disk_outcome(action))
+            format!("disk {} {}\n", read::<ChangedDisk>(response)?.disk, disk_outcome(action))
         }
         AdminCommand::Node(action) => node_outcome(action),
-        AdminCommand::Heal(action) => work::heal(action, answer)?,
-        AdminCommand::Rebalance(action) => work::rebalance(action, answer)?,
-        AdminCommand::Scrub(action) => work::scrub(action, answer)?,
-        AdminCommand::Held => work::held(&read(answer)?),
-        AdminCommand::Reclaim => work::reclaimed(&read(answer)?),
-        AdminCommand::Table(TableAction::Show) => table::of(&read(answer)?)?,
-        AdminCommand::Upgrade(_) => upgrade::of(&read(answer)?)?,
-        AdminCommand::Bucket(BucketAction::List(_)) => buckets::list(&read(answer)?),
-        AdminCommand::Bucket(BucketAction::Quota { .. }) => buckets::quota(&read(answer)?),
-        AdminCommand::SafeToStop { .. } => safety(&read(answer)?)?,
+        AdminCommand::Heal(action) => work::heal(action, response)?,
+        AdminCommand::Rebalance(action) => work::rebalance(action, response)?,
+        AdminCommand::Scrub(action) => work::scrub(action, response)?,
+        AdminCommand::Held => work::held(&read(response)?),
+        AdminCommand::Reclaim => work::reclaimed(&read(response)?),
+        AdminCommand::Table(TableAction::Show) => table::of(&read(response)?)?,
+        AdminCommand::Upgrade(_) => upgrade::of(&read(response)?)?,
+        AdminCommand::Bucket(BucketAction::List(_)) => buckets::list(&read(response)?),
+        AdminCommand::Bucket(BucketAction::Quota { .. }) => buckets::quota(&read(response)?),
+        AdminCommand::SafeToStop { .. } => safety(&read(response)?)?,
     })
 }
 
 /// Deserializes a response into its admin API type.
-pub(super) fn read<T: DeserializeOwned>(answer: &Value) -> anyhow::Result<T> {
-    T::deserialize(answer).context("cannot parse the response")
+pub(super) fn read<T: DeserializeOwned>(response: &Value) -> anyhow::Result<T> {
+    T::deserialize(response).context("cannot parse the response")
 }
 
-fn account(action: &AccountAction, answer: &Value) -> anyhow::Result<String> {
+fn account(action: &AccountAction, response: &Value) -> anyhow::Result<String> {
     let mut out = String::new();
     match action {
         AccountAction::Create { .. } => {
-            let CreatedAccount { access_key, account, secret_key } = read(answer)?;
+            let CreatedAccount { access_key, account, secret_key } = read(response)?;
             for (title, value) in [
                 ("account", account.name),
                 ("account id", account.account_id),
@@ -71,7 +71,7 @@ fn account(action: &AccountAction, answer: &Value) -> anyhow::Result<String> {
         AccountAction::List => {
             let columns = ["NAME", "ACCOUNT ID", "EMAIL", "CANONICAL ID"].map(Column::Left);
             let mut table = Table::new(columns);
-            for Account { account_id, canonical_id, email, name, .. } in read::<Accounts>(answer)?.accounts {
+            for Account { account_id, canonical_id, email, name, .. } in read::<Accounts>(response)?.accounts {
                 let cells = [name, account_id, email.unwrap_or_default(), canonical_id];
                 table.row(cells.map(|cell| (cell, Tone::Plain)));
             }

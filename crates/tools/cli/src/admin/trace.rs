@@ -27,7 +27,7 @@ const GUESS_PATIENCE: Duration = Duration::from_secs(3);
 
 /// Prints requests as they complete, from every node with a known admin address. Returns only on an error.
 pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &TraceArguments) -> anyhow::Result<()> {
-    let (sender, mut answers) = mpsc::channel(QUEUE_SIZE);
+    let (sender, mut responses) = mpsc::channel(QUEUE_SIZE);
     let mut followed = BTreeSet::new();
     for (session, begun) in begin(session, arguments, wanted).await? {
         if followed.insert(begun.node) {
@@ -37,8 +37,8 @@ pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &T
         }
     }
     drop(sender);
-    while let Some(answer) = answers.recv().await {
-        match answer {
+    while let Some(response) = responses.recv().await {
+        match response {
             Ok(trace) => show(&trace, arguments.json)?,
             Err(error) if followed.len() == 1 => return Err(error),
             Err(error) => eprintln!("stonecrop: {error:#}"),
@@ -66,11 +66,11 @@ async fn begin(
     for node in others {
         let Some(url) = likely_url(&arguments.endpoint, &node.address) else { continue };
         let session = first.beside(&url, arguments)?;
-        let answered = tokio::select! {
-            answered = session.request(Request::get("trace")) => answered.ok(),
+        let result = tokio::select! {
+            result = session.request(Request::get("trace")) => result.ok(),
             () = first.env.clock.sleep(GUESS_PATIENCE) => None,
         };
-        match answered.and_then(|answer| read::<Trace>(&answer).ok()).filter(|begun| begun.node == node.id) {
+        match result.and_then(|response| read::<Trace>(&response).ok()).filter(|begun| begun.node == node.id) {
             Some(begun) => followed.push((session, begun)),
             None => silent.push(node.id.to_string()),
         }
@@ -93,8 +93,8 @@ fn likely_url(endpoint: &str, address: &str) -> Option<String> {
 /// Polls one node until a request fails or the receiver is dropped.
 async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Sender<anyhow::Result<Trace>>) {
     loop {
-        let answer = session.request(Request::get("trace").with_query(&format!("after={next}&{query}"))).await;
-        let trace = answer.and_then(|answer| read::<Trace>(&answer));
+        let response = session.request(Request::get("trace").with_query(&format!("after={next}&{query}"))).await;
+        let trace = response.and_then(|response| read::<Trace>(&response));
         let trace = trace.with_context(|| format!("tracing of {} has stopped", session.url));
         next = trace.as_ref().map_or(next, |trace| trace.next);
         let is_over = trace.is_err();

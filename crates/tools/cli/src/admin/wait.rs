@@ -42,11 +42,11 @@ pub(super) enum Goal {
 }
 
 impl Goal {
-    /// Returns the goal of `command` if `--wait` was given. `answer` identifies the affected disk.
-    pub(super) fn of(command: &AdminCommand, answer: &Value) -> anyhow::Result<Option<Self>> {
+    /// Returns the goal of `command` if `--wait` was given. `response` identifies the affected disk.
+    pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Option<Self>> {
         let (goal, Wait { wait }) = match command {
             AdminCommand::Disk(DiskAction::Drain { wait, .. }) => {
-                (Self::EmptyDisk(read::<ChangedDisk>(answer)?.disk), wait)
+                (Self::EmptyDisk(read::<ChangedDisk>(response)?.disk), wait)
             }
             AdminCommand::Disk(DiskAction::Add { wait, .. } | DiskAction::Undrain { wait, .. })
             | AdminCommand::Node(NodeAction::Undrain { wait, .. })

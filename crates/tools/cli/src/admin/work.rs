@@ -15,31 +15,31 @@ use crate::arguments::{HealAction, RebalanceAction, ScrubAction};
 use crate::terminal::quantity::{bytes, day, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone};
 
-pub(super) fn heal(action: &HealAction, answer: &Value) -> anyhow::Result<String> {
+pub(super) fn heal(action: &HealAction, response: &Value) -> anyhow::Result<String> {
     Ok(match action {
-        HealAction::Start(_) => ordered("is searching for missing shards and repairing them", &read(answer)?)?,
+        HealAction::Start(_) => ordered("is searching for missing shards and repairing them", &read(response)?)?,
         HealAction::Stop => {
             "background repair and rebuilding are stopped: resume them with `stonecrop admin heal start`\n".to_owned()
         }
         HealAction::Lost => unreachable!("this command prints its own output"),
-        HealAction::Status(_) => heal_status(&read(answer)?)?,
+        HealAction::Status(_) => heal_status(&read(response)?)?,
     })
 }
 
-pub(super) fn rebalance(action: &RebalanceAction, answer: &Value) -> anyhow::Result<String> {
+pub(super) fn rebalance(action: &RebalanceAction, response: &Value) -> anyhow::Result<String> {
     Ok(match action {
         RebalanceAction::Pause => {
             "rebalancing is paused: resume it with `stonecrop admin rebalance resume`\n".to_owned()
         }
         RebalanceAction::Resume(_) => "rebalancing has resumed\n".to_owned(),
-        RebalanceAction::Status(_) => rebalance_status(&read(answer)?)?,
+        RebalanceAction::Status(_) => rebalance_status(&read(response)?)?,
     })
 }
 
-pub(super) fn scrub(action: &ScrubAction, answer: &Value) -> anyhow::Result<String> {
+pub(super) fn scrub(action: &ScrubAction, response: &Value) -> anyhow::Result<String> {
     Ok(match action {
-        ScrubAction::Start => ordered("is scrubbing its disks: see `stonecrop admin scrub status`", &read(answer)?)?,
-        ScrubAction::Status(_) => scrub_status(&read(answer)?, Env::real().clock.now().0)?,
+        ScrubAction::Start => ordered("is scrubbing its disks: see `stonecrop admin scrub status`", &read(response)?)?,
+        ScrubAction::Status(_) => scrub_status(&read(response)?, Env::real().clock.now().0)?,
     })
 }
 

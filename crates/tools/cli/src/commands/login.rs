@@ -78,10 +78,10 @@ async fn wait_for_grant(arguments: &LoginArguments) -> anyhow::Result<Grant> {
 async fn ask(client: &Client, url: &str, login: &TerminalLogin) -> anyhow::Result<Option<Grant>> {
     let request = Request::post(format!("{url}{}", TerminalLogin::GRANT_PATH));
     let request = request.body(Bytes::from(format!("secret={}", login.secret)))?;
-    let answer = client.ask(request, LIMITS).await.with_context(|| format!("cannot reach {url}"))?;
-    match answer.status() {
+    let response = client.ask(request, LIMITS).await.with_context(|| format!("cannot reach {url}"))?;
+    match response.status() {
         StatusCode::NO_CONTENT => Ok(None),
-        StatusCode::OK => serde_json::from_slice(answer.body()).map(Some).context("cannot parse the response"),
+        StatusCode::OK => serde_json::from_slice(response.body()).map(Some).context("cannot parse the response"),
         status => bail!("{url} returned {status}: specify the address of the console, which usually uses port 9001"),
     }
 }

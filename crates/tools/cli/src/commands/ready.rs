@@ -14,7 +14,7 @@ use crate::{Error, Result, Shell};
 const LOCAL: (&str, &str) = ("local", "http://localhost:9000");
 
 const PAUSE: Duration = Duration::from_secs(1);
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Shell {
     /// Polls the health check at `path` of the service `name` until it succeeds. There is no overall timeout.
@@ -34,8 +34,8 @@ impl Shell {
                 connection.send(Method::GET, path, Bytes::new(), Keep::Nothing).await
             };
             let failure = tokio::select! {
-                answer = asked => answer.err(),
-                () = self.env.clock.sleep(ANSWER_TIME_MAX) => Some(s3_client::Error::Silent),
+                response = asked => response.err(),
+                () = self.env.clock.sleep(RESPONSE_TIMEOUT) => Some(s3_client::Error::Silent),
             };
             let state = failure.as_ref().map_or("ready".to_owned(), |error| format!("not ready: {error}"));
             let event = json!({ "status": "success", "alias": name, "healthy": failure.is_none() });

@@ -57,7 +57,7 @@ pub(crate) fn run(hooks: &ServerHooks, arguments: ReplicateArguments) -> anyhow:
             just(hooks, &service, async |shell| shell.replication().start(&bucket, &site, options).await)
         }
         Some(ReplicateCommand::Status(With { own, service })) => with_shell(hooks, &service, async |shell| {
-            shell.replication().status(&own.bucket, own.wait.unwrap_or_default()).await.map(exit::answer)
+            shell.replication().status(&own.bucket, own.wait.unwrap_or_default()).await.map(exit::of_check)
         }),
         Some(ReplicateCommand::Conflicts(With { own, service })) => {
             just(hooks, &service, async |shell| shell.replication().conflicts(&own.bucket).await)

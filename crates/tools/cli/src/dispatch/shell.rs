@@ -133,7 +133,7 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> Result<Ex
         ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,
         ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::LastPart).await?,
         ShellCommand::Import(With { own, .. }) => {
-            return Ok(exit::answer(shell.import(&own.from, own.options()).await? == 0));
+            return Ok(exit::of_check(shell.import(&own.from, own.options()).await? == 0));
         }
         ShellCommand::Rm(With { own, .. }) => remove(shell, own).await?,
         ShellCommand::Cat(With { own, .. }) => shell.cat(&own.places, own.version_id.as_deref()).await?,

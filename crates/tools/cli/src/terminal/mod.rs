@@ -70,8 +70,8 @@ pub fn print(text: &str) {
 /// # Errors
 ///
 /// Fails if the value cannot be serialized.
-pub fn print_json(answer: &impl Serialize) -> anyhow::Result<()> {
-    print(&format!("{}\n", printable_json(&serde_json::to_string_pretty(answer)?)));
+pub fn print_json(response: &impl Serialize) -> anyhow::Result<()> {
+    print(&format!("{}\n", printable_json(&serde_json::to_string_pretty(response)?)));
     Ok(())
 }
 
@@ -80,8 +80,8 @@ pub fn print_json(answer: &impl Serialize) -> anyhow::Result<()> {
 /// # Errors
 ///
 /// Fails if the value cannot be serialized.
-pub fn print_json_line(answer: &impl Serialize) -> anyhow::Result<()> {
-    print(&format!("{}\n", printable_json(&serde_json::to_string(answer)?)));
+pub fn print_json_line(response: &impl Serialize) -> anyhow::Result<()> {
+    print(&format!("{}\n", printable_json(&serde_json::to_string(response)?)));
     Ok(())
 }
 
@@ -96,12 +96,12 @@ pub fn plain(text: &str) -> String {
 }
 
 /// Escapes unprintable characters in all string values of a response.
-pub(crate) fn plain_answer(answer: &Value) -> Value {
-    match answer {
+pub(crate) fn plain_response(response: &Value) -> Value {
+    match response {
         Value::String(text) => Value::String(plain(text)),
-        Value::Array(list) => list.iter().map(plain_answer).collect(),
+        Value::Array(list) => list.iter().map(plain_response).collect(),
         Value::Object(fields) => {
-            Value::Object(fields.iter().map(|(name, field)| (name.clone(), plain_answer(field))).collect())
+            Value::Object(fields.iter().map(|(name, field)| (name.clone(), plain_response(field))).collect())
         }
         other => other.clone(),
     }
@@ -115,11 +115,11 @@ mod tests {
     fn names_stay_text() {
         assert_eq!(plain("photos/ä\u{1f600}"), "photos/ä\u{1f600}");
         assert_eq!(plain("a\u{1b}[2Jb\n\u{202e}c"), "a\\u{1b}[2Jb\\n\\u{202e}c");
-        let answer = serde_json::json!({ "names": ["a\u{9b}2J"] });
-        assert_eq!(plain_answer(&answer), serde_json::json!({ "names": ["a\\u{9b}2J"] }));
-        let document = serde_json::to_string_pretty(&answer).unwrap();
+        let response = serde_json::json!({ "names": ["a\u{9b}2J"] });
+        assert_eq!(plain_response(&response), serde_json::json!({ "names": ["a\\u{9b}2J"] }));
+        let document = serde_json::to_string_pretty(&response).unwrap();
         let printed = printable_json(&document);
         assert!(!printed.contains('\u{9b}'));
-        assert_eq!(serde_json::from_str::<Value>(&printed).unwrap(), answer, "JSON parsers read the original name");
+        assert_eq!(serde_json::from_str::<Value>(&printed).unwrap(), response, "JSON parsers read the original name");
     }
 }

@@ -91,8 +91,8 @@ impl Replica {
         self.commands += commands.len();
         if before / STEP < self.commands / STEP {
             let (_, effects) = self.engine.effects_hash();
-            let answers = self.answers.finalize();
-            writeln!(self.report, "{} {} {answers}", self.index, hex(&effects)).unwrap();
+            let responses = self.answers.finalize();
+            writeln!(self.report, "{} {} {responses}", self.index, hex(&effects)).unwrap();
         }
     }
 

@@ -148,8 +148,8 @@ pub(crate) async fn order(request: &PageRequest) -> Result<Response> {
     if path == "heal/stop" {
         request.confirm("Stop repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
     }
-    let answer = request.api().admin(Method::POST, &path.split('/').collect::<Vec<_>>()).run().await?;
-    match serde_json::from_slice(&answer).map_or(0, |Ordered { silent }| silent.len()) {
+    let response = request.api().admin(Method::POST, &path.split('/').collect::<Vec<_>>()).run().await?;
+    match serde_json::from_slice(&response).map_or(0, |Ordered { silent }| silent.len()) {
         0 => request.done(notice),
         silent => Err(Failure::invalid(format!(
             "{} did not respond. The other nodes have started.",

@@ -19,15 +19,15 @@ pub(crate) async fn send(request: &PageRequest) -> Result<Response> {
         "" => request.object(Method::GET)?,
         etag => request.object(Method::GET)?.header("if-match", etag),
     };
-    let (answer, body) = call.forward(&["range"]).send().await?.into_parts();
-    let (head, key) = (Head(answer.headers), request.parameter("key"));
+    let (reply, body) = call.forward(&["range"]).send().await?.into_parts();
+    let (head, key) = (Head(reply.headers), request.parameter("key"));
     let disposition = format!("attachment; filename*=UTF-8''{}", encode(&printable(file_name(key))));
     let own = [
         ("content-type", preview::picture_type(key, &head).unwrap_or("application/octet-stream")),
         ("content-disposition", &disposition),
         ("content-security-policy", "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"),
     ];
-    let mut response = (answer.status, own, body).into_response();
+    let mut response = (reply.status, own, body).into_response();
     for (name, value) in head.0.iter().filter(|(name, _)| PASSED_ON.contains(&name.as_str())) {
         response.headers_mut().insert(name, value.clone());
     }

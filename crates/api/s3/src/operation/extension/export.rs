@@ -26,7 +26,7 @@ const BUCKET_PAGE_SIZE: usize = 1000;
 
 /// `GET /?stonecrop-hello`.
 pub(crate) async fn greet_peer(_: &Frontend, _: Request) -> Result<Response> {
-    Ok(answer(&()))
+    Ok(encode_response(&()))
 }
 
 /// `POST ?stonecrop-export`.
@@ -44,29 +44,29 @@ pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
     }
     let (records, bucket) = (frontend.store.records(), request.found());
     Ok(match export {
-        Export::Describe => answer(&records.describe(bucket).await?),
-        Export::Settings => answer(&records.offer(bucket).await?.settings),
-        Export::Hold(pin, millis) => answer(&records.pin(bucket, pin, millis).await?),
-        Export::Release(holder, kept) => answer(&records.release(bucket, holder, kept).await?),
-        Export::Changes(span) => answer(&records.changes(bucket, span).await?),
-        Export::Sum(span) => answer(&records.compute_digest(bucket, span).await?),
+        Export::Describe => encode_response(&records.describe(bucket).await?),
+        Export::Settings => encode_response(&records.offer(bucket).await?.settings),
+        Export::Hold(pin, millis) => encode_response(&records.pin(bucket, pin, millis).await?),
+        Export::Release(holder, kept) => encode_response(&records.release(bucket, holder, kept).await?),
+        Export::Changes(span) => encode_response(&records.changes(bucket, span).await?),
+        Export::Sum(span) => encode_response(&records.compute_digest(bucket, span).await?),
         Export::Read(pin, excerpts) => read_all(&frontend.store, bucket, pin, excerpts).await?,
         Export::Pairing => {
             records.require_pairs()?;
-            answer(&records.pairing(bucket).await?)
+            encode_response(&records.pairing(bucket).await?)
         }
         Export::Find(_, names) if BATCH_COUNT_MAX < names.len() => {
             return Err(ErrorCode::MaxMessageLengthExceeded.into());
         }
-        Export::Find(snapshot, names) => answer(&records.look_up(bucket, snapshot, names).await?),
-        Export::Inspect(position, depth) => answer(&records.inspect(bucket, &position, depth).await?),
-        Export::Readability => answer(&records.readability(bucket).await?),
+        Export::Find(snapshot, names) => encode_response(&records.look_up(bucket, snapshot, names).await?),
+        Export::Inspect(position, depth) => encode_response(&records.inspect(bucket, &position, depth).await?),
+        Export::Readability => encode_response(&records.readability(bucket).await?),
         Export::Current(_, keys) if BATCH_COUNT_MAX < keys.len() => {
             return Err(ErrorCode::MaxMessageLengthExceeded.into());
         }
-        Export::Current(snapshot, keys) => answer(&records.current(bucket, snapshot, keys).await?),
-        Export::SettableKinds => answer(&rights::replaceable_kinds(frontend, &request)),
-        Export::CompareSettings => answer(&Heir::load(frontend, bucket).await?.compare().boxed().await),
+        Export::Current(snapshot, keys) => encode_response(&records.current(bucket, snapshot, keys).await?),
+        Export::SettableKinds => encode_response(&rights::replaceable_kinds(frontend, &request)),
+        Export::CompareSettings => encode_response(&Heir::load(frontend, bucket).await?.compare().boxed().await),
     })
 }
 
@@ -77,12 +77,12 @@ pub(crate) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Re
     Ok(match asked {
         Cluster::Buckets(after) => {
             let buckets = store.buckets().list("", Some(&after), BUCKET_PAGE_SIZE).await?;
-            answer(&buckets.into_iter().map(|bucket| bucket.name).collect::<Vec<_>>())
+            encode_response(&buckets.into_iter().map(|bucket| bucket.name).collect::<Vec<_>>())
         }
-        Cluster::CreateBucket(name, settings) => answer(&create_bucket(store, &name, settings).await?),
-        Cluster::Identities(Secrets::With) => answer(&directory.export().await?.text()),
-        Cluster::Identities(Secrets::Without) => answer(&directory.export().await?.without_keys().text()),
-        Cluster::ReceivedIdentities(source) => answer(&directory.received_from(source).await?.hash()),
+        Cluster::CreateBucket(name, settings) => encode_response(&create_bucket(store, &name, settings).await?),
+        Cluster::Identities(Secrets::With) => encode_response(&directory.export().await?.text()),
+        Cluster::Identities(Secrets::Without) => encode_response(&directory.export().await?.without_keys().text()),
+        Cluster::ReceivedIdentities(source) => encode_response(&directory.received_from(source).await?.hash()),
         Cluster::PutIdentities(source, text) => {
             let own_sources = frontend.sites.identity_sources().await?;
             let receive = async {
@@ -94,13 +94,13 @@ pub(crate) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Re
                 Err(identity::Error::Validation(reason)) => {
                     return Err(Error::with_message(ErrorCode::InvalidRequest, reason));
                 }
-                received => answer(&received?),
+                received => encode_response(&received?),
             }
         }
     })
 }
 
-pub(crate) fn answer(value: &impl Serialize) -> Response {
+pub(crate) fn encode_response(value: &impl Serialize) -> Response {
     Response::new(message::encode(value).into())
 }
 

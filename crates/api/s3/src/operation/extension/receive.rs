@@ -13,7 +13,7 @@ use crate::access::BucketAccess;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::metadata;
-use crate::operation::extension::export::answer;
+use crate::operation::extension::export::encode_response;
 use crate::request::Request;
 use crate::response::Response;
 use crate::settings::backup;
@@ -42,7 +42,7 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
     let trust = if request.caller.is_operator() { Trust::Operator } else { Trust::Limited };
     match order {
         Receive::Write(binding, writes) => {
-            return Ok(answer(&Receiver::of(frontend, &request).write_all(binding, writes, payload).await?));
+            return Ok(encode_response(&Receiver::of(frontend, &request).write_all(binding, writes, payload).await?));
         }
         Receive::Claim(acquire) if acquire.overwrites => {
             check_acquire(frontend, &request, &acquire)?;
@@ -64,7 +64,7 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
         // A client of an older release does not display the settings, so its promotion must not activate any.
         Receive::Promote => drop(Heir::load(frontend, bucket).await?.promote(Trust::Limited).boxed().await?),
         Receive::PromoteWithSettings => {
-            return Ok(answer(&Heir::load(frontend, bucket).await?.promote(trust).boxed().await?));
+            return Ok(encode_response(&Heir::load(frontend, bucket).await?.promote(trust).boxed().await?));
         }
         Receive::Offer(binding, offer) => {
             let settable = settable_kinds(frontend, &request);
@@ -84,7 +84,7 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
             Heir::load(frontend, bucket).await?.finish(&settings, rules).boxed().await?;
         }
     }
-    Ok(answer(&()))
+    Ok(encode_response(&()))
 }
 
 /// `POST ?stonecrop-version`: one write, of any size.
@@ -94,7 +94,7 @@ pub(crate) async fn receive_version(frontend: &Frontend, request: Request) -> Re
     let size = payload.read(8).await?.try_into().map(u64::from_be_bytes).ok().filter(|size| *size <= HEAD_SIZE_MAX);
     let (binding, write) = message::decode(&payload.read(size.ok_or(Malformed)?).await?)?;
     Box::pin(receiver.write(binding, write, payload)).await?;
-    Ok(answer(&()))
+    Ok(encode_response(&()))
 }
 
 fn check_acquire(frontend: &Frontend, request: &Request, acquire: &Acquire) -> Result<()> {

@@ -66,12 +66,12 @@ impl Evidence {
 
     /// Returns the available disks. A disk whose file system is unknown is assumed to have its own.
     fn live_disks(&self) -> BTreeMap<DiskId, LiveDisk> {
-        let answers = |(id, cluster_disk): &(&DiskId, &ClusterDisk)| {
-            cluster_disk.answers() && !self.is_down(cluster_disk.node) && !self.without_disks.contains(id)
+        let is_responsive = |(id, cluster_disk): &(&DiskId, &ClusterDisk)| {
+            cluster_disk.is_responsive() && !self.is_down(cluster_disk.node) && !self.without_disks.contains(id)
         };
         let is_placed = self.topology.disks().keys().any(|id| self.topology.has_slot(*id));
         let mut devices: BTreeMap<(NodeId, Result<u64, DiskId>), u64> = BTreeMap::new();
-        let live = self.topology.disks().iter().filter(answers).map(|(&id, cluster_disk)| {
+        let live = self.topology.disks().iter().filter(is_responsive).map(|(&id, cluster_disk)| {
             let file_system = self.availability.file_systems.get(&id).copied().ok_or(id);
             let next = devices.len() as u64;
             let device = *devices.entry((cluster_disk.node, file_system)).or_insert(next);
@@ -128,8 +128,9 @@ impl Evidence {
 
     /// Describes the unavailable disks, except those of nodes that are down.
     fn missing_disks(&self) -> Vec<String> {
-        let is_missing =
-            |(_, cluster_disk): &(&DiskId, &ClusterDisk)| !cluster_disk.answers() && !self.is_down(cluster_disk.node);
+        let is_missing = |(_, cluster_disk): &(&DiskId, &ClusterDisk)| {
+            !cluster_disk.is_responsive() && !self.is_down(cluster_disk.node)
+        };
         let mut missing: Vec<(&DiskId, &ClusterDisk)> = self.topology.disks().iter().filter(is_missing).collect();
         missing.sort_unstable_by_key(|(_, cluster_disk)| (cluster_disk.node, &cluster_disk.path));
         if NAMED_MAX < missing.len() {

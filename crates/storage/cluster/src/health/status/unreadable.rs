@@ -53,8 +53,8 @@ impl Cluster {
     pub async fn absent_disks(&self, topology: &Topology) -> Result<BTreeMap<DiskId, String>> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         let is_absent = |(_, id, entry): &(NodeId, DiskId, &Entry)| {
-            let answers = topology.disks().get(id).is_some_and(|cluster_disk| cluster_disk.answers());
-            !answers && !entry.state.is_removed()
+            let is_responsive = topology.disks().get(id).is_some_and(|cluster_disk| cluster_disk.is_responsive());
+            !is_responsive && !entry.state.is_removed()
         };
         let describe = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             (id, format!("disk {} of node {}", entry.path.display(), node.0))

@@ -222,7 +222,7 @@ impl RaftConsensus {
 
     /// Registers the handlers for consensus calls with `server`.
     pub(crate) fn serve(&self, server: &Server) {
-        server.answer(&ConsensusHandler::METHODS, Arc::new(self.handler()));
+        server.register(&ConsensusHandler::METHODS, Arc::new(self.handler()));
         let transfers = TransferHandler {
             raft: self.raft.clone(),
             engine: self.engine.clone(),
@@ -230,7 +230,7 @@ impl RaftConsensus {
             peers: self.peers.clone(),
             fetching: tokio::sync::Mutex::default(),
         };
-        server.answer(&TransferHandler::METHODS, Arc::new(transfers));
+        server.register(&TransferHandler::METHODS, Arc::new(transfers));
     }
 
     /// Returns the state machine's storage engine.
@@ -371,10 +371,10 @@ impl RaftConsensus {
             return Err(meta::Error::Inconsistent("a command is too large for the log"));
         }
         metrics::counter!("stonecrop_commands_proposed_total").increment(1);
-        let (answer, answered) = oneshot::channel();
+        let (responder, pending) = oneshot::channel();
         let mut expired = self.env.clock.sleep(self.deadline);
         let expires = self.env.clock.monotonic() + self.deadline;
-        let proposal = Proposal { command, encoded, expires, attempted: false, answer };
+        let proposal = Proposal { command, encoded, expires, attempted: false, responder };
         tokio::select! {
             biased;
             sent = queue.send(proposal) => sent.map_err(|_| meta::Error::Unavailable)?,
@@ -382,7 +382,7 @@ impl RaftConsensus {
         }
         tokio::select! {
             biased;
-            answer = answered => answer.unwrap_or(Err(meta::Error::Unavailable)),
+            response = pending => response.unwrap_or(Err(meta::Error::Unavailable)),
             () = &mut expired => Err(meta::Error::Undecided),
         }
     }

@@ -63,7 +63,7 @@ impl RaftConsensus {
             match self.enqueue(command.clone()).await {
                 Err(meta::Error::Undecided) if !is_repeatable => return Err(meta::Error::Undecided),
                 Err(error) if self.waits_after(&error).await => {}
-                answer => return answer,
+                result => return result,
             }
         }
     }

@@ -12,7 +12,7 @@ use openraft::raft::AppendEntriesRequest;
 use openraft::{Membership, StoredMembership, Vote};
 
 use super::*;
-use crate::rpc::{Answer, Call, Handler, HandlerFuture, Method};
+use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 use crate::testing::{CLUSTER, Door, Listening};
 
 fn metrics(voters: &[&[u64]], leader: Option<u64>) -> RaftMetrics<u64, BasicNode> {
@@ -59,7 +59,7 @@ impl Handler for Lossy {
         if call.method == Method::RaftAppend && self.loses_entries.load(Ordering::SeqCst) {
             let request: AppendEntriesRequest<Types> = call.parse().unwrap();
             if request.prev_log_id.is_some() || !request.entries.is_empty() {
-                return Box::pin(std::future::pending::<Option<Answer>>());
+                return Box::pin(std::future::pending::<Option<Response>>());
             }
         }
         self.consensus.handle(from, call)
@@ -133,7 +133,7 @@ impl Two {
         let follower = Node::start(&door, disks[1].clone(), SECOND, door.peers(SECOND, &known), two).await;
         let loses_entries = Arc::new(AtomicBool::new(false));
         let lossy = Lossy { consensus: follower.consensus.handler(), loses_entries: loses_entries.clone() };
-        follower.listening.server.answer(&[Method::RaftAppend], Arc::new(lossy));
+        follower.listening.server.register(&[Method::RaftAppend], Arc::new(lossy));
         leader.consensus.begin(&addresses[0].1).await.unwrap();
         leader.consensus.add_learner(SECOND, &addresses[1].1).await.unwrap();
         leader.consensus.set_voters([FIRST, SECOND].into()).await.unwrap();
@@ -189,7 +189,7 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
     leader.set(0, 1).await;
     let votes = Arc::new(Mutex::new(Vec::new()));
     let claims = Claims { consensus: follower.consensus.handler(), votes: votes.clone() };
-    follower.listening.server.answer(&[Method::RaftAppend], Arc::new(claims));
+    follower.listening.server.register(&[Method::RaftAppend], Arc::new(claims));
     let RaftConsensus { raft, peers, heartbeats, env, deadline, .. } = leader.consensus.as_ref();
     let reader = Reader {
         raft: raft.clone(),

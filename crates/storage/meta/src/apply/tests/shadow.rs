@@ -46,7 +46,7 @@ fn no_copy_or_replay_undoes_a_write_or_is_made_twice() {
             fixture.apply(Command::SetBucketVersioning(SetBucketVersioning { bucket, versioning })).unwrap();
         }
         let shadow = begin(&mut fixture);
-        let (mut versions, mut copied, mut is_written, mut answers) = (Vec::new(), 0, false, Vec::new());
+        let (mut versions, mut copied, mut is_written, mut responses) = (Vec::new(), 0, false, Vec::new());
         for (step, choice) in (0..).zip(choices) {
             let etag = (choice % 3 != 0).then_some(Etag::Md5([step; 16]));
             let rank = (choice % 5 != 0).then_some(copied.min(choice % OLD_COUNT));
@@ -58,8 +58,8 @@ fn no_copy_or_replay_undoes_a_write_or_is_made_twice() {
                 copied += u8::from(rank.is_some());
                 is_written |= rank.is_none();
             }
-            answers.push((command, outcome));
-            let (replayed, first) = answers[usize::from(choice) % answers.len()].clone();
+            responses.push((command, outcome));
+            let (replayed, first) = responses[usize::from(choice) % responses.len()].clone();
             assert_eq!(fixture.apply(replayed), first, "seed {seed}");
             assert_eq!(fixture.object("key").map(|object| object.etag), versions.last().cloned().flatten());
             let mark = query::shadow_mark(&fixture.view, bucket, "key").unwrap().unwrap();

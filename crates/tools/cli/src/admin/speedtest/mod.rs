@@ -45,7 +45,7 @@ pub(super) async fn run(
     } else {
         terminal::print(&report.text())
     }
-    Ok(exit::answer(report.is_complete()))
+    Ok(exit::of_check(report.is_complete()))
 }
 
 /// Measures the disks of a node sequentially, because they may share a controller.
@@ -78,7 +78,7 @@ async fn measure_links(session: &Session, nodes: &[Node], status: &StatusLine) -
 }
 
 async fn ask<T: DeserializeOwned>(session: &Session, path: &str) -> Outcome<T> {
-    match session.request(Request::post(path)).await.and_then(|answer| read(&answer)) {
+    match session.request(Request::post(path)).await.and_then(|response| read(&response)) {
         Ok(speed) => Outcome::Measured(speed),
         Err(error) => Outcome::Failed { error: format!("{error:#}") },
     }

@@ -200,7 +200,7 @@ async fn ask<T: DeserializeOwned>(
     let body = body.map(|body| serde_json::to_vec(body).expect("requests are plain values, which always serialize"));
     let place = admin.endpoint().to_string();
     let understood = match admin.administer(method, &format!("/admin/v2/{path}"), body.unwrap_or_default()).await {
-        Ok(answer) => serde_json::from_slice(&answer).map(Ok),
+        Ok(response) => serde_json::from_slice(&response).map(Ok),
         Err(s3_client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {
             serde_json::from_str(&body).map(|Refusal { message, .. }| Err(message))
         }

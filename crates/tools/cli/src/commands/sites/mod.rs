@@ -223,9 +223,9 @@ impl Replication<'_> {
 
     async fn ask_sites<T: DeserializeOwned>(&self, method: Method, more: &str, body: Vec<u8>) -> Result<T> {
         let service = Remote::parse(&self.0.services, "s3://")?;
-        let answer = service.service.administer(method, &format!("/?stonecrop-sites{more}"), body).await;
-        let answer = answer.map_err(service.error())?;
-        serde_json::from_slice(if answer.is_empty() { b"null" } else { &answer }).map_err(|_| Error::Refused {
+        let response = service.service.administer(method, &format!("/?stonecrop-sites{more}"), body).await;
+        let response = response.map_err(service.error())?;
+        serde_json::from_slice(if response.is_empty() { b"null" } else { &response }).map_err(|_| Error::Refused {
             place: service.service.endpoint().to_string(),
             message: "this service does not support site replication".to_owned(),
         })

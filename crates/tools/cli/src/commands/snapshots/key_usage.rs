@@ -31,8 +31,8 @@ impl Snapshots {
 
 async fn page(service: &Remote, after: String) -> Result<KeyUsagePage> {
     let path = format!("/?stonecrop-keys&after={}", encode(&after));
-    let answer = service.service.administer(Method::GET, &path, Vec::new()).await;
-    serde_json::from_slice(&answer.map_err(|error| refused(service, error))?).map_err(|_| Error::Refused {
+    let response = service.service.administer(Method::GET, &path, Vec::new()).await;
+    serde_json::from_slice(&response.map_err(|error| refused(service, error))?).map_err(|_| Error::Refused {
         place: service.service.endpoint().to_string(),
         message: "this service cannot report the usage of encryption keys".to_owned(),
     })

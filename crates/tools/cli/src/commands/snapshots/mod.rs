@@ -89,8 +89,8 @@ pub(crate) async fn ask<T: DeserializeOwned>(
     decode(bucket, bucket.service.extension(method, &bucket.bucket, name, parameters).await)
 }
 
-fn decode<T: DeserializeOwned>(bucket: &Remote, answer: s3_client::Result<bytes::Bytes>) -> Result<T> {
-    let body = answer.map_err(|error| refused(bucket, error))?;
+fn decode<T: DeserializeOwned>(bucket: &Remote, response: s3_client::Result<bytes::Bytes>) -> Result<T> {
+    let body = response.map_err(|error| refused(bucket, error))?;
     serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
         .map_err(|_| Error::NoSnapshots { place: bucket.shown() })
 }

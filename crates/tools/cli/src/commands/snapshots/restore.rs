@@ -127,7 +127,7 @@ impl Snapshots {
                 self.output.notice("the response was lost: check whether the lifecycle rules were disabled");
                 ChangePage { atomic: true, ..ChangePage::default() }
             }
-            answer => decode(target, answer)?,
+            response => decode(target, response)?,
         };
         let ChangePage { atomic, lifecycle_disabled, .. } = first;
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
