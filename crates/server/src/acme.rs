@@ -25,7 +25,7 @@ use instant_acme::{
 };
 use zeroize::Zeroizing;
 
-use crate::certificates::tell_expiry;
+use crate::certificates::report_expiry;
 use crate::config::AcmeConfig;
 use crate::secret_file::replace_file;
 
@@ -112,7 +112,7 @@ impl AcmeCertificate {
     }
 
     fn show(&self, certificate: &Certificate) {
-        tell_expiry(std::slice::from_ref(certificate));
+        report_expiry(std::slice::from_ref(certificate));
         self.shown.replace(vec![certificate.clone()]);
     }
 
@@ -254,7 +254,7 @@ impl HttpClient for AcmeClient {
         Box::pin(async move {
             let (head, body) = request.into_parts();
             let body = to_bytes(Body::new(body), LIMITS.size).await.map_err(|error| Error::Other(error.into()))?;
-            let response = client.ask(Request::from_parts(head, body), LIMITS).await;
+            let response = client.fetch(Request::from_parts(head, body), LIMITS).await;
             Ok(response.map_err(|error| Error::Other(error.into()))?.map(Body::from).into())
         })
     }

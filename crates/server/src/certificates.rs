@@ -191,12 +191,12 @@ fn parse(pairs: &[Pair]) -> anyhow::Result<Vec<Certificate>> {
         read.with_context(|| format!("cannot use the certificate {:?}", pair.path))
     });
     let certificates: Vec<Certificate> = certificates.collect::<anyhow::Result<_>>()?;
-    tell_expiry(&certificates);
+    report_expiry(&certificates);
     Ok(certificates)
 }
 
 /// Sets the expiry metric to the earliest expiry among `certificates`.
-pub(crate) fn tell_expiry(certificates: &[Certificate]) {
+pub(crate) fn report_expiry(certificates: &[Certificate]) {
     if let Some(first) = certificates.iter().map(Certificate::expires).min() {
         #[expect(clippy::cast_precision_loss, reason = "a date in seconds")]
         metrics::gauge!("stonecrop_certificate_expires_seconds").set((first.0 / 1000) as f64);

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use admin::{TraceQuestion, TraceReader};
+use admin::{TraceQuery, TraceReader};
 use admin_wire::trace::{Trace, TracedRequest};
 use futures_util::FutureExt;
 use s3::RequestTrace;
 
 /// Returns a reader for `trace`, the request trace of `node`.
 pub(crate) fn reader(node: u64, trace: Arc<RequestTrace>) -> TraceReader {
-    Arc::new(move |question| {
+    Arc::new(move |query| {
         let trace = trace.clone();
         async move {
-            let TraceQuestion { after, errors, bucket, slower } = question;
+            let TraceQuery { after, errors, bucket, slower } = query;
             let wanted = |request: &s3::TracedRequest| {
                 let is_served = request.status.is_some_and(|status| status < 400) && request.error_code.is_none();
                 !(errors && is_served)

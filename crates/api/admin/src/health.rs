@@ -52,7 +52,10 @@ fn health_route(store: &Store, is_served: fn(&HealthStatus) -> bool) -> MethodRo
     let store = store.clone();
     get(async move || {
         let health_status = store.health_status();
-        said(if is_served(&health_status) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, health_status)
+        health_response(
+            if is_served(&health_status) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE },
+            health_status,
+        )
     })
 }
 
@@ -62,16 +65,16 @@ fn cluster(store: &Store, query: &str) -> Response {
         |health_status: &HealthStatus| health_status.tolerance.reads.and(health_status.tolerance.writes).is_some();
     let now = store.health_status();
     if !is_served(&now) {
-        return said(StatusCode::SERVICE_UNAVAILABLE, now);
+        return health_response(StatusCode::SERVICE_UNAVAILABLE, now);
     }
     if !query.split('&').any(|parameter| parameter == "maintenance=true") {
-        return said(StatusCode::OK, now);
+        return health_response(StatusCode::OK, now);
     }
     let without = store.health_status_without_this_node();
-    said(if is_served(&without) { StatusCode::OK } else { StatusCode::PRECONDITION_FAILED }, without)
+    health_response(if is_served(&without) { StatusCode::OK } else { StatusCode::PRECONDITION_FAILED }, without)
 }
 
 /// Builds a response whose body describes the requests that cannot be served, if any.
-fn said(status: StatusCode, health_status: HealthStatus) -> Response {
+fn health_response(status: StatusCode, health_status: HealthStatus) -> Response {
     (status, health_status.shortfall.map_or(String::new(), |shortfall| shortfall + "\n")).into_response()
 }

@@ -21,7 +21,7 @@ mod report;
 mod v1;
 
 pub use api::root::RootRotator;
-pub use api::trace::{TraceQuestion, TraceReader};
+pub use api::trace::{TraceQuery, TraceReader};
 pub use api::{AdminState, api_routes};
 pub use health::{health_routes, starting_routes};
 pub use local::{Local, PeerAddress};

@@ -141,8 +141,8 @@ impl Call<'_> {
     pub(crate) fn check(&self, action: Action, resource: &str, tags: &BTreeMap<String, String>) -> Result<()> {
         let principal = &self.caller.principal;
         let context = self.context(tags);
-        let asked = AccessRequest { principal, action, resource: Resource::Arn(resource), context: &context };
-        match evaluate(&asked, &self.caller.policies(), None) {
+        let request = AccessRequest { principal, action, resource: Resource::Arn(resource), context: &context };
+        match evaluate(&request, &self.caller.policies(), None) {
             Decision::Allowed(_) => Ok(()),
             Decision::Denied(denied) => Err(self.denied(action, resource, &denied.explain(action))),
         }

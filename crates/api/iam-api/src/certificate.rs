@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use identity::{SessionOrder, SessionSubject};
+use identity::{SessionRequest, SessionSubject};
 use s3_wire::xml::Writer;
 
 use crate::call::Call;
@@ -28,7 +28,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     parameters.refuse(&["PolicyArns"])?;
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)?;
     let account = call.directory().root().credential.account.account_id().to_owned();
-    let order = SessionOrder {
+    let request = SessionRequest {
         subject: SessionSubject::Policy { account, name: certificate.name.clone() },
         duration: Duration::from_secs(seconds.into()),
         ends_by: Some(certificate.expires),
@@ -40,6 +40,6 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         provider: None,
         token_size_min: token_size_min(call)?,
     };
-    write_credential(document, &call.directory().begin_session(order).await?);
+    write_credential(document, &call.directory().begin_session(request).await?);
     Ok(())
 }

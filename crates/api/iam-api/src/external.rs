@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::header::HOST;
-use identity::{SessionOrder, SessionSubject};
+use identity::{SessionRequest, SessionSubject};
 use oidc::{Registration, RelyingParty, Token};
 use s3_wire::xml::Writer;
 
@@ -74,12 +74,12 @@ async fn begin(
     call.parameters.refuse(&["PolicyArns"])?;
     let seconds = check_duration(call.parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)?;
     let account = call.directory().root().credential.account.account_id().to_owned();
-    let order = SessionOrder {
+    let request = SessionRequest {
         policy: call.parameters.owned("Policy"),
         token_size_min: token_size_min(call)?,
-        ..SessionOrder::new(SessionSubject::External { account, name, policies }, Duration::from_secs(seconds.into()))
+        ..SessionRequest::new(SessionSubject::External { account, name, policies }, Duration::from_secs(seconds.into()))
     };
-    match call.directory().begin_session(order).await {
+    match call.directory().begin_session(request).await {
         Err(identity::Error::NoSuchEntity { .. }) => return Err(CallError::denied(lacking)),
         credential => write_credential(document, &credential?),
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use iam::{AccessRequest, Action, Decision, Policy, Resource, ResourcePolicies, evaluate};
-use identity::{Role, SessionOrder, SessionSubject, TemporaryCredential};
+use identity::{Role, SessionRequest, SessionSubject, TemporaryCredential};
 use s3_wire::xml::Writer;
 
 use crate::attributes::{Attributes, SessionContext};
@@ -47,9 +47,9 @@ pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) ->
         if known.principal.is_root() { (ROOT_SECONDS_MAX, ROOT_SECONDS_MAX) } else { (USER_SECONDS, USER_SECONDS_MAX) };
     let asked = call.parameters.number("DurationSeconds")?;
     let seconds = check_duration(asked.unwrap_or(usual), USER_SECONDS_MAX)?.min(longest);
-    let order = SessionOrder::own(known, Duration::from_secs(seconds.into()));
-    let order = SessionOrder { token_size_min: token_size_min(call)?, ..order };
-    let credential = call.directory().begin_session(order).await?;
+    let request = SessionRequest::own(known, Duration::from_secs(seconds.into()));
+    let request = SessionRequest { token_size_min: token_size_min(call)?, ..request };
+    let credential = call.directory().begin_session(request).await?;
     write_credential(document, &credential);
     document.value("SessionTokenSize", credential.token.len());
     Ok(())
@@ -84,7 +84,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     let longest = if chained { ROLE_SECONDS } else { role.session_seconds_max };
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(ROLE_SECONDS), longest)?;
     let subject = SessionSubject::Role { account, name: role.name.clone(), session_name: session_name.clone() };
-    let order = SessionOrder {
+    let request = SessionRequest {
         subject,
         duration: Duration::from_secs(seconds.into()),
         ends_by: None,
@@ -96,7 +96,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         provider: None,
         token_size_min: token_size_min(call)?,
     };
-    let credential = call.directory().begin_session(order).await?;
+    let credential = call.directory().begin_session(request).await?;
     write_credential(document, &credential);
     write_role_user(document, &role, &session_name);
     if let Some(identity) = &attributes.source_identity {
@@ -145,8 +145,8 @@ fn check_trust(call: &Call<'_>, action: Action, account: &str, role: &Role, attr
     let owner = if own.account_id() == account { own.canonical_id() } else { account };
     let context = SessionContext { call: call.context(&role.tags), attributes };
     let principal = &call.caller.principal;
-    let asked = AccessRequest { principal, action, resource: Resource::Arn(&role.arn), context: &context };
-    match evaluate(&asked, &call.caller.policies(), Some(&ResourcePolicies::of_role(owner, &trust))) {
+    let request = AccessRequest { principal, action, resource: Resource::Arn(&role.arn), context: &context };
+    match evaluate(&request, &call.caller.policies(), Some(&ResourcePolicies::of_role(owner, &trust))) {
         Decision::Allowed(_) => Ok(()),
         Decision::Denied(_) => Err(call.denied(action, &role.arn, "")),
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Action, Decision, IdentityPolicies, Policy, Principal, Resource, ResourcePolicies, evaluate};
-use identity::{Provider, Role, SessionOrder, SessionSubject};
+use identity::{Provider, Role, SessionRequest, SessionSubject};
 use oidc::{Claims, Token};
 use s3_wire::xml::Writer;
 
@@ -42,7 +42,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     attributes.check()?;
     check_trust(call, &role, &provider, &token.claims, &attributes)?;
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(SECONDS), role.session_seconds_max)?;
-    let order = SessionOrder {
+    let request = SessionRequest {
         subject: SessionSubject::Role { account, name: role.name.clone(), session_name: session_name.clone() },
         duration: Duration::from_secs(seconds.into()),
         ends_by: None,
@@ -54,7 +54,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         provider: Some(provider.arn.clone()),
         token_size_min: token_size_min(call)?,
     };
-    let credential = call.directory().begin_session(order).await?;
+    let credential = call.directory().begin_session(request).await?;
     write_credential(document, &credential);
     document.text("SubjectFromWebIdentityToken", subject);
     write_role_user(document, &role, &session_name);
@@ -134,10 +134,10 @@ fn check_trust(
     let context = ClaimsContext { call: call.context(&role.tags), claims, address };
     let context = SessionContext { call: context, attributes };
     for action in attributes.actions(Action::AssumeRoleWithWebIdentity) {
-        let asked =
+        let request =
             AccessRequest { principal: &principal, action, resource: Resource::Arn(&role.arn), context: &context };
         let resource = ResourcePolicies::of_role("", &trust);
-        if let Decision::Denied(_) = evaluate(&asked, &IdentityPolicies::default(), Some(&resource)) {
+        if let Decision::Denied(_) = evaluate(&request, &IdentityPolicies::default(), Some(&resource)) {
             return Err(CallError::denied(format!("Not authorized to perform {}", action.name())));
         }
     }

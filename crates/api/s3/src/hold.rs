@@ -57,13 +57,13 @@ mod tests {
     async fn what_comes_too_early_is_answered_by_the_router_that_comes_later() {
         let (sender, later) = watch::channel(None);
         let held = hold(&Env::real(), Router::new().route("/live", get(|| async { "yes" })), later);
-        let ask = |path| held.clone().oneshot(Request::get(path).body(Body::empty()).unwrap());
-        assert_eq!(ask("/live").await.unwrap().status(), StatusCode::OK);
-        let early = ask("/object");
+        let request = |path| held.clone().oneshot(Request::get(path).body(Body::empty()).unwrap());
+        assert_eq!(request("/live").await.unwrap().status(), StatusCode::OK);
+        let early = request("/object");
         sender.send_replace(Some(Router::new().route("/object", get(|| async { StatusCode::CREATED }))));
         assert_eq!(early.await.unwrap().status(), StatusCode::CREATED);
         drop(sender);
-        assert_eq!(ask("/other").await.unwrap().status(), StatusCode::NOT_FOUND);
+        assert_eq!(request("/other").await.unwrap().status(), StatusCode::NOT_FOUND);
     }
 
     #[tokio::test]

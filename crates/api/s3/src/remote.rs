@@ -93,16 +93,16 @@ impl Remote {
         if !direct.address.is_some_and(is_proxy) {
             return Ok(direct);
         }
-        let said = Forwarded::read(&head.headers, is_proxy)?;
-        if let Some(host) = said.host {
+        let forwarded = Forwarded::read(&head.headers, is_proxy)?;
+        if let Some(host) = forwarded.host {
             restore_host(head, host)?;
         }
-        let address = match said.client {
+        let address = match forwarded.client {
             None => direct.address,
             Some(Client::At(address)) => Some(address),
             Some(Client::Hidden) => None,
         };
-        Ok(Self { address, port: None, is_secure: said.is_secure == Some(true), tls: None })
+        Ok(Self { address, port: None, is_secure: forwarded.is_secure == Some(true), tls: None })
     }
 
     /// Returns the URL scheme that the client uses.

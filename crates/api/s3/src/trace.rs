@@ -104,7 +104,7 @@ impl RequestTrace {
         let Some(next) = next else { return TracePage { next: self.remembered.lock().end(), ..TracePage::default() } };
         let mut page = TracePage { next, ..TracePage::default() };
         loop {
-            self.remembered.lock().tell(&mut page, &wanted);
+            self.remembered.lock().fill_page(&mut page, &wanted);
             if !page.requests.is_empty() || begun + PATIENCE <= self.clock.monotonic() {
                 return page;
             }
@@ -119,7 +119,7 @@ impl Remembered {
     }
 
     /// Appends the matching requests from `page.next` on to `page`, and advances its position.
-    fn tell(&self, page: &mut TracePage, wanted: &impl Fn(&TracedRequest) -> bool) {
+    fn fill_page(&self, page: &mut TracePage, wanted: &impl Fn(&TracedRequest) -> bool) {
         // A position from before a server restart may be out of range, so it is clamped.
         let from = page.next.clamp(self.first, self.end());
         page.missed += self.first.saturating_sub(page.next);

@@ -47,7 +47,7 @@ impl Destination {
         (head.method, head.uri, head.headers) = (Method::POST, self.url.clone(), self.headers.clone());
         head.headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
         head.headers.insert(USER_AGENT, HeaderValue::from_static(concat!("stonecrop/", env!("CARGO_PKG_VERSION"))));
-        client.ask(Request::from_parts(head, body), LIMITS).await
+        client.fetch(Request::from_parts(head, body), LIMITS).await
     }
 }
 

@@ -151,13 +151,13 @@ impl Documents {
         Ok(())
     }
 
-    /// Runs the read-only query `question` on the latest identities.
+    /// Runs the read-only `query` on the latest identities.
     pub(crate) async fn view<T: Send + 'static>(
         &self,
-        question: impl FnOnce(&Transaction<'_>) -> Result<T> + Send + 'static,
+        query: impl FnOnce(&Transaction<'_>) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let reading = self.consensus.read().await?;
-        self.env.blocking(move || question(&Transaction::new(reading.view.as_ref()))).await
+        self.env.blocking(move || query(&Transaction::new(reading.view.as_ref()))).await
     }
 
     /// Applies `change` to the latest identities, with optimistic concurrency control: `change` runs again after a

@@ -69,7 +69,7 @@ pub use provision::NewIdentity;
 pub use provision_state::{Begun, ProvisionState};
 pub use role::{NewRole, Role, RoleChange, Roles};
 pub use root_secret::rotation_proof;
-pub use session::{SessionOrder, SessionSubject, TemporaryCredential};
+pub use session::{SessionRequest, SessionSubject, TemporaryCredential};
 pub use transaction::Page;
 pub use transfer::Identities;
 pub use user::{User, Users};

@@ -129,7 +129,7 @@ pub enum SessionSubject {
 
 /// A request to create a session.
 #[derive(Clone, Debug)]
-pub struct SessionOrder {
+pub struct SessionRequest {
     /// The subject of the session.
     pub subject: SessionSubject,
     /// The lifetime of the session.
@@ -152,7 +152,7 @@ pub struct SessionOrder {
     pub token_size_min: usize,
 }
 
-impl SessionOrder {
+impl SessionRequest {
     /// Creates a request for a session of the caller `known` itself.
     pub fn own(known: &Known, duration: Duration) -> Self {
         let account = known.credential.account.account_id().to_owned();
@@ -197,23 +197,23 @@ impl Directory {
     /// # Errors
     ///
     /// [`Error::NoSuchEntity`], [`Error::MalformedPolicy`], [`Error::Validation`].
-    pub async fn begin_session(&self, order: SessionOrder) -> Result<TemporaryCredential> {
-        tags::check(&order.tags)?;
-        if let Some(policy) = &order.policy {
+    pub async fn begin_session(&self, request: SessionRequest) -> Result<TemporaryCredential> {
+        tags::check(&request.tags)?;
+        if let Some(policy) = &request.policy {
             Policy::of_identity(policy, PolicyLimit::Session)?;
         }
-        if POLICY_ARNS_MAX < order.policy_arns.len() {
+        if POLICY_ARNS_MAX < request.policy_arns.len() {
             return Err(Error::LimitExceeded { what: "SessionPolicyArns", limit: POLICY_ARNS_MAX });
         }
         let seals = self.documents.seals().await?;
         // The secret is that of the request, because a rotation may have happened since its signature was checked.
-        let root_binding = match &order.subject {
+        let root_binding = match &request.subject {
             SessionSubject::Own { credential, .. } if credential.access_key == self.documents.root_key => {
                 Some(session_binding(&credential.secret_key))
             }
             _ => None,
         };
-        let (wanted, arns) = (order.subject, order.policy_arns.clone());
+        let (wanted, arns) = (request.subject, request.policy_arns.clone());
         let (account, subject) = self
             .documents
             .view(move |transaction| {
@@ -248,26 +248,26 @@ impl Directory {
             })
             .await?;
         let issued = self.documents.now();
-        let expires = issued.saturating_add(u64::try_from(order.duration.as_millis()).unwrap_or(u64::MAX));
-        let expires = order.ends_by.map_or(expires, |latest| latest.0.min(expires));
+        let expires = issued.saturating_add(u64::try_from(request.duration.as_millis()).unwrap_or(u64::MAX));
+        let expires = request.ends_by.map_or(expires, |latest| latest.0.min(expires));
         let record = SessionRecord {
             secret: access_key::random_secret(self.documents.env.entropy.as_ref()),
             account,
             subject,
             issued,
             expires,
-            policy: order.policy,
-            policy_arns: order.policy_arns,
-            tags: order.tags,
-            transitive: order.transitive,
-            source_identity: order.source_identity,
-            provider: order.provider,
+            policy: request.policy,
+            policy_arns: request.policy_arns,
+            tags: request.tags,
+            transitive: request.transitive,
+            source_identity: request.source_identity,
+            provider: request.provider,
             root_binding,
         };
         let access_key = self.documents.random_id("ASIA");
         let mut plain = serde_json::to_vec(&record).expect("sessions have only string keys");
         // Base64 encodes three bytes as four characters. JSON parsers ignore the trailing spaces.
-        let size = plain.len().max(order.token_size_min.div_ceil(4) * 3);
+        let size = plain.len().max(request.token_size_min.div_ceil(4) * 3);
         plain.resize(size, b' ');
         let token = seals.sessions.seal_text(&plain, access_key.as_bytes(), self.documents.env.entropy.as_ref());
         Ok(TemporaryCredential { access_key, secret_key: record.secret, token, expires: UnixMillis(expires) })

@@ -13,7 +13,7 @@ use env::{Clock, Env, ManualClock, UnixMillis};
 use iam::condition::NoContext;
 use iam::{AccessKey, AccessRequest, Account, Action, Credential, Resource, SecretKey, evaluate};
 use identity::{
-    Directory, Error, HolderKind, KeyHolder, Known, Listing, LookUpError, NewRole, SessionOrder, SessionSubject,
+    Directory, Error, HolderKind, KeyHolder, Known, Listing, LookUpError, NewRole, SessionRequest, SessionSubject,
 };
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading};
 use tempfile::TempDir;
@@ -90,13 +90,13 @@ async fn user(directory: &Directory, name: &str) -> String {
 }
 
 fn may(known: &Known, action: Action) -> bool {
-    let asked = AccessRequest {
+    let request = AccessRequest {
         principal: &known.principal,
         action,
         resource: Resource::S3("bucket/key"),
         context: &NoContext,
     };
-    evaluate(&asked, &known.policies.as_identity(), None).is_allowed()
+    evaluate(&request, &known.policies.as_identity(), None).is_allowed()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,7 +131,7 @@ async fn keys_and_sessions_end_when_their_time_is_over() {
     let past = directory.users().create_access_key(holder("ann"), Some(NOW)).await;
     assert!(matches!(past, Err(Error::Validation(_))));
     let known = directory.find(&lasting, None).await.unwrap().known;
-    let session = directory.begin_session(SessionOrder::own(&known, Duration::from_secs(10))).await.unwrap();
+    let session = directory.begin_session(SessionRequest::own(&known, Duration::from_secs(10))).await.unwrap();
     let find = |key: String, token: Option<String>| {
         let directory = &directory;
         async move { directory.find(&key, token.as_deref()).await }
@@ -158,7 +158,7 @@ async fn sessions_end_with_the_role_and_with_the_user() {
     let holder_of_policy = (HolderKind::Role, "role".to_owned());
     let put = directory.policies().put_inline(account(), holder_of_policy.clone(), "p".to_owned(), allow("s3:*"));
     put.await.unwrap();
-    let order = SessionOrder {
+    let request = SessionRequest {
         subject: SessionSubject::Role { account: account(), name: "role".to_owned(), session_name: "s".to_owned() },
         duration: Duration::from_secs(900),
         ends_by: None,
@@ -170,7 +170,7 @@ async fn sessions_end_with_the_role_and_with_the_user() {
         provider: None,
         token_size_min: 0,
     };
-    let session = directory.begin_session(order).await.unwrap();
+    let session = directory.begin_session(request).await.unwrap();
     let known = directory.find(&session.access_key, Some(&session.token)).await.unwrap().known;
     assert!(may(&known, Action::GetObject) && !may(&known, Action::PutObject));
     directory.policies().delete_inline(account(), holder_of_policy, "p".to_owned()).await.unwrap();

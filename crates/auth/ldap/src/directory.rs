@@ -61,23 +61,23 @@ impl Directory {
             return Err(Error::Refused);
         }
         tokio::select! {
-            user = self.connect_and_ask(name, password) => user,
+            user = self.connect_and_look_up(name, password) => user,
             () = self.env.clock.sleep(TIME_MAX) => Err(Error::Timeout),
         }
     }
 
-    async fn connect_and_ask(&self, name: &str, password: &str) -> Result<User, Error> {
+    async fn connect_and_look_up(&self, name: &str, password: &str) -> Result<User, Error> {
         let _permit = self.connections.acquire().await;
         let (connection, ldap) = LdapConnAsync::with_settings(self.settings.clone(), &self.config.url).await?;
-        let mut asked = pin!(self.ask(ldap, name, password));
+        let mut pending = pin!(self.look_up_user(ldap, name, password));
         // The connection is polled here instead of in a task, so that it closes when the login ends.
         tokio::select! {
-            user = &mut asked => user,
-            _ = connection.drive() => asked.await,
+            user = &mut pending => user,
+            _ = connection.drive() => pending.await,
         }
     }
 
-    async fn ask(&self, mut ldap: Ldap, name: &str, password: &str) -> Result<User, Error> {
+    async fn look_up_user(&self, mut ldap: Ldap, name: &str, password: &str) -> Result<User, Error> {
         let dn = match &self.config.users {
             Lookup::Dn(pattern) => template::dn(pattern, name),
             Lookup::Search(users) => {

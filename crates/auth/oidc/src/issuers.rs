@@ -24,9 +24,9 @@ const FRESH: Duration = Duration::from_secs(15 * 60);
 /// Minimum interval after a successful fetch before a token with an unknown key ID causes another one.
 const PAUSE: Duration = Duration::from_secs(10);
 
-/// Maximum number of cached issuers. `ASKED_MAX` limits the number of concurrent fetches.
+/// Maximum number of cached issuers. `FETCHES_MAX` limits the number of concurrent fetches.
 const ISSUERS_MAX: usize = 256;
-const ASKED_MAX: usize = 8;
+const FETCHES_MAX: usize = 8;
 
 /// The timeout and the size limit for fetching one document.
 const LIMITS: Limits = Limits { time: Duration::from_secs(10), size: 256 * 1024 };
@@ -58,7 +58,7 @@ impl Issuers {
     /// certificates (PEM) that are trusted in addition to those of the system.
     pub fn new(env: Env, private: bool, authorities: Vec<u8>) -> Self {
         let reach = if private { Reach::Everywhere } else { Reach::Public };
-        let (known, asked) = (Mutex::default(), Semaphore::new(ASKED_MAX));
+        let (known, asked) = (Mutex::default(), Semaphore::new(FETCHES_MAX));
         Self { env, reach, authorities, client: OnceCell::new(), known, asked }
     }
 
@@ -86,7 +86,7 @@ impl Issuers {
         if let Some(keys) = self.remembered(issuer, token) {
             return Ok(keys);
         }
-        let keys = Arc::new(self.ask(issuer).await?);
+        let keys = Arc::new(self.request_keys(issuer).await?);
         let mut known = self.known.lock();
         if ISSUERS_MAX <= known.len() && !known.contains_key(issuer) {
             known.clear();
@@ -103,7 +103,7 @@ impl Issuers {
         counts.then(|| keys.clone())
     }
 
-    async fn ask(&self, issuer: &str) -> Result<KeySet, Error> {
+    async fn request_keys(&self, issuer: &str) -> Result<KeySet, Error> {
         let keys = self.document(&self.discover(issuer).await?.jwks_uri).await?;
         KeySet::parse(&keys).ok_or_else(|| Error::Unreachable(format!("cannot parse the key set of {issuer}")))
     }
@@ -146,6 +146,6 @@ impl Issuers {
             std::io::Result::Ok(Client::new(&self.env, self.reach, &roots))
         });
         let client = client.await.map_err(|error| unreachable(&error))?;
-        client.ask(request, LIMITS).await.map_err(|error| unreachable(&error))
+        client.fetch(request, LIMITS).await.map_err(|error| unreachable(&error))
     }
 }

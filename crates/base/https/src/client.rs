@@ -85,7 +85,7 @@ impl Client {
     /// # Errors
     ///
     /// As [`Client::connect`], and if the response exceeds `limits`.
-    pub async fn ask(&self, request: Request<Bytes>, limits: Limits) -> io::Result<Response<Bytes>> {
+    pub async fn fetch(&self, request: Request<Bytes>, limits: Limits) -> io::Result<Response<Bytes>> {
         self.within(limits.time, async {
             let (sender, connection) = self.open(request.uri()).await?;
             let mut pending = pin!(exchange(sender, request, limits.size));

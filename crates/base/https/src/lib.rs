@@ -1,11 +1,11 @@
 //! HTTPS support: the client for servers outside the cluster, and the certificates that this server presents.
 //!
-//! A [`Client`] has an address policy ([`Reach`]) and a set of trust anchors ([`Roots`]). [`Client::ask`] sends one
+//! A [`Client`] has an address policy ([`Reach`]) and a set of trust anchors ([`Roots`]). [`Client::fetch`] sends one
 //! request and reads the whole response within [`Limits`]. [`Client::connect`] opens a connection for many requests.
 //! Both resolve names and connect through `dial`. [`Certificates`] selects the server certificate by SNI, supports
 //! replacement at run time, and responds to ACME TLS-ALPN-01 challenges.
 //!
-//! Invariants: the client connects only to addresses that it has checked, every [`Client::ask`] has a timeout and a
+//! Invariants: the client connects only to addresses that it has checked, every [`Client::fetch`] has a timeout and a
 //! size limit, and redirects are never followed. This crate does not interpret requests or responses.
 
 mod certificates;

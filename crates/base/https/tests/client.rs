@@ -32,9 +32,9 @@ async fn respond_once(mut listener: Box<dyn Listener>, response: &str) -> String
     String::from_utf8(request).unwrap()
 }
 
-async fn ask(env: &Env, reach: Reach, address: &str) -> io::Result<Response<Bytes>> {
+async fn fetch(env: &Env, reach: Reach, address: &str) -> io::Result<Response<Bytes>> {
     let request = Request::get(address).body(Bytes::new()).unwrap();
-    Client::new(env, reach, &Roots::none()).ask(request, LIMITS).await
+    Client::new(env, reach, &Roots::none()).fetch(request, LIMITS).await
 }
 
 #[tokio::test]
@@ -43,7 +43,7 @@ async fn a_redirection_is_an_answer() {
     let (listener, address) = listen(&env).await;
     let response = format!("HTTP/1.1 302 x\r\nlocation: http://{address}/b\r\ncontent-length: 4\r\n\r\nbody");
     let url = format!("http://name:word@{address}/a?b=c");
-    let (request, response) = tokio::join!(respond_once(listener, &response), ask(&env, Reach::Everywhere, &url));
+    let (request, response) = tokio::join!(respond_once(listener, &response), fetch(&env, Reach::Everywhere, &url));
     let response = response.unwrap();
     assert_eq!((response.status(), response.body().as_ref()), (StatusCode::FOUND, b"body".as_slice()));
     assert_eq!(request, format!("GET /a?b=c HTTP/1.1\r\nhost: {address}\r\n\r\n"));
@@ -55,13 +55,13 @@ async fn an_answer_has_its_limits() {
     let (listener, address) = listen(&env).await;
     let url = format!("http://{address}/");
     let long = "HTTP/1.1 200 x\r\ncontent-length: 17\r\n\r\n12345678901234567";
-    let (_, response) = tokio::join!(respond_once(listener, long), ask(&env, Reach::Everywhere, &url));
+    let (_, response) = tokio::join!(respond_once(listener, long), fetch(&env, Reach::Everywhere, &url));
     assert!(response.is_err());
 
     // With this clock, every timeout expires immediately.
     let impatient = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..env.clone() };
     let (_silent, address) = listen(&env).await;
-    let response = ask(&impatient, Reach::Everywhere, &format!("http://{address}/")).await;
+    let response = fetch(&impatient, Reach::Everywhere, &format!("http://{address}/")).await;
     assert_eq!(response.unwrap_err().kind(), io::ErrorKind::TimedOut);
 }
 
@@ -99,7 +99,7 @@ async fn only_addresses_within_reach_are_connected_to() {
         let addresses = [private, public].map(|address| address.parse().unwrap()).to_vec();
         let notes = Arc::new(Notes { addresses, connected: Mutex::default() });
         let env = Env { net: notes.clone(), ..Env::real() };
-        assert!(ask(&env, reach, url).await.is_err());
+        assert!(fetch(&env, reach, url).await.is_err());
         assert_eq!(*notes.connected.lock().unwrap(), expected, "{reach:?} {url}");
     }
 }

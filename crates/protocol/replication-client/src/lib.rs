@@ -1,6 +1,6 @@
 //! The client that replication and backup use to access another Stonecrop cluster.
 //!
-//! [`Peer`] has a method for each bucket-level request, and [`ask_cluster`] sends the cluster-level requests.
+//! [`Peer`] has a method for each bucket-level request, and [`request_cluster`] sends the cluster-level requests.
 //! [`Reconciler`] reconciles a peer's bucket with a [`Source`] and verifies the result. [`Sender`] uploads its writes,
 //! and [`Peer::fetch`] downloads the data of writes. [`repair()`] restores the versions that a bucket cannot read.
 //!
@@ -16,7 +16,7 @@ mod repair;
 mod send;
 
 pub use error::{Error, Failures, REASON_LENGTH_MAX, Result};
-pub use peer::{Peer, ask_cluster, is_stonecrop};
+pub use peer::{Peer, is_stonecrop, request_cluster};
 pub use reconciler::{Bytestream, Reconciler, Source, Tally};
 pub use repair::{ReadabilityStatus, Remedy, Repair, Repaired, repair};
 pub use send::{Failed, Sender, write_batches};

@@ -176,7 +176,7 @@ impl Peer {
 /// # Errors
 ///
 /// Fails if the peer rejects the request, the connection fails, or the response is malformed.
-pub async fn ask_cluster<T: DeserializeOwned>(service: &Service, request: &Cluster) -> Result<T> {
+pub async fn request_cluster<T: DeserializeOwned>(service: &Service, request: &Cluster) -> Result<T> {
     Ok(message::decode(&service.administer(Method::POST, "/?stonecrop-cluster", message::encode(request)).await?)?)
 }
 

@@ -96,17 +96,18 @@ impl ReadabilityStatus {
         }
     }
 
-    /// Calls `ask` until the inspection is complete. The number of calls is bounded, so every round can afford this.
+    /// Calls `request` until the inspection is complete. The number of calls is bounded, so every round can afford
+    /// this.
     ///
     /// # Errors
     ///
-    /// Returns the errors of `ask`.
-    pub async fn settled<E, F>(ask: impl Fn() -> F) -> std::result::Result<Self, E>
+    /// Returns the errors of `request`.
+    pub async fn settled<E, F>(request: impl Fn() -> F) -> std::result::Result<Self, E>
     where
         F: Future<Output = std::result::Result<Option<Readability>, E>>,
     {
         for _ in 0..REQUESTS_PER_ROUND_MAX {
-            match Self::of(ask().await?) {
+            match Self::of(request().await?) {
                 Self::Inspecting => {}
                 readability => return Ok(readability),
             }

@@ -86,7 +86,7 @@ impl Histories {
 
     /// Fetches one page of `span`, and pushes the remainder back onto the stack.
     async fn fetch(&mut self, span: Span) -> Result<()> {
-        let page = match self.ask(&span).await {
+        let page = match self.request_page(&span).await {
             // MinIO rejects prefixes that none of its keys can have, so the span is empty.
             Err(error) if error.has_code(&["XMinioInvalidObjectName", "XMinioInvalidResourceName"]) => return Ok(()),
             page => page?,
@@ -116,7 +116,7 @@ impl Histories {
         Ok(())
     }
 
-    async fn ask(&self, span: &Span) -> Result<Page> {
+    async fn request_page(&self, span: &Span) -> Result<Page> {
         // A few extra entries show whether the last key has further versions.
         let expected = if span.is_one_key { Some(1) } else { self.range.expected };
         let size = expected.map_or(PAGE_SIZE_MAX, |expected| PAGE_SIZE_MAX.min(expected + 8));

@@ -84,7 +84,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let response = self.ask_list(bucket, "list-type=2", scope, from).await?;
+        let response = self.request_list(bucket, "list-type=2", scope, from).await?;
         let page = document(&response, "ListBucketResult", "ListObjectsV2")?;
         let keys = Keys::of(&page);
         let objects = page.children("Contents").map(|entry| object(entry, &keys)).collect::<Result<_>>()?;
@@ -99,7 +99,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list_versions(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let response = self.ask_list(bucket, "versions", scope, from).await?;
+        let response = self.request_list(bucket, "versions", scope, from).await?;
         let page = document(&response, "ListVersionsResult", "ListObjectVersions")?;
         let keys = Keys::of(&page);
         let mut objects = Vec::new();
@@ -126,13 +126,19 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn keys_of_uploads(&self, bucket: &str, prefix: &str) -> Result<Vec<String>> {
-        let response = self.ask_list(bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
+        let response = self.request_list(bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
         let page = document(&response, "ListMultipartUploadsResult", "ListMultipartUploads")?;
         let keys = Keys::of(&page);
         page.children("Upload").map(|upload| keys.read(&text(upload, "Key"))).collect()
     }
 
-    async fn ask_list(&self, bucket: &str, kind: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<bytes::Bytes> {
+    async fn request_list(
+        &self,
+        bucket: &str,
+        kind: &str,
+        scope: Scope<'_>,
+        from: Option<&Next>,
+    ) -> Result<bytes::Bytes> {
         let mut path = format!("{}?{kind}&encoding-type=url&prefix={}", bucket_path(bucket), encode(scope.prefix));
         if scope.is_folded {
             path.push_str("&delimiter=%2F");
@@ -141,7 +147,7 @@ impl Service {
             path.push('&');
             path.push_str(from);
         }
-        Ok(self.pool.ask(&Call::new(Method::GET, path)).await?.into_body())
+        Ok(self.pool.request(&Call::new(Method::GET, path)).await?.into_body())
     }
 }
 

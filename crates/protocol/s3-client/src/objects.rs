@@ -94,7 +94,7 @@ impl Service {
     pub async fn head(&self, name: ObjectName<'_>) -> Result<Description> {
         let path = object_path(name.bucket, name.key, name.version);
         let call = Call::new(Method::HEAD, path).with_header("x-amz-checksum-mode", "ENABLED")?;
-        Ok(Description::of(std::mem::take(self.pool.ask(&call).await?.headers_mut())))
+        Ok(Description::of(std::mem::take(self.pool.request(&call).await?.headers_mut())))
     }
 
     /// Calls [`Service::head`] for an object that a user has specified. A response to HEAD has no body, so a rejected
@@ -122,7 +122,7 @@ impl Service {
     pub async fn part_size(&self, name: ObjectName<'_>, etag: &str, number: u16) -> Result<u64> {
         let (path, joint) = (object_path(name.bucket, name.key, name.version), name.version.map_or('?', |_| '&'));
         let call = Call::new(Method::HEAD, format!("{path}{joint}partNumber={number}"));
-        let mut response = self.pool.ask(&call.with_header("if-match", &format!("\"{etag}\""))?).await?;
+        let mut response = self.pool.request(&call.with_header("if-match", &format!("\"{etag}\""))?).await?;
         Ok(Description::of(std::mem::take(response.headers_mut())).size)
     }
 
@@ -160,7 +160,7 @@ impl Service {
         if let Some(range) = range {
             call = call.with_header("range", &format!("bytes={}-{}", range.start, range.end - 1))?;
         }
-        Ok(self.pool.ask(&call).await?.into_body())
+        Ok(self.pool.request(&call).await?.into_body())
     }
 
     /// Uploads an object in one request, with a checksum for the server to verify. Returns the ETag.
@@ -177,7 +177,7 @@ impl Service {
     /// ETag in MD5 form must match the body, unless the server encrypts the object.
     pub(crate) async fn send_checked(&self, call: Call, sum: Checksum) -> Result<String> {
         let call = call.with_header(sum.kind.header(), &sum.encode())?;
-        let response = self.pool.ask(&call).await?;
+        let response = self.pool.request(&call).await?;
         let etag = header(&response, "etag").trim_matches('"').to_owned();
         let is_compared = response.headers().contains_key(sum.kind.header());
         let is_encrypted =
@@ -195,7 +195,7 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn copy(&self, source: ObjectName<'_>, target: ObjectName<'_>, headers: HeaderMap) -> Result<()> {
         let call = Call { headers, ..Call::new(Method::PUT, object_path(target.bucket, target.key, None)) };
-        let response = self.pool.ask(&call.with_header("x-amz-copy-source", &copy_source(source))?).await?;
+        let response = self.pool.request(&call.with_header("x-amz-copy-source", &copy_source(source))?).await?;
         document(response.body(), "CopyObjectResult", "CopyObject").map(drop)
     }
 
@@ -206,7 +206,7 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn delete(&self, name: ObjectName<'_>) -> Result<()> {
         let path = object_path(name.bucket, name.key, name.version);
-        self.pool.ask(&Call::new(Method::DELETE, path)).await.map(drop)
+        self.pool.request(&Call::new(Method::DELETE, path)).await.map(drop)
     }
 
     /// Deletes an object if it still has this ETag. Servers without conditional deletes ignore the condition.
@@ -219,7 +219,7 @@ impl Service {
         if let Some(etag) = etag {
             call = call.with_header("if-match", &format!("\"{etag}\""))?;
         }
-        self.pool.ask(&call).await.map(drop)
+        self.pool.request(&call).await.map(drop)
     }
 
     /// Deletes up to 1000 objects or versions in one request, and returns those that could not be deleted.
@@ -241,7 +241,7 @@ impl Service {
         let body = request.finish();
         let call = Call::new(Method::POST, format!("{}?delete", bucket_path(bucket)));
         let call = call.with_document(body)?;
-        let response = self.pool.ask(&call).await?;
+        let response = self.pool.request(&call).await?;
         let result = document(response.body(), "DeleteResult", "DeleteObjects")?;
         let errors = result.children("Error");
         Ok(errors.map(|error| Undeleted { key: text(error, "Key"), message: text(error, "Message") }).collect())

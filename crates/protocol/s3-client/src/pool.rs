@@ -77,7 +77,7 @@ impl Pool {
     /// # Errors
     ///
     /// [`Error::Refused`] if the status is not a success, and connection errors.
-    pub(crate) fn ask<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Response<Bytes>>> {
+    pub(crate) fn request<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Response<Bytes>>> {
         // The box makes this crate compile the exchange, not each of its users (decision 0034).
         Box::pin(async move {
             let mut attempt = 1;
@@ -95,7 +95,7 @@ impl Pool {
     ///
     /// # Errors
     ///
-    /// Same as [`Pool::ask`].
+    /// Same as [`Pool::request`].
     pub(crate) fn download<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Download>> {
         Box::pin(async move {
             let mut attempt = 1;

@@ -85,7 +85,7 @@ impl Service {
         let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
         let mut tags = BTreeMap::new();
         if header("x-amz-tagging-count").is_some_and(|count| count != "0") {
-            let response = self.pool.ask(&Call::new(Method::GET, detail_path(name, "tagging"))).await?;
+            let response = self.pool.request(&Call::new(Method::GET, detail_path(name, "tagging"))).await?;
             let tagging = document(response.body(), "Tagging", "GetObjectTagging")?;
             let all = tagging.children("TagSet").flat_map(|set| set.children("Tag"));
             tags.extend(all.map(|tag| (text(tag, "Key"), text(tag, "Value"))));
@@ -122,7 +122,7 @@ impl Service {
 
     /// Returns an empty string if the version has no such lock, or does not exist.
     async fn lock_field(&self, name: ObjectName<'_>, [detail, root, field]: [&'static str; 3]) -> Result<String> {
-        match self.pool.ask(&Call::new(Method::GET, detail_path(name, detail))).await {
+        match self.pool.request(&Call::new(Method::GET, detail_path(name, detail))).await {
             Err(error) if error.is_not_found() || error.has_code(&["NoSuchObjectLockConfiguration"]) => {
                 Ok(String::new())
             }
@@ -136,7 +136,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn set_detail(&self, name: ObjectName<'_>, detail: &str, document: String) -> Result<()> {
-        self.pool.ask(&Call::new(Method::PUT, detail_path(name, detail)).with_document(document)?).await.map(drop)
+        self.pool.request(&Call::new(Method::PUT, detail_path(name, detail)).with_document(document)?).await.map(drop)
     }
 
     /// Writes a delete marker with [`Object::replica_headers`].
@@ -146,7 +146,7 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn put_marker(&self, name: ObjectName<'_>, headers: HeaderMap) -> Result<()> {
         let call = Call { headers, ..Call::new(Method::DELETE, object_path(name.bucket, name.key, None)) };
-        self.pool.ask(&call).await.map(drop)
+        self.pool.request(&call).await.map(drop)
     }
 
     /// Like [`Service::bucket_document`], but also returns `None` if the service does not support the configuration.
@@ -186,7 +186,7 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn is_minio(&self, bucket: Option<&str>) -> Result<bool> {
         let call = bucket.map_or(Call::new(Method::GET, "/"), |bucket| Call::new(Method::HEAD, bucket_path(bucket)));
-        Ok(header(&self.pool.ask(&call).await?, "server").starts_with("MinIO"))
+        Ok(header(&self.pool.request(&call).await?, "server").starts_with("MinIO"))
     }
 }
 

@@ -79,7 +79,7 @@ impl Service {
         let mut names = Vec::new();
         for prefix in ["", "deleted_"] {
             let path = format!("/?prefix={prefix}&stonecrop-related-to={}", encode(bucket));
-            let response = self.pool.ask(&Call::new(Method::GET, path)).await?;
+            let response = self.pool.request(&Call::new(Method::GET, path)).await?;
             let document = document(response.body(), "ListAllMyBucketsResult", "ListBuckets")?;
             if text(&document, "RelatedTo") != bucket {
                 return Err(Error::InvalidResponse { operation: "ListBuckets", what: "RelatedTo" });
@@ -91,7 +91,7 @@ impl Service {
     }
 
     async fn list_buckets(&self, path: String) -> Result<Vec<BucketEntry>> {
-        let response = self.pool.ask(&Call::new(Method::GET, path)).await?;
+        let response = self.pool.request(&Call::new(Method::GET, path)).await?;
         let document = document(response.body(), "ListAllMyBucketsResult", "ListBuckets")?;
         let lists = document.children("Buckets").flat_map(|list| list.children("Bucket"));
         Ok(lists
@@ -115,7 +115,7 @@ impl Service {
             document.finish()
         };
         let call = Call { headers, ..Call::new(Method::PUT, bucket_path(bucket)).with_body(body) };
-        self.pool.ask(&call).await.map(drop)
+        self.pool.request(&call).await.map(drop)
     }
 
     /// Removes an empty bucket.
@@ -124,7 +124,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn delete_bucket(&self, bucket: &str) -> Result<()> {
-        self.pool.ask(&Call::new(Method::DELETE, bucket_path(bucket))).await.map(drop)
+        self.pool.request(&Call::new(Method::DELETE, bucket_path(bucket))).await.map(drop)
     }
 
     /// Returns whether a bucket exists, as far as the caller is allowed to know.
@@ -133,7 +133,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn has_bucket(&self, bucket: &str) -> Result<bool> {
-        match self.pool.ask(&Call::new(Method::HEAD, bucket_path(bucket))).await {
+        match self.pool.request(&Call::new(Method::HEAD, bucket_path(bucket))).await {
             Err(error) if error.is_not_found() => Ok(false),
             result => result.map(|_| true),
         }
@@ -145,7 +145,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn bucket_document(&self, bucket: &str, name: &str) -> Result<Option<Bytes>> {
-        match self.pool.ask(&Call::new(Method::GET, format!("{}?{name}", bucket_path(bucket)))).await {
+        match self.pool.request(&Call::new(Method::GET, format!("{}?{name}", bucket_path(bucket)))).await {
             // A 404 can also mean that the bucket itself is missing, which remains an error.
             Err(error) if error.is_not_found() && !is_without_bucket(&error) => Ok(None),
             result => result.map(|response| Some(response.into_body())),
@@ -160,7 +160,7 @@ impl Service {
     pub async fn set_bucket_document(&self, bucket: &str, name: &str, document: Option<Bytes>) -> Result<()> {
         let method = if document.is_some() { Method::PUT } else { Method::DELETE };
         let path = format!("{}?{name}", bucket_path(bucket));
-        self.pool.ask(&Call::new(method, path).with_document(document.unwrap_or_default())?).await.map(drop)
+        self.pool.request(&Call::new(method, path).with_document(document.unwrap_or_default())?).await.map(drop)
     }
 
     /// Sends a request of Stonecrop's S3 extensions, such as `snapshots`, and returns the response body.
@@ -177,7 +177,7 @@ impl Service {
     ) -> Result<Bytes> {
         let mut path = format!("{}?stonecrop-{name}", bucket_path(bucket));
         path.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
-        self.pool.ask(&Call::new(method, path)).await.map(Response::into_body)
+        self.pool.request(&Call::new(method, path)).await.map(Response::into_body)
     }
 
     /// Sends an admin API request, whose signature covers its body, and returns the response body.
@@ -187,7 +187,7 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn administer(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Bytes> {
         let call = Call { cover: Cover::Body, ..Call::new(method, path).with_body(body) };
-        self.pool.ask(&call).await.map(Response::into_body)
+        self.pool.request(&call).await.map(Response::into_body)
     }
 
     /// Returns a presigned URL for `method` on an object, which expires after `valid`.

@@ -59,7 +59,7 @@ impl Service {
         let path = format!("{}?uploads", object_path(name.bucket, name.key, None));
         let call = Call { headers, ..Call::new(Method::POST, path) };
         let call = call.with_header("x-amz-checksum-algorithm", "CRC64NVME")?;
-        let response = self.pool.ask(&call.with_header("x-amz-checksum-type", "FULL_OBJECT")?).await?;
+        let response = self.pool.request(&call.with_header("x-amz-checksum-type", "FULL_OBJECT")?).await?;
         let begun = document(response.body(), "InitiateMultipartUploadResult", "CreateMultipartUpload")?;
         let id = text(&begun, "UploadId");
         if id.is_empty() {
@@ -94,7 +94,7 @@ impl Service {
         let call = Call::new(Method::PUT, upload.part_path(number));
         let call = call.with_header("x-amz-copy-source", &copy_source(source))?;
         let range_text = format!("bytes={}-{}", range.start, range.end - 1);
-        let response = self.pool.ask(&call.with_header("x-amz-copy-source-range", &range_text)?).await?;
+        let response = self.pool.request(&call.with_header("x-amz-copy-source-range", &range_text)?).await?;
         let copied = document(response.body(), "CopyPartResult", "UploadPartCopy")?;
         let checksum = Some(text(&copied, "ChecksumCRC64NVME")).filter(|sum| !sum.is_empty());
         let etag = text(&copied, "ETag").trim_matches('"').to_owned();
@@ -110,7 +110,7 @@ impl Service {
         let (mut parts, mut marker) = (Vec::new(), String::from("0"));
         loop {
             let path = format!("{}&part-number-marker={}", upload.path(), encode(&marker));
-            let response = self.pool.ask(&Call::new(Method::GET, path)).await?;
+            let response = self.pool.request(&Call::new(Method::GET, path)).await?;
             let page = document(response.body(), "ListPartsResult", "ListParts")?;
             let before = parts.len();
             parts.extend(page.children("Part").filter_map(|part| {
@@ -147,7 +147,7 @@ impl Service {
             call = call.with_header(whole.kind.header(), &whole.encode())?;
             call = call.with_header("x-amz-checksum-type", "FULL_OBJECT")?;
         }
-        let response = self.pool.ask(&call).await?;
+        let response = self.pool.request(&call).await?;
         document(response.body(), "CompleteMultipartUploadResult", "CompleteMultipartUpload").map(drop)
     }
 
@@ -157,6 +157,6 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn abort_upload(&self, upload: &Upload) -> Result<()> {
-        self.pool.ask(&Call::new(Method::DELETE, upload.path())).await.map(drop)
+        self.pool.request(&Call::new(Method::DELETE, upload.path())).await.map(drop)
     }
 }

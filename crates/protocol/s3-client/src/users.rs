@@ -36,7 +36,7 @@ impl Service {
         let (mut selected, mut from) = (Vec::new(), String::new());
         loop {
             let call = Call::of_iam(format!("Action={action}&Version=2010-05-08{parameters}{from}"))?;
-            let response = document(self.pool.ask(&call).await?.body(), &format!("{action}Response"), action)?;
+            let response = document(self.pool.request(&call).await?.body(), &format!("{action}Response"), action)?;
             let fields = || response.all_children().iter().flat_map(Element::all_children);
             selected.extend(fields().flat_map(|list| list.children("member")).filter_map(&select));
             match fields().find(|field| field.name() == "Marker") {

@@ -63,7 +63,7 @@ impl Keyring {
     /// Returns another running node that has opened the seal. It sends the prepare step of a rotation, which changes
     /// nothing.
     pub(super) async fn node_with_root_secret(&self) -> Option<u64> {
-        let responses = self.cluster.queries(Topic::RootSecret).ask_others(&[]).await.into_values().flatten();
+        let responses = self.cluster.queries(Topic::RootSecret).query_others(&[]).await.into_values().flatten();
         let mut steps = responses.filter_map(|bytes| serde_json::from_slice::<NodeRotation>(&bytes).ok());
         steps.find(|step| step.error.is_none()).map(|step| step.node)
     }
@@ -98,7 +98,7 @@ impl Participant {
             .keyring
             .cluster
             .queries(Topic::RootSecret)
-            .ask_others(secret.map_or("", SecretKey::expose).as_bytes())
+            .query_others(secret.map_or("", SecretKey::expose).as_bytes())
             .await
         {
             let response = response.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()));

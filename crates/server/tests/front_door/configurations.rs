@@ -120,11 +120,11 @@ async fn pages_of_other_origins_see_what_the_rules_let_them() {
                  <AllowedHeader>x-*</AllowedHeader><ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>9</MaxAgeSeconds>\
                  </CORSRule></CORSConfiguration>";
     assert_eq!(door.put("/bucket?cors").body(rules).send().await.status, StatusCode::OK);
-    let ask = |origin: &str, method: &str, header: &str| {
+    let request = |origin: &str, method: &str, header: &str| {
         let call = door.options("/bucket/key").anonymously().header("origin", origin);
         call.header("access-control-request-method", method).header("access-control-request-headers", header)
     };
-    let allowed = ask("http://www.a", "GET", "X-Amz-Date").send().await;
+    let allowed = request("http://www.a", "GET", "X-Amz-Date").send().await;
     assert_eq!(allowed.status, StatusCode::OK);
     for (name, value) in [
         ("access-control-allow-origin", "http://www.a"),
@@ -139,7 +139,7 @@ async fn pages_of_other_origins_see_what_the_rules_let_them() {
     for (origin, method, header) in
         [("http://www.b", "GET", "x-a"), ("http://www.a", "PUT", "x-a"), ("http://www.a", "GET", "range")]
     {
-        assert_eq!(ask(origin, method, header).send().await.error(), (403, "AccessForbidden"));
+        assert_eq!(request(origin, method, header).send().await.error(), (403, "AccessForbidden"));
     }
     let missing = door.get("/bucket/missing").header("origin", "http://www.a").send().await;
     assert_eq!(missing.error(), (404, "NoSuchKey"));

@@ -41,7 +41,7 @@ impl Sites {
             let identities = self.directory.export_to_site(self.store.events().cluster_id(), seen.clone()).await?;
             if seen != identities.hash() || !has_sent_identities.load(Ordering::Relaxed) {
                 let request = Cluster::PutIdentities(Some(site.source), identities.text());
-                let sent = replication_client::ask_cluster::<()>(service, &request).await;
+                let sent = replication_client::request_cluster::<()>(service, &request).await;
                 has_sent_identities.store(sent.is_ok(), Ordering::Relaxed);
                 sent?;
             }
@@ -93,5 +93,5 @@ impl Sites {
 }
 
 async fn received_hash(Connection { site, service, .. }: &Connection) -> Result<String> {
-    Ok(replication_client::ask_cluster(service, &Cluster::ReceivedIdentities(site.source)).await?)
+    Ok(replication_client::request_cluster(service, &Cluster::ReceivedIdentities(site.source)).await?)
 }

@@ -195,11 +195,11 @@ impl Sites {
     }
 
     async fn entry(&self, Site { name, options, .. }: Site) -> SiteEntry {
-        let ask = async {
+        let request = async {
             replication_client::is_stonecrop(&self.connect(&name).await?.service).await?;
             if options.identities { self.send_identities(&name).await } else { Ok(()) }
         };
-        let error = self.in_time(ask).await.err().map(|error| error.to_string());
+        let error = self.in_time(request).await.err().map(|error| error.to_string());
         SiteEntry { name, options, error, warning: None }
     }
 

@@ -38,8 +38,8 @@ impl Sites {
             return Ok(Vec::new());
         }
         let peer = connection.peer(target);
-        let ask = async { Ok((peer.settings().await?.values(), peer.settable_kinds().await?)) };
-        let (theirs, settable) = match self.in_time(ask).await {
+        let request = async { Ok((peer.settings().await?.values(), peer.settable_kinds().await?)) };
+        let (theirs, settable) = match self.in_time(request).await {
             Err(Error::Peer(error)) if error.has_code("NoSuchBucket") => return Ok(Vec::new()),
             response => response?,
         };

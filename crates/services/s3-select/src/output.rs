@@ -67,7 +67,7 @@ impl<'a> Output<'a> {
     fn send_progress(&mut self) -> Result<()> {
         self.progress_due = self.session.processed.get() + PROGRESS_STEP;
         self.send_records()?;
-        if self.query.tells_progress { self.send_counts("Progress") } else { Ok(()) }
+        if self.query.reports_progress { self.send_counts("Progress") } else { Ok(()) }
     }
 
     fn send_counts(&self, name: &'static str) -> Result<()> {

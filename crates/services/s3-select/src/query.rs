@@ -16,7 +16,7 @@ pub struct Query {
     pub(crate) input: InputFormat,
     pub(crate) compression: Option<Compression>,
     pub(crate) output: OutputFormat,
-    pub(crate) tells_progress: bool,
+    pub(crate) reports_progress: bool,
     pub(crate) scan_range: ScanRange,
 }
 
@@ -100,7 +100,7 @@ impl Query {
             input: read_input(input)?,
             compression: choice(input, "CompressionType", &compressions, Code::InvalidCompressionFormat)?,
             output: read_output(required(&root, "OutputSerialization")?)?,
-            tells_progress: root.child("RequestProgress")?.map_or(Ok(false), |progress| flag(progress, "Enabled"))?,
+            reports_progress: root.child("RequestProgress")?.map_or(Ok(false), |progress| flag(progress, "Enabled"))?,
             scan_range: root.child("ScanRange")?.map(ScanRange::read).transpose()?.unwrap_or_default(),
         };
         query.check().map(|()| query)

@@ -82,7 +82,7 @@ impl Copyist {
             let rest = self.dice.millis(1, 20);
             if self.dice.below(8) == 0 {
                 let order =
-                    self.any_machine().door.visit(|node| async move { node.maintenance.reclaimer().order().await });
+                    self.any_machine().door.visit(|node| async move { node.maintenance.reclaimer().request().await });
                 let _ = tokio::time::timeout(rest, order).await;
             }
             sleep(rest).await;

@@ -26,12 +26,12 @@ pub(super) struct Ledger {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
     pub(super) dice: Dice,
-    pub(super) told: Mutex<Told>,
+    pub(super) reported: Mutex<Reported>,
 }
 
 /// The outcomes that the cluster reported, by change number.
 #[derive(Default)]
-pub(super) struct Told {
+pub(super) struct Reported {
     made: BTreeSet<u32>,
     refused: BTreeSet<u32>,
 }
@@ -61,10 +61,10 @@ impl Ledger {
             self.history.lock().note(turmoil::elapsed(), &format!("ledger: {number} {set:?}"));
             match set {
                 Set::Made(version) => {
-                    self.told.lock().made.insert(number);
+                    self.reported.lock().made.insert(number);
                     known = Some((version, numbers));
                 }
-                Set::Refused => drop(self.told.lock().refused.insert(number)),
+                Set::Refused => drop(self.reported.lock().refused.insert(number)),
                 Set::Unknown => {}
             }
         }
@@ -97,11 +97,11 @@ impl Ledger {
         let (version, bytes) = document.map_or((0, Vec::new()), |found| (found.version, found.value.to_vec()));
         let number = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
         let numbers: Vec<u32> = bytes.chunks_exact(4).map(number).collect();
-        let told = self.told.lock();
-        if let Some(number) = numbers.iter().find(|number| told.refused.contains(number)) {
+        let reported = self.reported.lock();
+        if let Some(number) = numbers.iter().find(|number| reported.refused.contains(number)) {
             return Err(Violation(format!("change {number} of the ledger was applied, but was reported as failed")));
         }
-        if let Some(number) = told.made.iter().find(|number| !numbers.contains(number)) {
+        if let Some(number) = reported.made.iter().find(|number| !numbers.contains(number)) {
             return Err(Violation(format!("change {number} of the ledger is lost")));
         }
         Ok(Some((version, numbers)))

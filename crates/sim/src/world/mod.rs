@@ -46,7 +46,7 @@ use placement::Profile;
 
 use self::client::Client;
 use self::history::History;
-use self::ledger::{Ledger, Told};
+use self::ledger::{Ledger, Reported};
 use self::machine::Machine;
 use self::nemesis::Nemesis;
 use self::operator::{Operator, Upgrader};
@@ -187,7 +187,7 @@ impl World {
             machines: machines.clone(),
             history: history.clone(),
             dice: Dice::new(dice.below(u64::MAX)),
-            told: Mutex::new(Told::default()),
+            reported: Mutex::new(Reported::default()),
         });
         let keeper = ledger.clone();
         let operator =

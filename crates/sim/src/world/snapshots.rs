@@ -119,7 +119,7 @@ impl Historian {
     }
 
     /// Runs `work` on a random machine. Returns `None` if there is no response.
-    async fn ask<T, F>(&self, work: impl FnOnce(Store) -> F + Send + 'static) -> Option<Result<T, Error>>
+    async fn request<T, F>(&self, work: impl FnOnce(Store) -> F + Send + 'static) -> Option<Result<T, Error>>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Error>> + Send + 'static,
@@ -136,7 +136,7 @@ impl Historian {
             keys.into_iter().map(|key| (key.clone(), history.begin(&key, Effect::Read(None)))).collect()
         };
         let (own_name, is_fork) = (name.clone(), self.dice.below(2) == 0);
-        let taken = self.ask(move |store| async move {
+        let taken = self.request(move |store| async move {
             let bucket = store.buckets().find(BUCKET).await?;
             if is_fork {
                 store.snapshots().fork(&bucket, NewBucket::new(&own_name, &bucket.owner)).await
@@ -161,8 +161,9 @@ impl Historian {
 
     async fn list(&self, name: &str) -> Result<Option<BTreeMap<String, Version>>, Violation> {
         let (name, request) = (name.to_owned(), ListRequest { limit: 1000, ..ListRequest::default() });
-        let listed = self
-            .ask(|store| async move { store.listings().objects(&store.buckets().find(&name).await?, &request).await });
+        let listed = self.request(|store| async move {
+            store.listings().objects(&store.buckets().find(&name).await?, &request).await
+        });
         let Some(Ok(page)) = listed.await else { return Ok(None) };
         let history = self.history.lock();
         let versions = page.objects.iter().map(|object| {
@@ -182,7 +183,7 @@ impl Historian {
         }
         for (key, version) in content {
             let (bucket, owned) = (name.clone(), key.clone());
-            match self.ask(|store| async move { read(&store, &bucket, &owned).await }).await {
+            match self.request(|store| async move { read(&store, &bucket, &owned).await }).await {
                 Some(Ok((_, body))) => {
                     let (written, _) = self.history.lock().written(&key, version);
                     if written.content() != body {
@@ -212,7 +213,7 @@ impl Historian {
         let Some(content) = content else { return Ok(()) };
         let (fork, keys) = (name.clone(), content.keys().cloned().collect::<Vec<_>>());
         let is_by_key = self.dice.below(2) == 0;
-        let restored = self.ask(move |store| async move {
+        let restored = self.request(move |store| async move {
             let bucket = store.buckets().find(&fork).await?;
             for key in keys {
                 store.delete_object(&bucket, Deletion::of(&key)).await?;
@@ -236,7 +237,7 @@ impl Historian {
     async fn delete(&self, position: usize) {
         let Some(name) = self.kept.lock().get(position).map(|kept| kept.name.clone()) else { return };
         let owned = name.clone();
-        let deleted = self.ask(|store| async move {
+        let deleted = self.request(|store| async move {
             let bucket = store.buckets().find(&owned).await?;
             if bucket.snapshot_of.is_some() {
                 return store.buckets().delete(&bucket).await;
@@ -261,12 +262,12 @@ impl Historian {
     /// Triggers garbage collection on a random machine, and returns whether all stored data is referenced afterwards.
     async fn is_clean(&self) -> Result<bool, Violation> {
         let machine = &self.machines[self.any_of(self.machines.len())];
-        let asked = machine.door.visit(|node| async move {
-            node.maintenance.reclaimer().order().await;
+        let pending = machine.door.visit(|node| async move {
+            node.maintenance.reclaimer().request().await;
             let reading = node.cluster.consensus().read().await;
             references::check(&node)?;
             Ok(matches!(reading.and_then(|reading| query::unreferenced_since(reading.view.as_ref())), Ok(None)))
         });
-        asked.await.unwrap_or(Ok(false))
+        pending.await.unwrap_or(Ok(false))
     }
 }

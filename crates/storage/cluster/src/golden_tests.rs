@@ -12,7 +12,7 @@ use crate::disks::state::ObservedState;
 use crate::disks::{Entry as DiskEntry, Roster};
 use crate::documents::Document;
 use crate::health::capacity::DiskCapacity;
-use crate::health::speed::{DiskSpeed, LinkSpeed, Question};
+use crate::health::speed::{DiskSpeed, LinkSpeed, MeasureRequest};
 use crate::membership::nodes::{Agreed, NodeRecord, Nodes};
 use crate::paused_work::PausedWork;
 use crate::rpc::Method;
@@ -99,7 +99,7 @@ fn golden_plain_calls() {
     samples.add_postcard(
         3,
         "measure",
-        &[Question::Discard, Question::Disk(DiskId(9)), Question::LinkTo(placement::NodeId(2))],
+        &[MeasureRequest::Discard, MeasureRequest::Disk(DiskId(9)), MeasureRequest::LinkTo(placement::NodeId(2))],
     );
     samples.add_postcard(3, "measure-disk-answer", &Ok::<_, String>(DiskSpeed { write: 300, read: 301 }));
     let link = LinkSpeed { rate: 300, round_trip: std::time::Duration::new(1, 2) };

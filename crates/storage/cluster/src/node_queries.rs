@@ -78,14 +78,14 @@ impl Queries<'_> {
         *self.responder.0.write() = Some(handler);
     }
 
-    /// Sends `question` to all other nodes, and returns each node's response or error.
-    pub async fn ask_others(self, question: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
+    /// Sends `request` to all other nodes, and returns each node's response or error.
+    pub async fn query_others(self, request: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
         let Self { cluster, method, .. } = self;
         let others = cluster.links.peers.nodes().into_iter().filter(|node| *node != cluster.node());
-        let asked = others.map(|node| async move {
-            let response = cluster.links.peers.call(node, Call::new(method, &question, DEADLINE)).await;
+        let pending = others.map(|node| async move {
+            let response = cluster.links.peers.call(node, Call::new(method, &request, DEADLINE)).await;
             (node, response.and_then(|response| response.parse(node)).map_err(|error| error.to_string()))
         });
-        join_all(asked).await.into_iter().collect()
+        join_all(pending).await.into_iter().collect()
     }
 }

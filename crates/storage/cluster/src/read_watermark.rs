@@ -47,12 +47,12 @@ impl ReadWatermarks {
     async fn oldest_elsewhere(&self) -> Option<u64> {
         let nodes: Vec<NodeId> = self.peers.nodes().into_iter().filter(|node| *node != self.node).collect();
         self.heard.lock().retain(|node, _| nodes.contains(node));
-        let responses = join_all(nodes.into_iter().map(|node| self.ask(node))).await;
+        let responses = join_all(nodes.into_iter().map(|node| self.query(node))).await;
         responses.into_iter().try_fold(u64::MAX, |oldest, response| Some(oldest.min(response?)))
     }
 
     /// Returns the read watermark of `node`: `None` while it must be waited for, and `u64::MAX` after the timeout.
-    async fn ask(&self, node: NodeId) -> Option<u64> {
+    async fn query(&self, node: NodeId) -> Option<u64> {
         let asked = self.env.clock.monotonic();
         let response = self.peers.call(node, Call::new(Method::OldestReader, &(), DEADLINE)).await;
         let oldest = response.and_then(|response| response.parse::<Option<u64>>(node));
@@ -89,7 +89,7 @@ impl Handler for ReadWatermarks {
 
 impl Cluster {
     /// Registers the function that reports this node's read watermark to other nodes.
-    pub fn tell_read_watermark(&self, oldest: ReadWatermark) {
+    pub fn report_read_watermark(&self, oldest: ReadWatermark) {
         *self.read_watermarks.own.write() = Some(oldest);
     }
 

@@ -404,7 +404,7 @@ impl Parts {
                 Ok(_) => return Ok(()),
                 Err(error @ (meta::Error::NoQuorum | meta::Error::Overloaded)) if self.links.server().is_some() => {
                     if attempts.is_multiple_of(8) {
-                        if self.links.peers.say_removed().await {
+                        if self.links.peers.report_removal().await {
                             return Err(Error::Removed { node: self.node() });
                         }
                         tracing::warn!(%error, "waiting for a quorum of voters");

@@ -127,7 +127,7 @@ impl Upgrader {
     }
 
     async fn look_after(&self, grace: &mut GracePeriod) -> Result<()> {
-        let upgrade = self.ask().await?;
+        let upgrade = self.query().await?;
         match grace.note(self.env.clock.monotonic(), &upgrade) {
             Some(level) => self.raise(level).await,
             None => Ok(()),
@@ -135,7 +135,7 @@ impl Upgrader {
     }
 
     /// Returns the current feature level, and queries the levels that the members support.
-    async fn ask(&self) -> Result<Upgrade> {
+    async fn query(&self) -> Result<Upgrade> {
         let view = self.consensus.read().await?.view;
         let nodes: Nodes = documents::read(view.as_ref(), NODES)?;
         let own = self.consensus.engine().highest_level();
@@ -161,10 +161,10 @@ impl Upgrader {
     }
 
     async fn finish(&self) -> Result<Upgrade> {
-        let upgrade = self.ask().await?;
+        let upgrade = self.query().await?;
         if Bug::LevelUnasked.is_planted() {
             self.raise(upgrade.highest).await?;
-            return self.ask().await;
+            return self.query().await;
         }
         // Finishing an upgrade is idempotent.
         if upgrade.level == upgrade.highest && upgrade.nodes.iter().all(|node| node.highest >= Some(upgrade.level)) {
@@ -175,7 +175,7 @@ impl Upgrader {
             return Err(Error::NotFinished { obstacles: obstacles.join("; ") });
         }
         self.raise(upgrade.common()).await?;
-        self.ask().await
+        self.query().await
     }
 }
 
@@ -195,7 +195,7 @@ impl Cluster {
     ///
     /// [`Error::Meta`].
     pub async fn upgrade(&self) -> Result<Upgrade> {
-        self.upgrader().ask().await
+        self.upgrader().query().await
     }
 
     /// Raises the feature level to the highest that all members support. Afterwards, a rollback to an older release is

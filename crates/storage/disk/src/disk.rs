@@ -337,7 +337,7 @@ impl Disk {
     ///
     /// As [`Disk::lookup`].
     pub async fn inventory(&self, after: Option<ShardIdentity>, limit: usize) -> Result<Vec<InventoryEntry>> {
-        self.ask_index(move |device| device.indexed(device.index.inventory(after, limit))).await
+        self.query_index(move |device| device.indexed(device.index.inventory(after, limit))).await
     }
 
     /// Lists all shards that belong to the write IDs in `writes`.
@@ -347,12 +347,15 @@ impl Disk {
     /// As [`Disk::lookup`].
     pub async fn inventory_of(&self, writes: &[u128]) -> Result<Vec<InventoryEntry>> {
         let writes = writes.to_vec();
-        self.ask_index(move |device| device.indexed(device.index.of_writes(&writes))).await
+        self.query_index(move |device| device.indexed(device.index.of_writes(&writes))).await
     }
 
     /// Queries the index inline if it is entirely in memory, and otherwise on a reader thread.
-    async fn ask_index<T: Send + 'static>(&self, ask: impl FnOnce(&Device) -> Result<T> + Send + 'static) -> Result<T> {
-        if self.device.index.has_runs() { self.on_reader(0, ask).await } else { ask(&self.device) }
+    async fn query_index<T: Send + 'static>(
+        &self,
+        query: impl FnOnce(&Device) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        if self.device.index.has_runs() { self.on_reader(0, query).await } else { query(&self.device) }
     }
 
     /// Returns the number of shards that are known to be damaged and await repair. Does no I/O.

@@ -256,17 +256,17 @@ mod tests {
     /// A key service that reports itself as remote and counts its requests.
     struct Remote {
         keys: LocalKeys,
-        questions: AtomicUsize,
+        calls: AtomicUsize,
     }
 
     impl KeyService for Remote {
         fn wrap<'a>(&'a self, name: &'a KeyName, key: &'a DataKey, context: &'a [u8]) -> KeyFuture<'a, Vec<u8>> {
-            self.questions.fetch_add(1, Ordering::Relaxed);
+            self.calls.fetch_add(1, Ordering::Relaxed);
             self.keys.wrap(name, key, context)
         }
 
         fn unwrap<'a>(&'a self, name: &'a KeyName, wrapped: &'a [u8], context: &'a [u8]) -> KeyFuture<'a, DataKey> {
-            self.questions.fetch_add(1, Ordering::Relaxed);
+            self.calls.fetch_add(1, Ordering::Relaxed);
             self.keys.unwrap(name, wrapped, context)
         }
 
@@ -279,7 +279,7 @@ mod tests {
         let env = Env::real();
         let key = |name| (KeyName::parse(name).unwrap(), DataKey::generate(env.entropy.as_ref()));
         let keys = LocalKeys::new(BTreeMap::from([key("one"), key("two")]), env.entropy.clone());
-        Arc::new(Remote { keys, questions: AtomicUsize::new(0) })
+        Arc::new(Remote { keys, calls: AtomicUsize::new(0) })
     }
 
     fn envelopes(service: Option<Arc<dyn KeyService>>) -> Envelopes {
@@ -359,7 +359,7 @@ mod tests {
     async fn bucket_keys_spare_the_service_most_questions() {
         let service = remote();
         let envelopes = envelopes(Some(service.clone()));
-        let asked = || service.questions.load(Ordering::Relaxed);
+        let asked = || service.calls.load(Ordering::Relaxed);
         let mut created = Vec::new();
         for _ in 0..20 {
             let protection = Protection::Kms(KeyUse { bucket_key: true, ..key_use("one") });

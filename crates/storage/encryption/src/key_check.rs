@@ -19,12 +19,12 @@ pub const MASTER_KEY_NAME: &str = "(master)";
 #[derive(Default)]
 pub struct KeyCheck {
     /// Cached results: whether the remote service could unwrap each key.
-    remote: Mutex<BTreeMap<Question, bool>>,
+    remote: Mutex<BTreeMap<CacheKey, bool>>,
 }
 
 /// A cache key: a key name, with a wrapped key and its context. With `None`, the entry applies to everything wrapped
 /// under that name.
-type Question = (String, Option<(Vec<u8>, Vec<u8>)>);
+type CacheKey = (String, Option<(Vec<u8>, Vec<u8>)>);
 
 impl KeyCheck {
     /// Returns the keys that an envelope of `bucket` needs, each with whether unwrapping succeeds. SSE-C keys are not
@@ -54,16 +54,16 @@ impl KeyCheck {
             return Ok(service.unwrap(&name, wrapped, &context).await.is_ok());
         }
         let (all, own) = ((name.to_string(), None), (name.to_string(), Some((wrapped.to_vec(), context.clone()))));
-        let known = [&all, &own].into_iter().find_map(|question| self.remote.lock().get(question).copied());
+        let known = [&all, &own].into_iter().find_map(|cache_key| self.remote.lock().get(cache_key).copied());
         if let Some(is_usable) = known {
             return Ok(is_usable);
         }
-        let (question, is_usable) = match service.unwrap(&name, wrapped, &context).await {
+        let (cache_key, is_usable) = match service.unwrap(&name, wrapped, &context).await {
             Err(error @ Error::ServiceUnavailable { .. }) => return Err(error),
             Err(Error::NoSuchKey { .. } | Error::KeyRefused { .. }) => (all, false),
             unwrapped => (own, unwrapped.is_ok()),
         };
-        self.remote.lock().insert(question, is_usable);
+        self.remote.lock().insert(cache_key, is_usable);
         Ok(is_usable)
     }
 }

@@ -98,10 +98,10 @@ impl Vault {
     }
 
     /// Calls the transit operation `verb` with the key `name`.
-    async fn ask(&self, verb: &str, name: &KeyName, question: serde_json::Value) -> Result<TransitData> {
+    async fn call_transit(&self, verb: &str, name: &KeyName, request: serde_json::Value) -> Result<TransitData> {
         let token = self.token.token().await;
         let path = format!("/v1/{}/{verb}/{name}", self.mount);
-        let (status, response) = self.call(Method::POST, &path, question.to_string(), &token).await?;
+        let (status, response) = self.call(Method::POST, &path, request.to_string(), &token).await?;
         if status.is_success() {
             let response = serde_json::from_slice::<TransitResponse>(&response);
             return response.map(|response| response.data).map_err(|_| unavailable("its response cannot be parsed"));
@@ -131,7 +131,7 @@ impl Vault {
             .header("x-vault-request", "true")
             .body(body.into())
             .map_err(unavailable)?;
-        let response = self.client.ask(request, LIMITS).await.map_err(unavailable)?;
+        let response = self.client.fetch(request, LIMITS).await.map_err(unavailable)?;
         Ok((response.status(), response.into_body()))
     }
 }
@@ -139,11 +139,11 @@ impl Vault {
 impl KeyService for Vault {
     fn wrap<'a>(&'a self, name: &'a KeyName, key: &'a DataKey, context: &'a [u8]) -> KeyFuture<'a, Vec<u8>> {
         Box::pin(async move {
-            let question = serde_json::json!({
+            let request = serde_json::json!({
                 "plaintext": STANDARD.encode(key.expose()),
                 "associated_data": STANDARD.encode(context),
             });
-            let wrapped = self.ask("encrypt", name, question).await?.ciphertext;
+            let wrapped = self.call_transit("encrypt", name, request).await?.ciphertext;
             if wrapped.is_empty() {
                 Err(unavailable("its response does not contain the wrapped key"))
             } else {
@@ -155,11 +155,11 @@ impl KeyService for Vault {
     fn unwrap<'a>(&'a self, name: &'a KeyName, wrapped: &'a [u8], context: &'a [u8]) -> KeyFuture<'a, DataKey> {
         Box::pin(async move {
             let wrapped = std::str::from_utf8(wrapped).map_err(|_| Error::Damaged { what: "a wrapped key" })?;
-            let question = serde_json::json!({
+            let request = serde_json::json!({
                 "ciphertext": wrapped,
                 "associated_data": STANDARD.encode(context),
             });
-            let response = self.ask("decrypt", name, question).await?;
+            let response = self.call_transit("decrypt", name, request).await?;
             let key = STANDARD.decode(Zeroizing::new(response.plaintext).as_bytes()).map(Zeroizing::new);
             DataKey::from_bytes(&key.map_err(|_| unavailable("its response does not contain the key"))?)
         })

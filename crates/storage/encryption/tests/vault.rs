@@ -62,7 +62,7 @@ async fn respond_once(stream: &mut Box<dyn Stream>) {
 }
 
 /// Simulates encryption by concatenating key, context and plaintext. The client treats the result as opaque.
-fn respond(head: &str, question: &Value) -> (u16, Value) {
+fn respond(head: &str, request: &Value) -> (u16, Value) {
     let path = head.split(' ').nth(1).unwrap();
     let has_token =
         |token: &str| head.lines().any(|line| line.eq_ignore_ascii_case(&format!("x-vault-token: {token}")));
@@ -72,7 +72,7 @@ fn respond(head: &str, question: &Value) -> (u16, Value) {
         _ if !has_token(TOKEN) => return (403, json!({"errors": ["permission denied"]})),
         _ => {}
     }
-    let text = |name: &str| question[name].as_str().unwrap().to_owned();
+    let text = |name: &str| request[name].as_str().unwrap().to_owned();
     let Some((verb, key)) = path.strip_prefix("/v1/transit/").and_then(|path| path.split_once('/')) else {
         return (404, json!({"errors": []}));
     };

@@ -202,7 +202,7 @@ impl Buckets<'_> {
         let source = bucket.snapshot_of.ok_or(Error::NoSuchBucket)?;
         let reading = self.metadata.read_since(bucket.found_at).await?;
         let found_at = reading.index;
-        let record = self.metadata.ask_little(reading, move |view| query::bucket_by_id(view, source)).await?;
+        let record = self.metadata.query_small(reading, move |view| query::bucket_by_id(view, source)).await?;
         let record = record.ok_or(Error::NoSuchBucket)?;
         Ok(Bucket::of(query::Bucket { id: source, record }, found_at))
     }
@@ -232,7 +232,7 @@ impl Buckets<'_> {
     async fn find_in(self, reading: Reading, name: &str) -> Result<Bucket> {
         let name = name.to_owned();
         let found_at = reading.index;
-        let bucket = self.metadata.ask_little(reading, move |view| query::bucket(view, &name)).await?;
+        let bucket = self.metadata.query_small(reading, move |view| query::bucket(view, &name)).await?;
         bucket.map(|bucket| Bucket::of(bucket, found_at)).ok_or(Error::NoSuchBucket)
     }
 
@@ -245,7 +245,8 @@ impl Buckets<'_> {
         let (prefix, after) = (prefix.to_owned(), after.unwrap_or_default().to_owned());
         let reading = self.metadata.read().await?;
         let found_at = reading.index;
-        let page = self.metadata.ask(reading, move |view| query::list_buckets(view, &prefix, &after, limit)).await?;
+        let page =
+            self.metadata.query_on(reading, move |view| query::list_buckets(view, &prefix, &after, limit)).await?;
         Ok(page.buckets.into_iter().map(|bucket| Bucket::of(bucket, found_at)).collect())
     }
 
@@ -265,7 +266,7 @@ impl Buckets<'_> {
         let (prefix, mut after) = (prefix.to_owned(), after.unwrap_or_default().to_owned());
         let reading = self.metadata.read().await?;
         let found_at = reading.index;
-        let finding = self.metadata.ask(reading, move |view| {
+        let finding = self.metadata.query_on(reading, move |view| {
             let (mut found, mut step) = (Vec::new(), limit);
             loop {
                 let page = query::list_buckets(view, &prefix, &after, step)?;
@@ -290,7 +291,7 @@ impl Buckets<'_> {
     /// Only server errors.
     pub async fn configuration(self, bucket: &Bucket, kind: ConfigurationKind) -> Result<Option<Bytes>> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
-        self.metadata.ask_little(reading, move |view| query::bucket_configuration(view, id, kind)).await
+        self.metadata.query_small(reading, move |view| query::bucket_configuration(view, id, kind)).await
     }
 
     /// Sets or removes a configuration of a bucket. The caller must have validated it.
@@ -377,7 +378,7 @@ impl Buckets<'_> {
     /// `NoSuchBucket`.
     pub async fn usage(self, bucket: &Bucket) -> Result<Usage> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
-        let summary = self.metadata.ask(reading, move |view| query::bucket_usage(view, id)).await?;
+        let summary = self.metadata.query_on(reading, move |view| query::bucket_usage(view, id)).await?;
         Ok(Usage { objects: summary.objects, bytes: summary.bytes })
     }
 

@@ -44,7 +44,10 @@ impl Documents<'_> {
     /// Only server errors.
     pub async fn knows_any(self, prefix: &'static str) -> Result<bool> {
         let newest = self.store.cluster().consensus().newest();
-        self.store.metadata().ask(newest, move |view| Ok(!query::documents(view, prefix, None, 1)?.is_empty())).await
+        self.store
+            .metadata()
+            .query_on(newest, move |view| Ok(!query::documents(view, prefix, None, 1)?.is_empty()))
+            .await
     }
 
     /// Returns all documents whose names start with `prefix`.

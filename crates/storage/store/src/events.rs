@@ -102,7 +102,7 @@ impl Events<'_> {
     async fn keep_open(self, bucket: &Bucket) -> Result<bool> {
         let (metadata, queue) = (self.store.metadata(), Queue::Feed(bucket.id));
         let reading = metadata.read_since(bucket.found_at).await?;
-        let head = metadata.ask_little(reading, move |view| query::queue_head(view, &queue)).await?;
+        let head = metadata.query_small(reading, move |view| query::queue_head(view, &queue)).await?;
         let (renewed, now) = (head.and_then(|head| head.renewed), self.store.cluster().clock().now());
         if renewed.is_none_or(|renewed| self.day_millis() / RENEWALS_A_DAY < now.0.abs_diff(renewed.millis().0)) {
             self.propose(QueueCommand::OpenFeed(bucket.id)).await?;
@@ -155,7 +155,7 @@ impl Events<'_> {
     ///
     /// Only server errors.
     pub async fn backlogs(self) -> Result<Vec<(String, Backlog)>> {
-        self.ask_newest(|view| {
+        self.query_newest(|view| {
             let mut found = Vec::new();
             for (queue, QueueHead { trimmed, error, .. }) in query::target_queues(view)? {
                 let oldest =
@@ -176,7 +176,7 @@ impl Events<'_> {
     ///
     /// `DiskFull`.
     pub async fn expand_restores(self) -> Result<bool> {
-        let times = self.ask_newest(query::unexpanded_restores).await?;
+        let times = self.query_newest(query::unexpanded_restores).await?;
         self.propose_all(
             times.into_iter().map(|time| QueueCommand::ExpandRestore { time, limit: RESTORE_STEP }).collect(),
         )
@@ -195,18 +195,18 @@ impl Events<'_> {
             let feeds = query::feeds(view)?.into_iter();
             feeds.filter_map(|(queue, head)| plan_trim(view, queue, &head, expired).transpose()).collect()
         };
-        self.propose_all(self.ask_newest(plan).await?).await
+        self.propose_all(self.query_newest(plan).await?).await
     }
 
     fn day_millis(self) -> u64 {
         self.store.config().lifecycle_day.as_secs() * 1000
     }
 
-    async fn ask_newest<T: Send + 'static>(
+    async fn query_newest<T: Send + 'static>(
         self,
-        question: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
+        query: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
     ) -> Result<T> {
-        self.store.metadata().ask(self.store.cluster().consensus().newest(), question).await
+        self.store.metadata().query_on(self.store.cluster().consensus().newest(), query).await
     }
 
     /// Proposes the commands and returns whether there were any. A refusal means that the state has changed, and the

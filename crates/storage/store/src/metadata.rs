@@ -34,7 +34,7 @@ impl Metadata {
         let metadata = Arc::new(Self { env, cluster, writes, reads, read_index: AtomicU64::new(0) });
         let (epoch, _) = metadata.query(|view| query::intent_epochs(view)).await?;
         metadata.writes.advance(epoch);
-        metadata.tell_read_watermark();
+        metadata.report_read_watermark();
         Ok(metadata)
     }
 
@@ -50,10 +50,10 @@ impl Metadata {
     /// `Unavailable` when the metadata cannot be read linearizably.
     pub(crate) async fn query<T: Send + 'static>(
         &self,
-        question: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
+        query: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
     ) -> Result<T> {
         let reading = self.read().await?;
-        self.ask(reading, question).await
+        self.query_on(reading, query).await
     }
 
     /// Runs a query on the given view, off the reactor.
@@ -61,24 +61,24 @@ impl Metadata {
     /// # Errors
     ///
     /// `Unavailable` when it cannot be read.
-    pub(crate) async fn ask<T: Send + 'static>(
+    pub(crate) async fn query_on<T: Send + 'static>(
         &self,
         reading: Reading,
-        question: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
+        query: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
     ) -> Result<T> {
-        let result = self.env.blocking(move || question(reading.view.as_ref())).await;
+        let result = self.env.blocking(move || query(reading.view.as_ref())).await;
         result.map_err(Error::from)
     }
 
-    /// Like [`Metadata::ask`], for lookups of a few records. If they are in memory, the query runs on the calling
+    /// Like [`Metadata::query_on`], for lookups of a few records. If they are in memory, the query runs on the calling
     /// thread, because a round trip to another thread would cost several times more than the lookup.
-    pub(crate) async fn ask_little<T: Send + 'static>(
+    pub(crate) async fn query_small<T: Send + 'static>(
         &self,
         reading: Reading,
-        question: impl Fn(&dyn View) -> meta::Result<T> + Send + 'static,
+        query: impl Fn(&dyn View) -> meta::Result<T> + Send + 'static,
     ) -> Result<T> {
-        let result = match question(&InMemory(reading.view.as_ref())) {
-            Err(meta::Error::NotInMemory) => self.env.blocking(move || question(reading.view.as_ref())).await,
+        let result = match query(&InMemory(reading.view.as_ref())) {
+            Err(meta::Error::NotInMemory) => self.env.blocking(move || query(reading.view.as_ref())).await,
             result => result,
         };
         result.map_err(Error::from)
@@ -156,7 +156,7 @@ impl Metadata {
     }
 
     /// Registers the callback through which other nodes query this process's read watermark.
-    fn tell_read_watermark(self: &Arc<Self>) {
+    fn report_read_watermark(self: &Arc<Self>) {
         let metadata = Arc::downgrade(self);
         let oldest = move || {
             let metadata = metadata.upgrade();
@@ -168,7 +168,7 @@ impl Metadata {
             }
             .boxed()
         };
-        self.cluster.tell_read_watermark(Arc::new(oldest));
+        self.cluster.report_read_watermark(Arc::new(oldest));
     }
 
     /// Returns the index of the newest view that this process has read. Later reads see at least this view.

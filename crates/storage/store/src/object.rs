@@ -181,7 +181,7 @@ impl Store {
         self.shadows().settle(bucket, key).await?;
         let (bucket, key, reading) = (bucket.id, key.to_owned(), self.metadata().read_since(bucket.found_at).await?);
         let found =
-            self.metadata().ask_little(reading, move |view| find(view, bucket, &key, version, (current, named)));
+            self.metadata().query_small(reading, move |view| find(view, bucket, &key, version, (current, named)));
         found.await?
     }
 }

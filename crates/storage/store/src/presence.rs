@@ -36,7 +36,7 @@ impl Shards {
             let mut open = Open::new();
             for (position, (stripe, index)) in shards.iter().enumerate() {
                 if presences[position] != Presence::Present
-                    && !ask_disks(topology, stripe, *index, |disk, handle| {
+                    && !query_disks(topology, stripe, *index, |disk, handle| {
                         if handle.local().is_some() == is_near {
                             open.entry(disk).or_default().push((position, stripe.identity(*index)));
                         }
@@ -45,8 +45,8 @@ impl Shards {
                     presences[position] = Presence::Unknown;
                 }
             }
-            for (questions, found) in ask_all(topology, open).await {
-                for (position, presence) in questions.into_iter().zip(found) {
+            for (queries, found) in query_all(topology, open).await {
+                for (position, presence) in queries.into_iter().zip(found) {
                     match (presences[position], presence) {
                         (Presence::Present, _) | (_, Presence::Lost) => {}
                         (_, presence) => presences[position] = presence,
@@ -96,8 +96,8 @@ impl Shards {
             }
         }
         let mut there = vec![false; shards.len()];
-        for (questions, found) in ask_all(topology, open).await {
-            for (position, presence) in questions.into_iter().zip(found) {
+        for (queries, found) in query_all(topology, open).await {
+            for (position, presence) in queries.into_iter().zip(found) {
                 there[position] = presence == Presence::Present;
             }
         }
@@ -114,12 +114,12 @@ impl Shards {
     }
 }
 
-/// Calls `ask` for each reachable disk that may hold a shard. Returns `false` if any such disk is unreachable.
-fn ask_disks(topology: &Topology, stripe: &Stripe, index: u8, mut ask: impl FnMut(DiskId, &DiskHandle)) -> bool {
+/// Calls `query` for each reachable disk that may hold a shard. Returns `false` if any such disk is unreachable.
+fn query_disks(topology: &Topology, stripe: &Stripe, index: u8, mut query: impl FnMut(DiskId, &DiskHandle)) -> bool {
     let mut all_respond = true;
     for disk in stripe.locations(topology.table(), index) {
         match topology.disk(disk) {
-            Some(handle) => ask(disk, handle),
+            Some(handle) => query(disk, handle),
             // A handoff disk that has since left the cluster or been declared lost cannot have the shard.
             None if !topology.disks().contains_key(&disk) && stripe.is_at(index, disk) => {}
             None => all_respond = false,
@@ -135,14 +135,14 @@ async fn has_whole(disk: &Disk, stripe: &Stripe, index: u8) -> bool {
 }
 
 /// Queries all disks concurrently.
-async fn ask_all(topology: &Topology, open: Open) -> Vec<(Vec<usize>, Vec<Presence>)> {
-    let asked = open.into_iter().filter_map(|(disk, questions)| Some((topology.disk(disk)?.clone(), questions)));
-    join_all(asked.map(|(disk, questions)| ask(disk, questions))).await
+async fn query_all(topology: &Topology, open: Open) -> Vec<(Vec<usize>, Vec<Presence>)> {
+    let asked = open.into_iter().filter_map(|(disk, queries)| Some((topology.disk(disk)?.clone(), queries)));
+    join_all(asked.map(|(disk, queries)| query(disk, queries))).await
 }
 
 /// Queries one disk. Returns the positions of the results, and the results.
-async fn ask(disk: DiskHandle, questions: Vec<(usize, ShardIdentity)>) -> (Vec<usize>, Vec<Presence>) {
-    let (positions, shards): (Vec<usize>, Vec<ShardIdentity>) = questions.into_iter().unzip();
+async fn query(disk: DiskHandle, queries: Vec<(usize, ShardIdentity)>) -> (Vec<usize>, Vec<Presence>) {
+    let (positions, shards): (Vec<usize>, Vec<ShardIdentity>) = queries.into_iter().unzip();
     let found = match disk.lookup(&shards).await {
         Ok(entries) => {
             let presence = |entry: Option<disk::ShardEntry>| match entry {

@@ -131,7 +131,7 @@ impl Listings<'_> {
         let metadata = self.store.metadata();
         let (id, request, reading) = (bucket.id, request.clone(), metadata.read_since(bucket.found_at).await?);
         let page = metadata
-            .ask(reading, move |view| {
+            .query_on(reading, move |view| {
                 if query::bucket_by_id(view, id)?.is_none() {
                     return Ok(None);
                 }

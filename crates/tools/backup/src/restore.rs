@@ -9,7 +9,9 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use replication_client::{Bytestream, Failures, Peer, ReadabilityStatus, Reconciler, Repaired, Source, ask_cluster};
+use replication_client::{
+    Bytestream, Failures, Peer, ReadabilityStatus, Reconciler, Repaired, Source, request_cluster,
+};
 use replication_wire::protocol::{
     Acquire, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Versioning,
 };
@@ -97,7 +99,7 @@ impl Repository {
     /// [`Error::Cluster`] if an identity already exists with different content.
     pub async fn restore_identities(&self, point: &Point, cluster: &Service) -> Result<()> {
         let Some(blob) = &point.identities else { return Ok(()) };
-        Ok(ask_cluster(cluster, &Cluster::PutIdentities(None, self.read(blob).await?)).await?)
+        Ok(request_cluster(cluster, &Cluster::PutIdentities(None, self.read(blob).await?)).await?)
     }
 
     /// Fills a missing or empty bucket, or resumes an interrupted restore. Any other bucket is only repaired.
@@ -290,7 +292,9 @@ async fn missing_settings(
 async fn create(bucket: &Peer, index: &Index, target: Target) -> replication_client::Result<()> {
     let Peer { service, bucket: name } = bucket;
     match target {
-        Target::Original(_) => ask_cluster(service, &Cluster::CreateBucket(name.clone(), index.settings.clone())).await,
+        Target::Original(_) => {
+            request_cluster(service, &Cluster::CreateBucket(name.clone(), index.settings.clone())).await
+        }
         Target::Copy if service.has_bucket(name).await? => Ok(()),
         Target::Copy => Ok(service.create_bucket(name, http::HeaderMap::new()).await?),
     }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use replication_client::ask_cluster;
+use replication_client::request_cluster;
 use replication_wire::message::Malformed;
 use replication_wire::protocol::{Cluster, Secrets};
 use s3_client::Service;
@@ -32,7 +32,7 @@ impl Repository {
     /// Fails if the cluster or the storage fails.
     pub async fn revived_identities(&self, point: &Point, cluster: &Service) -> Result<Vec<String>> {
         let Some(blob) = &point.identities else { return Ok(Vec::new()) };
-        let present: String = ask_cluster(cluster, &Cluster::Identities(Secrets::Without)).await?;
+        let present: String = request_cluster(cluster, &Cluster::Identities(Secrets::Without)).await?;
         let present: Names = serde_json::from_str(&present).map_err(|_| replication_client::Error::from(Malformed))?;
         if present.stamp == 0 {
             return Ok(Vec::new());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use replication_client::{Failures, Peer, ask_cluster};
+use replication_client::{Failures, Peer, request_cluster};
 use replication_wire::protocol::{BACKUP_PIN_MILLIS, Cluster, Description, Excerpt, Secrets, SnapshotPin};
 use replication_wire::{Piece, message};
 use s3_client::Service;
@@ -101,7 +101,7 @@ async fn all_buckets(cluster: &Service) -> Result<BTreeSet<String>> {
     let mut names = BTreeSet::<String>::new();
     loop {
         let (count, after) = (names.len(), names.last().cloned().unwrap_or_default());
-        names.extend(ask_cluster::<Vec<String>>(cluster, &Cluster::Buckets(after)).await?);
+        names.extend(request_cluster::<Vec<String>>(cluster, &Cluster::Buckets(after)).await?);
         if names.len() == count {
             return Ok(names);
         }
@@ -155,7 +155,7 @@ impl<'a> Output<'a> {
         let mut point = Point { number, taken, selection, buckets: BTreeMap::new(), failed: 0, identities: None };
         let held = self.pin_all(sources, options).await?;
         if options.buckets.is_empty() {
-            let text: String = ask_cluster(cluster, &Cluster::Identities(options.secrets)).await?;
+            let text: String = request_cluster(cluster, &Cluster::Identities(options.secrets)).await?;
             point.identities = Some(self.pages.append(&message::encode(&text)).await?);
         }
         for source in sources {

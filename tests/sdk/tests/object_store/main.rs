@@ -28,7 +28,7 @@ async fn connect() -> (Server, AmazonS3) {
     drop(rustls::crypto::ring::default_provider().install_default());
     let server = Server::start().await.unwrap();
     let store = open(&server, server.bucket());
-    ask_of_bucket(&store, http::Method::PUT).await;
+    request_bucket(&store, http::Method::PUT).await;
     (server, store)
 }
 
@@ -47,7 +47,7 @@ fn open(server: &Server, bucket: &str) -> AmazonS3 {
 }
 
 /// `object_store` has no call that creates or deletes buckets, but it signs the URL that does.
-async fn ask_of_bucket(store: &AmazonS3, method: http::Method) {
+async fn request_bucket(store: &AmazonS3, method: http::Method) {
     let url = store.signed_url(method.clone(), &Path::from(""), Duration::from_secs(60)).await.unwrap();
     let host = format!("{}:{}", url.host_str().unwrap(), url.port().unwrap());
     let mut connection = TcpStream::connect(&host).unwrap();
@@ -229,14 +229,14 @@ async fn a_bucket_is_recovered_from_ransomware_through_the_names_of_snapshots() 
     let ruins = BTreeMap::from([("large".into(), content(200_000)), ("PAY".into(), content(7))]);
     for (snapshot, state) in [(&good, &photos), (&bad, &ruins)] {
         replace_contents(&store, state).await;
-        ask_of_bucket(snapshot, http::Method::PUT).await;
+        request_bucket(snapshot, http::Method::PUT).await;
     }
     for (snapshot, expected) in [(&good, &photos), (&bad, &ruins), (&good, &photos)] {
         replace_contents(&store, &contents(snapshot).await).await;
         assert!(contents(&store).await == *expected);
     }
     for snapshot in [&good, &bad] {
-        ask_of_bucket(snapshot, http::Method::DELETE).await;
+        request_bucket(snapshot, http::Method::DELETE).await;
         assert!(matches!(snapshot.get(&"large".into()).await, Err(Error::NotFound { .. })));
     }
     assert!(contents(&store).await == photos);

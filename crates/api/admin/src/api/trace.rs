@@ -17,7 +17,7 @@ use crate::refused::Refused;
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub struct TraceQuestion {
+pub struct TraceQuery {
     /// The value of `next` in the previous response. If it is omitted, the response contains only the starting cursor.
     pub after: Option<u64>,
     /// Return only requests that were rejected or have failed.
@@ -31,7 +31,7 @@ pub struct TraceQuestion {
 }
 
 /// Returns the completed requests that match a query.
-pub type TraceReader = Arc<dyn Fn(TraceQuestion) -> BoxFuture<'static, Trace> + Send + Sync>;
+pub type TraceReader = Arc<dyn Fn(TraceQuery) -> BoxFuture<'static, Trace> + Send + Sync>;
 
 /// Returns the requests that this node has served since the previous call.
 ///
@@ -40,13 +40,13 @@ pub type TraceReader = Arc<dyn Fn(TraceQuestion) -> BoxFuture<'static, Trace> + 
     get,
     path = "/admin/v2/trace",
     tag = "cluster",
-    params(TraceQuestion),
+    params(TraceQuery),
     responses((status = 200, body = Trace))
 )]
 pub(crate) async fn trace(
     State(state): State<AdminState>,
-    question: Result<Query<TraceQuestion>, QueryRejection>,
+    query: Result<Query<TraceQuery>, QueryRejection>,
 ) -> ApiResult<Trace> {
-    let Query(question) = question.map_err(|error| Refused::invalid(error.body_text()))?;
-    Ok(Json((state.trace)(question).await))
+    let Query(query) = query.map_err(|error| Refused::invalid(error.body_text()))?;
+    Ok(Json((state.trace)(query).await))
 }

@@ -74,7 +74,7 @@ pub(crate) async fn stop_heal(State(state): State<AdminState>) -> ApiResult<Done
 /// after at most 20 seconds, and an unfinished scan continues in the background.
 #[utoipa::path(post, path = "/admin/v2/reclaim", tag = "work", responses((status = 200, body = Reclaimed)))]
 pub(crate) async fn reclaim(State(state): State<AdminState>) -> ApiResult<Reclaimed> {
-    Ok(Json(Reclaimed { writes: state.maintenance.reclaimer().order().await }))
+    Ok(Json(Reclaimed { writes: state.maintenance.reclaimer().request().await }))
 }
 
 /// Reports how much space each snapshot retains for data that its bucket no longer contains.

@@ -153,8 +153,8 @@ fn may_exclude(frontend: &Frontend, request: &Request, action: Action) -> bool {
     let (access, principal) = (request.access(), &request.caller.principal);
     let (name, of_request) = (access.bucket.plain_name(), bucket_context(frontend, request, access));
     let context = EffectContext { request: &of_request, effect: &EffectKind::Delete, acl: None };
-    let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
-    may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
+    let access_request = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
+    may_exclude_objects(&access_request, name, &request.caller.policies(), &access.policies())
 }
 
 /// Returns the condition context of a request that addresses a whole bucket.
@@ -183,8 +183,8 @@ fn denial(
     context: &dyn Context,
 ) -> Option<String> {
     let (principal, resource) = (&request.caller.principal, resource_name(access.bucket.plain_name(), key));
-    let asked = AccessRequest { principal, action, resource: Resource::S3(&resource), context };
-    match evaluate(&asked, &request.caller.policies(), Some(&access.policies())) {
+    let access_request = AccessRequest { principal, action, resource: Resource::S3(&resource), context };
+    match evaluate(&access_request, &request.caller.policies(), Some(&access.policies())) {
         Decision::Denied(denied @ Denied::Explicitly { .. }) => Some(denied.explain(action)),
         Decision::Denied(Denied::Unmentioned(_)) | Decision::Allowed(_) => None,
     }

@@ -248,7 +248,7 @@ impl Frontend {
             let any_key = resource_name(request.bucket(), Some("*"));
             return if is_settled { self.check(request, resource_context, action, &any_key) } else { Ok(()) };
         }
-        if request.operation.asks_itself() {
+        if request.operation.authorizes_itself() {
             return Ok(());
         }
         let resource = resource_name(request.bucket(), request.target.key());
@@ -392,18 +392,18 @@ impl Frontend {
         let in_bucket = in_snapshot.map(|bucket| (snapshot::action(action), snapshot::resource(bucket, resource)));
         let (action, resource) =
             in_bucket.as_ref().map_or((action, resource), |(action, resource)| (*action, resource.as_str()));
-        let asked = AccessRequest { principal, action, resource: Resource::S3(resource), context: &context };
+        let access_request = AccessRequest { principal, action, resource: Resource::S3(resource), context: &context };
         let policies = access.map(|access| ResourcePolicies {
             object_acl: object.and_then(|object| object.acl.as_ref()),
             ..access.policies()
         });
         if let Some(action) = in_snapshot.and_then(|_| snapshot::also_deniable(action))
             && let Decision::Denied(denied @ Denied::Explicitly { .. }) =
-                evaluate(&AccessRequest { action, ..asked }, &request.caller.policies(), policies.as_ref())
+                evaluate(&AccessRequest { action, ..access_request }, &request.caller.policies(), policies.as_ref())
         {
             return Err(denied.explain(action));
         }
-        match evaluate(&asked, &request.caller.policies(), policies.as_ref()) {
+        match evaluate(&access_request, &request.caller.policies(), policies.as_ref()) {
             Decision::Allowed(Allowed::Acl) => Ok(GrantedBy::AclAlone),
             Decision::Allowed(_) => Ok(GrantedBy::Other),
             Decision::Denied(denied) => Err(denied.explain(action)),

@@ -62,8 +62,8 @@ impl Frontend {
         let context = super::denial::bucket_context(self, request, access);
         let principal = &request.caller.principal;
         let is_partial = [Action::GetObject, Action::GetObjectVersion].into_iter().any(|action| {
-            let asked = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
-            may_exclude_objects(&asked, name, &request.caller.policies(), &access.policies())
+            let access_request = AccessRequest { principal, action, resource: Resource::S3(name), context: &context };
+            may_exclude_objects(&access_request, name, &request.caller.policies(), &access.policies())
         });
         if is_partial {
             let message =

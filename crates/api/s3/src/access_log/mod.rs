@@ -287,7 +287,7 @@ impl AccessLog {
         }
     }
 
-    fn tell_observers(&mut self) {
+    fn notify_observers(&mut self) {
         let Some((observers, head)) = self.observed.take() else { return };
         let summary = self.summary();
         let received_after = self.received.last_at().saturating_sub(self.started);
@@ -336,7 +336,7 @@ impl Drop for AccessLog {
     fn drop(&mut self) {
         self.error_code = self.error_code.or(self.context.late_failure());
         self.write();
-        self.tell_observers();
+        self.notify_observers();
         self.write_lines();
     }
 }

@@ -59,13 +59,13 @@ fn is_permitted(
 ) -> bool {
     let resource = format!("{}/{key}", target.bucket.name);
     let context = Delivery { source, headers: by.headers, target_owner: &target.bucket.owner, now };
-    let asked = AccessRequest {
+    let request = AccessRequest {
         principal: &Principal::service(by.service),
         action: Action::PutObject,
         resource: Resource::S3(&resource),
         context: &context,
     };
-    matches!(evaluate(&asked, &IdentityPolicies::default(), Some(&target.policies())), Decision::Allowed(_))
+    matches!(evaluate(&request, &IdentityPolicies::default(), Some(&target.policies())), Decision::Allowed(_))
 }
 
 /// The source bucket of a delivery.

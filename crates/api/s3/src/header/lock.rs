@@ -50,7 +50,7 @@ pub(crate) fn requested(headers: &HeaderMap, now: UnixMillis) -> Result<VersionL
 }
 
 /// Returns whether a request asks to bypass governance-mode retention.
-pub(crate) fn asks_to_bypass(headers: &HeaderMap) -> Result<bool> {
+pub(crate) fn requests_bypass(headers: &HeaderMap) -> Result<bool> {
     Ok(single(headers, BYPASS)?.is_some_and(|value| value.eq_ignore_ascii_case("true")))
 }
 

@@ -249,7 +249,7 @@ operations! {
         OperatorOnly, NameOnly, Accelerated, Resource("SITES");
     GreetPeer => export::greet_peer, ExportBucket,
         Policy, NameOnly, Accelerated, Resource("SITES");
-    AskCluster => export::ask_cluster, ExportBucket,
+    AskCluster => export::request_cluster, ExportBucket,
         OperatorOnly, NameOnly, Accelerated, Resource("SITES");
     ExportBucket => export::export_bucket, ExportBucket,
         OperatorOrPolicy, NameOnly, Accelerated, Resource("BUCKET_EXPORT");

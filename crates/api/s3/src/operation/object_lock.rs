@@ -162,7 +162,7 @@ async fn find(frontend: &Frontend, request: Request) -> Result<Object> {
 
 /// Determines whether `request` bypasses governance-mode retention. It must both request this and have permission.
 pub(super) fn governance(frontend: &Frontend, request: &Request, key: &str) -> Result<Governance> {
-    let bypassed = lock::asks_to_bypass(&request.headers)?
+    let bypassed = lock::requests_bypass(&request.headers)?
         && frontend.check_object(request, Action::BypassGovernanceRetention, key).is_ok();
     Ok(if bypassed { Governance::Bypassed } else { Governance::Observed })
 }

@@ -77,7 +77,7 @@ impl Operation {
     }
 
     /// Returns whether the handler performs the authorization.
-    pub(crate) fn asks_itself(self) -> bool {
+    pub(crate) fn authorizes_itself(self) -> bool {
         self.authorizer() == Authorizer::Handler
     }
 

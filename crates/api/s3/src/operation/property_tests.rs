@@ -135,7 +135,7 @@ fn describe(operation: Operation) -> String {
         (operation.needs_upload(), " needs_upload"),
         (operation.needs_operator(), " needs_operator"),
         (operation.admits_operator(), " admits_operator"),
-        (operation.asks_itself(), " asks_itself"),
+        (operation.authorizes_itself(), " asks_itself"),
         (!operation.supports_acceleration(), " unaccelerated"),
         (operation.has_header_actions(), " header_actions"),
         (operation.creates_object() == Some(true), " creates=true"),

@@ -15,7 +15,7 @@ use crate::Action;
 use crate::acl::{Acl, AclNaming, Holder, IgnoredGrants};
 use crate::condition::{ConditionKey, Context, Values};
 use crate::ownership::{ObjectOwnership, PublicAccessBlock};
-use crate::policy::{Asked, Naming, Policy, Resource};
+use crate::policy::{AccessQuery, Naming, Policy, Resource};
 use crate::principal::Principal;
 
 /// The attributes of a request that authorization depends on.
@@ -89,15 +89,19 @@ pub fn evaluate<'a>(
     resource: Option<&ResourcePolicies<'a>>,
 ) -> Decision<'a> {
     let caller = WithPrincipal { principal: request.principal, context: request.context };
-    let asked =
-        Asked { principal: request.principal, action: request.action, resource: request.resource, context: &caller };
-    if let Some(denied) = find_denial(&asked, identity, resource) {
+    let query = AccessQuery {
+        principal: request.principal,
+        action: request.action,
+        resource: request.resource,
+        context: &caller,
+    };
+    if let Some(denied) = find_denial(&query, identity, resource) {
         return Decision::Denied(denied);
     }
-    let own = ask_identity(&asked, identity);
+    let own = evaluate_identity(&query, identity);
     match resource {
         None => own.map_or_else(Decision::Denied, Decision::Allowed),
-        Some(resource) => combine(&asked, own, identity, resource),
+        Some(resource) => combine(&query, own, identity, resource),
     }
 }
 
@@ -110,10 +114,14 @@ pub fn may_exclude_objects(
     resource: &ResourcePolicies<'_>,
 ) -> bool {
     let caller = WithPrincipal { principal: request.principal, context: request.context };
-    let asked =
-        Asked { principal: request.principal, action: request.action, resource: request.resource, context: &caller };
+    let query = AccessQuery {
+        principal: request.principal,
+        action: request.action,
+        resource: request.resource,
+        context: &caller,
+    };
     let shared = identity.granted.iter().chain(identity.session.unwrap_or_default()).map(Arc::as_ref);
-    shared.chain(identity.boundary).chain(resource.policy).any(|policy| policy.may_exclude_objects(&asked, bucket))
+    shared.chain(identity.boundary).chain(resource.policy).any(|policy| policy.may_exclude_objects(&query, bucket))
 }
 
 /// A context that adds the caller's condition keys to those of the request.
@@ -130,12 +138,12 @@ impl Context for WithPrincipal<'_> {
 
 /// Returns the first explicit deny in any of the policies.
 fn find_denial<'a>(
-    asked: &Asked<'_>,
+    query: &AccessQuery<'_>,
     identity: &IdentityPolicies<'a>,
     resource: Option<&ResourcePolicies<'a>>,
 ) -> Option<Denied<'a>> {
     let in_policy = |source: PolicySource, policy: &'a Policy| {
-        policy.denies(asked).map(|statement| Denied::Explicitly { source, sid: statement.sid() })
+        policy.denies(query).map(|statement| Denied::Explicitly { source, sid: statement.sid() })
     };
     let granted = identity.granted.iter().find_map(|policy| in_policy(PolicySource::Identity, policy));
     let boundary = || identity.boundary.and_then(|policy| in_policy(PolicySource::Boundary, policy));
@@ -144,7 +152,7 @@ fn find_denial<'a>(
         policies.iter().find_map(|policy| in_policy(PolicySource::Session, policy))
     };
     let of_resource = || {
-        let resource = resource.filter(|resource| !may_repair(asked, resource))?;
+        let resource = resource.filter(|resource| !may_repair(query, resource))?;
         in_policy(PolicySource::Resource, resource.policy?)
     };
     granted.or_else(boundary).or_else(session).or_else(of_resource)
@@ -152,34 +160,34 @@ fn find_denial<'a>(
 
 /// Returns whether the owner's root user is reading, replacing or deleting the bucket policy. The bucket policy cannot
 /// deny this, so an account cannot be locked out of its own bucket.
-fn may_repair(asked: &Asked<'_>, resource: &ResourcePolicies<'_>) -> bool {
+fn may_repair(query: &AccessQuery<'_>, resource: &ResourcePolicies<'_>) -> bool {
     let on_policy =
-        matches!(asked.action, Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy);
-    on_policy && asked.principal.is_root() && asked.principal.canonical_id() == Some(resource.owner)
+        matches!(query.action, Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy);
+    on_policy && query.principal.is_root() && query.principal.canonical_id() == Some(resource.owner)
 }
 
 /// Evaluates the caller's identity-based policies, permissions boundary and session policies.
-fn ask_identity<'a>(asked: &Asked<'_>, identity: &IdentityPolicies<'a>) -> Result<Allowed<'a>, Denied<'a>> {
-    let granted = if asked.principal.is_root() {
+fn evaluate_identity<'a>(query: &AccessQuery<'_>, identity: &IdentityPolicies<'a>) -> Result<Allowed<'a>, Denied<'a>> {
+    let granted = if query.principal.is_root() {
         Some(Allowed::Root)
     } else {
         identity.granted.iter().find_map(|policy| {
             policy
-                .allows(asked)
+                .allows(query)
                 .map(|(_, statement)| Allowed::Policy { source: PolicySource::Identity, sid: statement.sid() })
         })
     };
     let granted = granted.ok_or(Denied::Unmentioned(PolicySource::Identity))?;
-    check_limits(asked, identity)?;
+    check_limits(query, identity)?;
     Ok(granted)
 }
 
 /// Checks that the permissions boundary and the session policies allow the request.
-fn check_limits<'a>(asked: &Asked<'_>, identity: &IdentityPolicies<'a>) -> Result<(), Denied<'a>> {
-    if identity.boundary.is_some_and(|policy| policy.allows(asked).is_none()) {
+fn check_limits<'a>(query: &AccessQuery<'_>, identity: &IdentityPolicies<'a>) -> Result<(), Denied<'a>> {
+    if identity.boundary.is_some_and(|policy| policy.allows(query).is_none()) {
         return Err(Denied::Unmentioned(PolicySource::Boundary));
     }
-    let leaves = |policies: &[Arc<Policy>]| policies.iter().any(|policy| policy.allows(asked).is_some());
+    let leaves = |policies: &[Arc<Policy>]| policies.iter().any(|policy| policy.allows(query).is_some());
     match identity.session {
         Some(policies) if !leaves(policies) => Err(Denied::Unmentioned(PolicySource::Session)),
         _ => Ok(()),
@@ -188,26 +196,26 @@ fn check_limits<'a>(asked: &Asked<'_>, identity: &IdentityPolicies<'a>) -> Resul
 
 /// Combines the result for the caller's identity with that of the resource's policy and ACLs.
 fn combine<'a>(
-    asked: &Asked<'_>,
+    query: &AccessQuery<'_>,
     own: Result<Allowed<'a>, Denied<'a>>,
     identity: &IdentityPolicies<'a>,
     resource: &ResourcePolicies<'a>,
 ) -> Decision<'a> {
-    let offered = ask_owner(asked, resource);
-    let owns = asked.principal.canonical_id() == Some(responsible(asked, resource));
-    let limits = check_limits(asked, identity);
+    let offered = evaluate_owner(query, resource);
+    let owns = query.principal.canonical_id() == Some(responsible(query, resource));
+    let limits = check_limits(query, identity);
     match (own, offered) {
-        (Ok(allowed), _) if owns || began(asked, resource) => Decision::Allowed(allowed),
+        (Ok(allowed), _) if owns || began(query, resource) => Decision::Allowed(allowed),
         // Cross-account access: the resource's owner allows it, and the caller's account has delegated it.
         (Ok(_), Some((_, allowed))) => Decision::Allowed(allowed),
         (Ok(_), None) => Decision::Denied(Denied::Unmentioned(PolicySource::Resource)),
         // A principal that is matched directly needs no delegation. Boundaries and session policies do not limit it.
-        (Err(_), Some((Naming::Direct, allowed))) if owns || is_alone(asked.principal) => Decision::Allowed(allowed),
-        (Err(_), Some((Naming::Role, allowed))) if owns || is_alone(asked.principal) => match limits {
+        (Err(_), Some((Naming::Direct, allowed))) if owns || is_alone(query.principal) => Decision::Allowed(allowed),
+        (Err(_), Some((Naming::Role, allowed))) if owns || is_alone(query.principal) => match limits {
             Ok(()) => Decision::Allowed(allowed),
             Err(denied) => Decision::Denied(denied),
         },
-        (Err(_), None) if is_alone(asked.principal) => Decision::Denied(Denied::Unmentioned(PolicySource::Resource)),
+        (Err(_), None) if is_alone(query.principal) => Decision::Denied(Denied::Unmentioned(PolicySource::Resource)),
         (Err(denied), _) => Decision::Denied(denied),
     }
 }
@@ -218,9 +226,9 @@ fn is_alone(principal: &Principal) -> bool {
 }
 
 /// Returns the account that controls access: the bucket owner, unless ACLs apply and another account owns the object.
-fn responsible<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> &'a str {
+fn responsible<'a>(query: &AccessQuery<'_>, resource: &ResourcePolicies<'a>) -> &'a str {
     match resource.object_acl {
-        Some(acl) if resource.ownership.has_acls() && !overrules(asked.action) => &acl.owner,
+        Some(acl) if resource.ownership.has_acls() && !overrules(query.action) => &acl.owner,
         _ => resource.owner,
     }
 }
@@ -238,41 +246,41 @@ fn overrules(action: Action) -> bool {
 }
 
 /// Returns whether the request lists the parts of, or aborts, a multipart upload that the caller's account started.
-fn began(asked: &Asked<'_>, resource: &ResourcePolicies<'_>) -> bool {
-    let on_upload = matches!(asked.action, Action::AbortMultipartUpload | Action::ListMultipartUploadParts);
+fn began(query: &AccessQuery<'_>, resource: &ResourcePolicies<'_>) -> bool {
+    let on_upload = matches!(query.action, Action::AbortMultipartUpload | Action::ListMultipartUploadParts);
     let owner = resource.object_acl.map(|acl| acl.owner.as_str());
-    on_upload && owner.is_some() && asked.principal.canonical_id() == owner
+    on_upload && owner.is_some() && query.principal.canonical_id() == owner
 }
 
 /// Evaluates the resource's policy and ACLs. Returns the grant that matches the caller most directly.
-fn ask_owner<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> Option<(Naming, Allowed<'a>)> {
-    let by_policy = resource.policy.filter(|policy| policy_counts(asked, resource, policy)).and_then(|policy| {
-        let (naming, statement) = policy.allows(asked)?;
+fn evaluate_owner<'a>(query: &AccessQuery<'_>, resource: &ResourcePolicies<'a>) -> Option<(Naming, Allowed<'a>)> {
+    let by_policy = resource.policy.filter(|policy| policy_counts(query, resource, policy)).and_then(|policy| {
+        let (naming, statement) = policy.allows(query)?;
         // A wildcard principal does not include services, because they act on behalf of others.
-        let named = !asked.principal.is_service() || naming == Naming::Direct;
+        let named = !query.principal.is_service() || naming == Naming::Direct;
         named.then_some((naming, Allowed::Policy { source: PolicySource::Resource, sid: statement.sid() }))
     });
-    [by_policy, ask_acls(asked, resource)].into_iter().flatten().max_by_key(|(naming, _)| *naming)
+    [by_policy, evaluate_acls(query, resource)].into_iter().flatten().max_by_key(|(naming, _)| *naming)
 }
 
 /// Returns whether the resource's policy can grant this request. It grants access only to resources of the bucket
 /// owner. With `RestrictPublicBuckets`, a public policy grants nothing to other accounts or anonymous callers. It never
 /// grants `stonecrop:` actions: `s3:*` permits writing the policy, which must not lead to deleting snapshots.
-fn policy_counts(asked: &Asked<'_>, resource: &ResourcePolicies<'_>, policy: &Policy) -> bool {
-    let owns_object = responsible(asked, resource) == resource.owner;
-    let at_home = asked.principal.canonical_id() == Some(resource.owner) || asked.principal.is_service();
+fn policy_counts(query: &AccessQuery<'_>, resource: &ResourcePolicies<'_>, policy: &Policy) -> bool {
+    let owns_object = responsible(query, resource) == resource.owner;
+    let at_home = query.principal.canonical_id() == Some(resource.owner) || query.principal.is_service();
     let restricted = resource.block.restrict_public_buckets && !at_home && policy.is_public();
-    owns_object && !restricted && !asked.action.name().starts_with("stonecrop:")
+    owns_object && !restricted && !query.action.name().starts_with("stonecrop:")
 }
 
-fn ask_acls<'a>(asked: &Asked<'_>, resource: &ResourcePolicies<'a>) -> Option<(Naming, Allowed<'a>)> {
+fn evaluate_acls<'a>(query: &AccessQuery<'_>, resource: &ResourcePolicies<'a>) -> Option<(Naming, Allowed<'a>)> {
     if !resource.ownership.has_acls() {
         return None;
     }
     let ignored = if resource.block.ignore_public_acls { IgnoredGrants::Public } else { IgnoredGrants::None };
-    let of_bucket = resource.acl.and_then(|acl| acl.allows(Holder::Bucket, asked.action, asked.principal, ignored));
+    let of_bucket = resource.acl.and_then(|acl| acl.allows(Holder::Bucket, query.action, query.principal, ignored));
     let of_object =
-        resource.object_acl.and_then(|acl| acl.allows(Holder::Object, asked.action, asked.principal, ignored));
+        resource.object_acl.and_then(|acl| acl.allows(Holder::Object, query.action, query.principal, ignored));
     let naming = match of_bucket.max(of_object)? {
         AclNaming::Account => Naming::Account,
         AclNaming::Everyone => Naming::Role,

@@ -547,14 +547,14 @@ fn services_are_let_in_by_name_only() {
             r#"{{"Statement": [{{"Effect": "{effect}", "Principal": {principal}, "Action": "s3:PutObject", "Resource": "arn:aws:s3:::bucket/*"}}]}}"#
         );
         let policy = Policy::of_bucket(&text, "bucket").unwrap();
-        let asked = AccessRequest {
+        let request = AccessRequest {
             principal: &service,
             action: Action::PutObject,
             resource: Resource::S3("bucket/key"),
             context: &NoContext,
         };
         let resource = ResourcePolicies::of_role(owner.canonical_id(), &policy);
-        let decision = evaluate(&asked, &IdentityPolicies::default(), Some(&resource));
+        let decision = evaluate(&request, &IdentityPolicies::default(), Some(&resource));
         assert_eq!(decision.is_allowed(), expected, "{effect} {principal}");
     }
 }

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The actions and resources for which each policy is evaluated.
-const ASKED: [(Action, Resource<'static>); 5] = [
+const QUERIES: [(Action, Resource<'static>); 5] = [
     (Action::GetObject, Resource::S3("photos/team/ann/a.jpg")),
     (Action::PutObject, Resource::S3("photos/a")),
     (Action::ListBucket, Resource::S3("photos")),
@@ -59,15 +59,15 @@ impl Home {
         }
     }
 
-    /// Returns whether `policy` alone allows `principal` to perform `asked`.
+    /// Returns whether `policy` alone allows `principal` to perform `query`.
     fn allows(
         self,
         policy: &Policy,
         principal: &Principal,
-        asked: (Action, Resource<'_>),
+        query: (Action, Resource<'_>),
         context: &dyn Context,
     ) -> bool {
-        let request = AccessRequest { principal, action: asked.0, resource: asked.1, context };
+        let request = AccessRequest { principal, action: query.0, resource: query.1, context };
         let granted = [std::sync::Arc::new(policy.clone())];
         let owner = Account::root();
         let of_resource = ResourcePolicies {
@@ -123,30 +123,30 @@ fn check(home: Home, policy: &Policy, text: &str) {
     let lenient = with(statements.into_iter().filter(|statement| statement["Effect"] == "Allow").collect());
     let contexts: [&dyn Context; 3] = [&NoContext, &Rich { tag: None }, &Rich { tag: Some("blue") }];
     for principal in &principals() {
-        for asked in ASKED {
-            let allows = |policy: &Policy| contexts.map(|context| home.allows(policy, principal, asked, context));
+        for query in QUERIES {
+            let allows = |policy: &Policy| contexts.map(|context| home.allows(policy, principal, query, context));
             let allowed = allows(policy);
             if let Some(reversed) = &reversed {
-                assert_eq!(allows(reversed), allowed, "statement order changed the decision: {asked:?} {text}");
+                assert_eq!(allows(reversed), allowed, "statement order changed the decision: {query:?} {text}");
             }
-            let reached = match (home, asked) {
+            let reached = match (home, query) {
                 (Home::Bucket, (action, Resource::S3(_))) => !principal.is_root() || action != Action::PutBucketPolicy,
                 (Home::Role, (_, resource)) => matches!(resource, Resource::Arn(_)),
                 (Home::Bucket, _) => false,
                 (Home::Identity, _) => true,
             };
             if let Some(denied) = denied.as_ref().filter(|_| reached) {
-                assert_eq!(allows(denied), [false; 3], "everything is denied: {asked:?} {text}");
+                assert_eq!(allows(denied), [false; 3], "everything is denied: {query:?} {text}");
             }
             if let Some(lenient) = &lenient {
                 let less = allows(lenient).into_iter().zip(allowed).any(|(lenient, allowed)| allowed && !lenient);
-                assert!(!less, "without denials: {asked:?} {text}");
+                assert!(!less, "without denials: {query:?} {text}");
             }
             // An anonymous caller never has an identity-based policy.
             let open = principal.is_anonymous() && !matches!(home, Home::Identity) && allowed[0];
-            assert!(!open || policy.is_public(), "not public: {asked:?} {text}");
+            assert!(!open || policy.is_public(), "not public: {query:?} {text}");
             let of_object = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
-            assert!(allowed[1] == allowed[2] || policy.needs(asked.0, of_object), "needs tags: {asked:?} {text}");
+            assert!(allowed[1] == allowed[2] || policy.needs(query.0, of_object), "needs tags: {query:?} {text}");
         }
     }
 }

@@ -78,7 +78,7 @@ pub(crate) struct Statement {
 }
 
 /// The request attributes that statements are matched against.
-pub(crate) struct Asked<'a> {
+pub(crate) struct AccessQuery<'a> {
     pub(crate) principal: &'a Principal,
     pub(crate) action: Action,
     pub(crate) resource: Resource<'a>,
@@ -110,22 +110,22 @@ impl Policy {
     }
 
     /// Returns whether a statement may exclude the caller from some objects of `bucket`.
-    pub(crate) fn may_exclude_objects(&self, asked: &Asked<'_>, bucket: &str) -> bool {
-        self.statements.iter().any(|statement| statement.may_exclude_objects(asked, bucket))
+    pub(crate) fn may_exclude_objects(&self, query: &AccessQuery<'_>, bucket: &str) -> bool {
+        self.statements.iter().any(|statement| statement.may_exclude_objects(query, bucket))
     }
 
     /// Returns the first `Deny` statement that applies to the request.
-    pub(crate) fn denies(&self, asked: &Asked<'_>) -> Option<&Statement> {
+    pub(crate) fn denies(&self, query: &AccessQuery<'_>) -> Option<&Statement> {
         let denials = self.statements.iter().filter(|statement| statement.effect == Effect::Deny);
-        denials.into_iter().find(|statement| statement.applies(asked) != Naming::None)
+        denials.into_iter().find(|statement| statement.applies(query) != Naming::None)
     }
 
     /// Returns the applicable `Allow` statement that matches the caller most directly, and the kind of match.
-    pub(crate) fn allows(&self, asked: &Asked<'_>) -> Option<(Naming, &Statement)> {
+    pub(crate) fn allows(&self, query: &AccessQuery<'_>) -> Option<(Naming, &Statement)> {
         let allowing = self.statements.iter().filter(|statement| statement.effect == Effect::Allow);
         let mut best: Option<(Naming, &Statement)> = None;
         for statement in allowing {
-            let naming = statement.applies(asked);
+            let naming = statement.applies(query);
             if naming == Naming::Direct {
                 return Some((naming, statement));
             }
@@ -145,25 +145,25 @@ impl Statement {
 
     /// Returns how directly the statement matches the caller, if its actions, resources and conditions also match. The
     /// cheapest checks run first.
-    fn applies(&self, asked: &Asked<'_>) -> Naming {
-        if !self.actions.contains(asked.action) {
+    fn applies(&self, query: &AccessQuery<'_>) -> Naming {
+        if !self.actions.contains(query.action) {
             return Naming::None;
         }
         let naming = match &self.principals {
-            Some(principals) => principals.naming(asked.principal),
+            Some(principals) => principals.naming(query.principal),
             None => Naming::Direct,
         };
-        let context = asked.context;
+        let context = query.context;
         let fits = naming != Naming::None
-            && self.resources.cover(asked.resource, context)
+            && self.resources.cover(query.resource, context)
             && self.conditions.iter().all(|condition| condition.holds(context));
         if fits { naming } else { Naming::None }
     }
 
-    fn may_exclude_objects(&self, asked: &Asked<'_>, bucket: &str) -> bool {
+    fn may_exclude_objects(&self, query: &AccessQuery<'_>, bucket: &str) -> bool {
         let names_caller =
-            self.principals.as_ref().is_none_or(|principals| principals.naming(asked.principal) != Naming::None);
-        if !(self.actions.contains(asked.action) && names_caller && self.resources.may_cover_objects_of(bucket)) {
+            self.principals.as_ref().is_none_or(|principals| principals.naming(query.principal) != Naming::None);
+        if !(self.actions.contains(query.action) && names_caller && self.resources.may_cover_objects_of(bucket)) {
             return false;
         }
         let is_by_object =
@@ -171,7 +171,7 @@ impl Statement {
         is_by_object
             || match self.effect {
                 Effect::Allow => matches!(self.resources, Resources::AllBut(_)),
-                Effect::Deny => self.conditions.iter().all(|condition| condition.holds(asked.context)),
+                Effect::Deny => self.conditions.iter().all(|condition| condition.holds(query.context)),
             }
     }
 

@@ -34,9 +34,9 @@ struct Elasticsearch {
 
 async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let (mut session, index) = (HttpSession::new(dialer, target, "ApiKey")?, target.url.path());
-    let mut status = session.ask(Method::HEAD, index, String::new()).await?.status();
+    let mut status = session.request(Method::HEAD, index, String::new()).await?.status();
     if status == StatusCode::NOT_FOUND {
-        status = session.ask(Method::PUT, index, MAPPINGS.to_owned()).await?.status();
+        status = session.request(Method::PUT, index, MAPPINGS.to_owned()).await?.status();
     }
     check_status(status)?;
     Ok(Box::new(Elasticsearch { session, path: format!("{index}/_bulk"), is_log: target.is_log() }))
@@ -63,7 +63,7 @@ impl Sink for Elasticsearch {
             if actions.is_empty() {
                 return Ok(());
             }
-            let response = self.session.ask(Method::POST, &self.path, actions).await?;
+            let response = self.session.request(Method::POST, &self.path, actions).await?;
             check_status(response.status())?;
             let body = Limited::new(response.into_body(), RESPONSE_SIZE_MAX).collect().await?.to_bytes();
             check_items(&serde_json::from_slice(&body)?)

@@ -38,7 +38,7 @@ impl HttpSession {
         Ok(Self { client: dialer.http.clone(), server, headers, connection: None })
     }
 
-    pub(super) async fn ask(&mut self, method: Method, path: &str, body: String) -> Attempt<Response<Incoming>> {
+    pub(super) async fn request(&mut self, method: Method, path: &str, body: String) -> Attempt<Response<Incoming>> {
         let mut request = Request::builder().method(method).uri(path).body(Full::from(body))?;
         *request.headers_mut() = self.headers.clone();
         if let Some(kept) = &mut self.connection

@@ -44,7 +44,7 @@ impl Sink for Webhook {
 
 async fn post(session: &mut HttpSession, path: &str, messages: Vec<&Message>) -> Attempt<()> {
     for message in messages {
-        let response = session.ask(Method::POST, path, message.body.clone()).await?;
+        let response = session.request(Method::POST, path, message.body.clone()).await?;
         check_status(response.status())?;
         drop(Limited::new(response.into_body(), RESPONSE_SIZE_MAX).collect().await);
     }

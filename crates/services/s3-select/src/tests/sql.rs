@@ -3,9 +3,9 @@
 use super::*;
 
 /// Checks each line of `table`, which is a case, `=>`, and the expected records separated by spaces.
-fn check(table: &str, ask: impl Fn(&str) -> String) {
+fn check(table: &str, request: impl Fn(&str) -> String) {
     let cases = table.trim().lines().map(|line| line.trim().split_once(" => ").unwrap());
-    let responses = cases.map(|(case, expected)| (case, expected, ask(case).trim_end().replace('\n', " ")));
+    let responses = cases.map(|(case, expected)| (case, expected, request(case).trim_end().replace('\n', " ")));
     let wrong: Vec<_> = responses.filter(|(_, expected, found)| expected != found).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }

@@ -38,12 +38,12 @@ const STATUS_PATIENCE: Duration = Duration::from_millis(300);
 pub(super) struct Users {
     sides: Arc<Sides>,
     dice: Dice,
-    told: Mutex<Told>,
+    reported: Mutex<Reported>,
 }
 
 /// The outcomes reported to the users. Bodies are identified by ETag.
 #[derive(Default)]
-struct Told {
+struct Reported {
     written: BTreeSet<String>,
     /// Bodies whose replacement or deletion succeeded or had no response.
     given_up: BTreeSet<String>,
@@ -59,7 +59,7 @@ type Outcome<T> = Result<T, String>;
 
 impl Users {
     pub(super) fn new(sides: Arc<Sides>, seed: u64) -> Self {
-        Self { sides, dice: Dice::new(seed), told: Mutex::default() }
+        Self { sides, dice: Dice::new(seed), reported: Mutex::default() }
     }
 
     /// Creates the bucket with two null versions, and starts its replication.
@@ -122,18 +122,20 @@ impl Users {
         }
         self.settle(deadline).await?;
         let losers = self.losers().await?;
-        let (told, watch) = (self.told.lock(), self.sides.watch.lock());
+        let (reported, watch) = (self.reported.lock(), self.sides.watch.lock());
         let (there, has_lost_base) = (watch.bodies(HOME), self.sides.has_lost_base.load(Ordering::Relaxed));
-        let excuses = [&there, &told.given_up, &losers, &watch.gone_with_disks];
+        let excuses = [&there, &reported.given_up, &losers, &watch.gone_with_disks];
         // A restored disk image also rolls back conflicts and the snapshots that preserve them.
         let is_sure = !has_lost_base || self.sides.mode != Mode::LastWriterWins;
-        if let Some(lost) = told.written.iter().find(|body| is_sure && excuses.iter().all(|all| !all.contains(*body))) {
+        if let Some(lost) =
+            reported.written.iter().find(|body| is_sure && excuses.iter().all(|all| !all.contains(*body)))
+        {
             return Err(Violation(format!("{lost} is lost on both sides")));
         }
-        if let Some(back) = (&(&there & &told.ended) - &told.tagged).first().filter(|_| !has_lost_base) {
+        if let Some(back) = (&(&there & &reported.ended) - &reported.tagged).first().filter(|_| !has_lost_base) {
             return Err(Violation(format!("{back} has reappeared after its deletion")));
         }
-        drop((told, watch));
+        drop((reported, watch));
         self.agreed_flag().map(drop)
     }
 
@@ -155,8 +157,8 @@ impl Users {
         self.agreed_flag()?;
         self.sides.watch.lock().mark();
         let front = self.sides.front(HOME);
-        let asked = self.at(HOME, async move |_, bucket| front.sites().status(&bucket).await);
-        let Ok(Ok(mut status)) = tokio::time::timeout(patience, asked).await else { return Ok(None) };
+        let pending = self.at(HOME, async move |_, bucket| front.sites().status(&bucket).await);
+        let Ok(Ok(mut status)) = tokio::time::timeout(patience, pending).await else { return Ok(None) };
         // The watch updates only between simulation steps.
         sleep(Duration::from_millis(2)).await;
         let (status, [home, site]) = (status.targets.pop(), &self.sides.watch.lock().seen);
@@ -215,7 +217,7 @@ impl Users {
         let put =
             self.at(side, async move |store, bucket| store.put_object(&bucket, key, request, Box::new(body)).await);
         let etag = self.end(replaced.as_ref(), put).await?.etag;
-        self.told.lock().written.insert(etag.to_string());
+        self.reported.lock().written.insert(etag.to_string());
         Ok(())
     }
 
@@ -238,7 +240,7 @@ impl Users {
         let tagged = self.at(side, async move |store, bucket| {
             store.object_settings().set_tags(&bucket, &key, Some(name), tags).await
         });
-        self.told.lock().tagged.extend(etag.map(|etag| etag.to_string()));
+        self.reported.lock().tagged.extend(etag.map(|etag| etag.to_string()));
         tagged.await
     }
 
@@ -246,10 +248,10 @@ impl Users {
         let Ok(Some(old)) = self.agreed_flag() else { return Err("the sides differ".to_owned()) };
         let new = if old == "on" { "off" } else { "on" }.to_owned();
         let tags = [(FLAG.to_owned(), new.clone())].into();
-        self.told.lock().flag = None;
+        self.reported.lock().flag = None;
         self.at(side, async move |store, bucket| store.object_settings().set_tags(&bucket, FLAG, None, tags).await)
             .await?;
-        self.told.lock().flag = Some(new);
+        self.reported.lock().flag = Some(new);
         Ok(())
     }
 
@@ -263,7 +265,7 @@ impl Users {
         self.sides.watch.lock().look(&self.sides.machines);
         let agreed = shown(HOME).filter(|home| shown(SITE).as_ref() == Some(home));
         let is_sure = self.sides.mode != Mode::OneWay && !self.sides.has_lost_base.load(Ordering::Relaxed);
-        match (&agreed, &self.told.lock().flag) {
+        match (&agreed, &self.reported.lock().flag) {
             (Some(shown), Some(set)) if shown != set && is_sure => {
                 Err(Violation(format!("a tag was set to {set}, but the change was reverted")))
             }
@@ -297,9 +299,11 @@ impl Users {
     async fn end<T>(&self, version: Option<&Version>, step: impl Future<Output = Outcome<T>>) -> Outcome<T> {
         let body = version.and_then(|version| Some(version.etag.as_ref()?.to_string()));
         let outcome = step.await;
-        let mut told = self.told.lock();
-        told.given_up.extend(body.clone().filter(|_| outcome.as_ref().err().is_none_or(|error| error == UNANSWERED)));
-        told.ended.extend(body.filter(|_| outcome.is_ok()));
+        let mut reported = self.reported.lock();
+        reported
+            .given_up
+            .extend(body.clone().filter(|_| outcome.as_ref().err().is_none_or(|error| error == UNANSWERED)));
+        reported.ended.extend(body.filter(|_| outcome.is_ok()));
         outcome
     }
 

@@ -429,11 +429,11 @@ fn is_full(usage: disk::Usage) -> bool {
     usage.full && usage.available < usage.reserve + SPACE_MIN
 }
 
-/// Awaits `asked` with the disk timeout. Returns `None` if the disk hangs.
-pub(crate) async fn with_timeout<T>(env: &Env, asked: impl Future<Output = T>) -> Option<T> {
+/// Awaits `pending` with the disk timeout. Returns `None` if the disk hangs.
+pub(crate) async fn with_timeout<T>(env: &Env, pending: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;
-        response = asked => Some(response),
+        response = pending => Some(response),
         () = env.clock.sleep(DISK_TIMEOUT) => None,
     }
 }

@@ -133,7 +133,7 @@ impl Watcher {
             if topologies.wait_for(|topology| !self.availability_tracker.is_complete(topology)).await.is_err() {
                 return;
             }
-            let capacities = DiskCapacities::ask(&self.env, self.node, &self.publisher, peers).await;
+            let capacities = DiskCapacities::query(&self.env, self.node, &self.publisher, peers).await;
             self.availability_tracker.see_file_systems(&capacities);
             self.env.clock.sleep(ASK_PAUSE).await;
         }

@@ -42,14 +42,14 @@ pub(crate) struct DiskCapacities(BTreeMap<DiskId, (NodeId, DiskCapacity)>);
 
 impl DiskCapacities {
     /// Queries all nodes. `node` is this node.
-    pub(crate) async fn ask(env: &Env, node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
+    pub(crate) async fn query(env: &Env, node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
         let others = peers.nodes().into_iter().filter(|other| *other != node);
-        let asked = others.map(|other| async move {
+        let pending = others.map(|other| async move {
             let response = peers.call(other, Call::new(Method::DiskRooms, &(), DEADLINE)).await;
             (other, response.and_then(|response| response.parse::<BTreeMap<DiskId, DiskCapacity>>(other)))
         });
         let mut capacities = Self::of_node(env, node, publisher).await;
-        for (node, response) in join_all(asked).await {
+        for (node, response) in join_all(pending).await {
             match response {
                 Ok(response) => {
                     capacities.0.extend(response.into_iter().map(|(disk, capacity)| (disk, (node, capacity))))
@@ -124,7 +124,7 @@ impl Cluster {
 
     /// Returns the capacities of the disks of all nodes that respond.
     pub(crate) async fn capacities(&self) -> DiskCapacities {
-        let capacities = DiskCapacities::ask(&self.env, self.node(), &self.publisher, &self.links.peers).await;
+        let capacities = DiskCapacities::query(&self.env, self.node(), &self.publisher, &self.links.peers).await;
         self.availability_tracker.see_file_systems(&capacities);
         capacities
     }

@@ -58,7 +58,7 @@ type Measured<T> = std::result::Result<T, String>;
 
 /// The head of [`Method::Measure`].
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Question {
+pub(crate) enum MeasureRequest {
     /// Discards the body. A link test sends these.
     Discard,
     Disk(DiskId),
@@ -102,7 +102,7 @@ impl SpeedMeter {
     async fn measure_link(&self, target: NodeId) -> std::result::Result<LinkSpeed, CallError> {
         let clock = &self.env.clock;
         let send = |body| {
-            self.peers.call(target, Call { body, ..Call::new(Method::Measure, &Question::Discard, DEADLINE / 2) })
+            self.peers.call(target, Call { body, ..Call::new(Method::Measure, &MeasureRequest::Discard, DEADLINE / 2) })
         };
         let mut round_trip = Duration::MAX;
         for _ in 0..ROUND_TRIPS {
@@ -123,8 +123,8 @@ impl SpeedMeter {
         Ok(LinkSpeed { rate: rate(size, clock.monotonic() - begun), round_trip })
     }
 
-    async fn ask<T: for<'de> Deserialize<'de>>(&self, node: NodeId, question: Question) -> Measured<T> {
-        let response = self.peers.call(node, Call::new(Method::Measure, &question, DEADLINE)).await;
+    async fn query<T: for<'de> Deserialize<'de>>(&self, node: NodeId, request: MeasureRequest) -> Measured<T> {
+        let response = self.peers.call(node, Call::new(Method::Measure, &request, DEADLINE)).await;
         response.and_then(|response| response.parse(node)).map_err(|error| error.to_string())?
     }
 }
@@ -133,9 +133,9 @@ impl Handler for SpeedMeter {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
         Box::pin(async move {
             Some(match call.parse()? {
-                Question::Discard => Response::new(&()),
-                Question::Disk(disk) => Response::new(&self.disk(disk).await),
-                Question::LinkTo(target) => Response::new(&self.link(target).await),
+                MeasureRequest::Discard => Response::new(&()),
+                MeasureRequest::Disk(disk) => Response::new(&self.disk(disk).await),
+                MeasureRequest::LinkTo(target) => Response::new(&self.link(target).await),
             })
         })
     }
@@ -150,8 +150,11 @@ impl Cluster {
     pub async fn measure_disk(&self, digits: &str) -> Result<DiskSpeed> {
         let (node, disk) = self.find_disk(digits).await?;
         let meter = &self.speed_meter;
-        let measured =
-            if node == self.node() { meter.disk(disk).await } else { meter.ask(node, Question::Disk(disk)).await };
+        let measured = if node == self.node() {
+            meter.disk(disk).await
+        } else {
+            meter.query(node, MeasureRequest::Disk(disk)).await
+        };
         measured.map_err(|reason| Error::NotMeasured { reason })
     }
 
@@ -169,7 +172,7 @@ impl Cluster {
         let measured = if source == self.node() {
             meter.link(target).await
         } else {
-            meter.ask(source, Question::LinkTo(target)).await
+            meter.query(source, MeasureRequest::LinkTo(target)).await
         };
         measured.map_err(|reason| Error::NotMeasured { reason })
     }

@@ -141,7 +141,7 @@ pub(crate) async fn announce(
 ) {
     let mut deaf: BTreeMap<String, u32> = BTreeMap::new();
     // The announcements last sent to each address, and when.
-    let mut told_at: BTreeMap<String, (Vec<Announcement>, Duration)> = BTreeMap::new();
+    let mut announced_at: BTreeMap<String, (Vec<Announcement>, Duration)> = BTreeMap::new();
     for round in 0_u32.. {
         let seeds = resolve(&directory.env, &seeds).await.concat();
         let known = directory.peers.all_addresses().into_iter().chain(seeds);
@@ -150,13 +150,14 @@ pub(crate) async fn announce(
         let announcements = directory.announcements();
         let begun = directory.env.clock.monotonic();
         // An address with no news is skipped until the long interval has passed, to save the TLS handshake.
-        told_at.retain(|_, (known, at)| *known == announcements && begun < *at + PAUSES[1]);
+        announced_at.retain(|_, (known, at)| *known == announcements && begun < *at + PAUSES[1]);
         let tell = |address: String| {
             let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &announcements, DEADLINE));
-            async move { (tls.ask_member(&directory.env, directory.peers.levels(), &address, call).await, address) }
+            async move { (tls.call_member(&directory.env, directory.peers.levels(), &address, call).await, address) }
         };
-        let telling =
-            join_all(targets.into_iter().filter(|it| !deaf.contains_key(it) && !told_at.contains_key(it)).map(tell));
+        let telling = join_all(
+            targets.into_iter().filter(|it| !deaf.contains_key(it) && !announced_at.contains_key(it)).map(tell),
+        );
         let told = tokio::select! {
             biased;
             _ = stopping.wait_for(|stopping| *stopping) => return,
@@ -165,7 +166,7 @@ pub(crate) async fn announce(
         for (response, address) in told {
             match response.map(|response| response.parse(NodeId(0))) {
                 Ok(Ok(heard)) => {
-                    told_at.insert(address, (announcements.clone(), begun));
+                    announced_at.insert(address, (announcements.clone(), begun));
                     if let Err(error) = directory.hear(heard) {
                         tracing::warn!(%error, "cannot announce this node's address");
                     }

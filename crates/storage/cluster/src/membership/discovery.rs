@@ -27,7 +27,9 @@ use crate::disks::{Found, Site};
 use crate::error::Result;
 use crate::links::{Links, listen};
 use crate::membership::bootstrap::refuse_unreadable;
-use crate::rpc::{Call, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Response, Server, Tls, ask_stranger};
+use crate::rpc::{
+    Call, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Response, Server, Tls, call_stranger,
+};
 use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
 
 /// Timeout for a machine's response, and for a DNS lookup.
@@ -54,7 +56,7 @@ enum Standing {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Question {
+struct IntroductionRequest {
     nonce: [u8; 32],
     /// Proves that the caller knows the secret.
     proof: [u8; 32],
@@ -81,8 +83,8 @@ impl Introduction {
     }
 
     fn respond(&self, call: &Call) -> Option<Response> {
-        let Question { nonce, proof } = call.parse()?;
-        if !self.secret.has_asked(&nonce, &proof) {
+        let IntroductionRequest { nonce, proof } = call.parse()?;
+        if !self.secret.is_caller_proof(&nonce, &proof) {
             return None;
         }
         let state = *self.state.lock();
@@ -114,7 +116,7 @@ struct Met {
 enum Step {
     Join { cluster_id: u128, fingerprint: [u8; 32] },
     Begin,
-    AskAgain,
+    QueryAgain,
 }
 
 /// Returns the ID of the blank machine at the first name, if that name resolves to exactly one address.
@@ -139,7 +141,7 @@ fn decide(own: u128, before: &[Vec<Option<Met>>], met: &[Vec<Option<Met>>]) -> S
     };
     let all_named = met.iter().all(|addresses| !addresses.is_empty());
     let may_begin = before == met && first_of(met) == Some(own) && all_named && everybody.all(follows);
-    member.unwrap_or(if may_begin { Step::Begin } else { Step::AskAgain })
+    member.unwrap_or(if may_begin { Step::Begin } else { Step::QueryAgain })
 }
 
 /// Resolves each `HOST:PORT` in `listed` to its addresses. An unresolvable name gives an empty list. A name with a
@@ -207,8 +209,8 @@ async fn agree(
     let mut before = Vec::new();
     for round in 0_u32.. {
         let names = resolve(env, &discovery.listed).await;
-        let ask = |address: &String| ask(env, levels, &discovery.secret, address.clone());
-        let met = join_all(names.iter().map(|addresses| join_all(addresses.iter().map(ask)))).await;
+        let query = |address: &String| query(env, levels, &discovery.secret, address.clone());
+        let met = join_all(names.iter().map(|addresses| join_all(addresses.iter().map(query)))).await;
         *introduction.state.lock() = Standing::Blank { machine: own, first: first_of(&met) };
         match decide(own, &before, &met) {
             Step::Begin => return Entry::Init,
@@ -219,7 +221,7 @@ async fn agree(
                 let seeds = members.filter(|(_, met)| is_member(met)).map(|(address, _)| address.clone()).collect();
                 return Entry::Join { seeds, token: token.to_string() };
             }
-            Step::AskAgain => {}
+            Step::QueryAgain => {}
         }
         if round % ROUNDS_OF_SILENCE == 2 {
             let is_silent = |met: &Vec<Option<Met>>| met.is_empty() || met.contains(&None);
@@ -237,11 +239,12 @@ async fn agree(
 }
 
 /// Queries the machine at `address`. Returns `None` unless it responds and proves knowledge of the secret.
-async fn ask(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address: String) -> Option<Met> {
+async fn query(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address: String) -> Option<Met> {
     let mut nonce = [0; 32];
     env.entropy.fill(&mut nonce);
-    let call = Call::new(Method::Introduce, &Question { nonce, proof: secret.ask(&nonce) }, DEADLINE);
-    let (response, fingerprint) = match ask_stranger(env, levels, &address, None, call).await {
+    let call =
+        Call::new(Method::Introduce, &IntroductionRequest { nonce, proof: secret.caller_proof(&nonce) }, DEADLINE);
+    let (response, fingerprint) = match call_stranger(env, levels, &address, None, call).await {
         Ok(result) => result,
         Err(DoorFault::Failed(reason)) => {
             tracing::debug!(address, reason, "no response to cluster discovery");
@@ -290,21 +293,21 @@ mod tests {
         let cases = [
             (vec![vec![blank(1, 1)], vec![blank(2, 1)]], Step::Begin, "all agree"),
             (vec![vec![blank(1, 1)]], Step::Begin, "it is alone"),
-            (vec![vec![blank(1, 1)], vec![unsure]], Step::AskAgain, "one does not know the first"),
-            (vec![vec![blank(1, 1)], vec![blank(2, 2)]], Step::AskAgain, "one has another list"),
-            (vec![vec![blank(2, 2)], vec![blank(1, 2)]], Step::AskAgain, "another is the first"),
-            (vec![vec![blank(1, 1)], vec![None]], Step::AskAgain, "one is silent"),
-            (vec![vec![blank(1, 1)], vec![]], Step::AskAgain, "a name has no address yet"),
-            (vec![vec![blank(1, 1), blank(2, 1)]], Step::AskAgain, "the first name is that of two machines"),
-            (vec![vec![blank(1, 1)], vec![blank(2, 1), None]], Step::AskAgain, "one of a name's machines is silent"),
+            (vec![vec![blank(1, 1)], vec![unsure]], Step::QueryAgain, "one does not know the first"),
+            (vec![vec![blank(1, 1)], vec![blank(2, 2)]], Step::QueryAgain, "one has another list"),
+            (vec![vec![blank(2, 2)], vec![blank(1, 2)]], Step::QueryAgain, "another is the first"),
+            (vec![vec![blank(1, 1)], vec![None]], Step::QueryAgain, "one is silent"),
+            (vec![vec![blank(1, 1)], vec![]], Step::QueryAgain, "a name has no address yet"),
+            (vec![vec![blank(1, 1), blank(2, 1)]], Step::QueryAgain, "the first name is that of two machines"),
+            (vec![vec![blank(1, 1)], vec![blank(2, 1), None]], Step::QueryAgain, "one of a name's machines is silent"),
             (vec![vec![blank(1, 1)], vec![None], vec![member]], join, "there is a cluster"),
-            (vec![], Step::AskAgain, "nobody is listed"),
+            (vec![], Step::QueryAgain, "nobody is listed"),
         ];
         for (met, expected, name) in cases {
             assert_eq!(decide(1, &met, &met), expected, "{name}");
         }
         let another = [vec![blank(1, 1)], vec![blank(3, 1)]];
-        assert_eq!(decide(1, &another, &[vec![blank(1, 1)], vec![blank(2, 1)]]), Step::AskAgain, "one is new");
+        assert_eq!(decide(1, &another, &[vec![blank(1, 1)], vec![blank(2, 1)]]), Step::QueryAgain, "one is new");
     }
 
     #[derive(Clone, Copy)]
@@ -375,7 +378,7 @@ mod tests {
                                 begun += 1;
                             }
                             Step::Join { cluster_id, .. } => machines[at].cluster = Some(cluster_id),
-                            Step::AskAgain => {}
+                            Step::QueryAgain => {}
                         }
                     }
                 }
@@ -418,7 +421,7 @@ mod tests {
     #[test]
     fn golden_introductions() {
         let mut samples = golden::Samples::new("calls-introduce");
-        samples.add_postcard(3, "question", &Question { nonce: [7; 32], proof: [6; 32] });
+        samples.add_postcard(3, "question", &IntroductionRequest { nonce: [7; 32], proof: [6; 32] });
         let states = golden::variants!(Standing {
             Blank: [
                 Standing::Blank { machine: 1 << 100, first: Some(300) },

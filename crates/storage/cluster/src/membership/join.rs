@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::membership::discovery::resolve;
 use crate::membership::nodes::{AUTHORITY, CaDocument, NODES, NodeRecord, Nodes, TOKENS, Tokens};
 use crate::rpc::{
-    Call, CallError, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Peers, Response, ask_stranger,
+    Call, CallError, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Peers, Response, call_stranger,
 };
 use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeFile, NodeKey, PublicKey};
 
@@ -84,7 +84,7 @@ impl JoinClient<'_> {
                 seeds = self.seeds.to_vec();
             }
             for seed in &seeds {
-                let reason = match self.ask(env, levels, seed, public_key).await {
+                let reason = match self.request(env, levels, seed, public_key).await {
                     Ok(Reply::Admitted(admission)) => return Ok(self.admitted(admission)),
                     Ok(Reply::Refused(reason)) => return Err(Error::NotAdmitted { reason }),
                     Ok(Reply::Later(reason)) | Err(DoorFault::Failed(reason)) => reason,
@@ -105,7 +105,7 @@ impl JoinClient<'_> {
         }
     }
 
-    async fn ask(
+    async fn request(
         &self,
         env: &Env,
         levels: &FeatureLevels,
@@ -119,7 +119,7 @@ impl JoinClient<'_> {
             rack: self.rack.to_owned(),
         };
         let call = Call::new(Method::Join, &request, DEADLINE);
-        let (response, _) = ask_stranger(env, levels, seed, Some(self.token.fingerprint), call).await?;
+        let (response, _) = call_stranger(env, levels, seed, Some(self.token.fingerprint), call).await?;
         response.parse(NodeId(0)).map_err(|error| DoorFault::Failed(error.to_string()))
     }
 
@@ -188,8 +188,8 @@ impl JoinHandler {
 
     /// Returns whether `node` can be reached. A slow node counts as reachable.
     async fn is_there(&self, node: NodeId) -> bool {
-        let asked = self.peers.call(node, Call::new(Method::OldestReader, &(), TWIN_DEADLINE));
-        node == self.node || !matches!(asked.await, Err(CallError::Unreachable { .. }))
+        let pending = self.peers.call(node, Call::new(Method::OldestReader, &(), TWIN_DEADLINE));
+        node == self.node || !matches!(pending.await, Err(CallError::Unreachable { .. }))
     }
 
     async fn respond(&self, call: Call) -> Option<Response> {

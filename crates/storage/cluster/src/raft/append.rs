@@ -90,7 +90,7 @@ fn begin(link: Link, request: AppendEntriesRequest<Types>, last: LogId<u64>, pat
     let sending = link.clone();
     let task = link.begin(async move {
         // The receiver is gone if the leader was deposed.
-        let _ = sender.send(sending.ask(Method::RaftAppend, &request, patience).await);
+        let _ = sender.send(sending.request(Method::RaftAppend, &request, patience).await);
     });
     UnderWay { vote, before, last, response, task }
 }

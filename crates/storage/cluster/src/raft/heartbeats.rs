@@ -77,7 +77,7 @@ impl Heartbeats {
         self.steps_aside.load(Ordering::Acquire)
     }
 
-    pub(super) fn note_told(&self, node: NodeId, now: Duration) {
+    pub(super) fn note_sent(&self, node: NodeId, now: Duration) {
         self.told.lock().insert(node.0, now);
     }
 
@@ -134,7 +134,7 @@ impl HeartbeatSender {
             self.raft.runtime_config().elect(silent_since.is_zero() || silent_since + SILENCE_MIN <= now);
             let metrics = metrics.borrow().clone();
             for node in self.heartbeats.waiting(&metrics, now) {
-                self.heartbeats.note_told(node, now);
+                self.heartbeats.note_sent(node, now);
                 self.send(node, metrics.vote);
             }
         }
@@ -170,7 +170,7 @@ mod tests {
             ..RaftMetrics::new_initial(1)
         };
         let heartbeats = Heartbeats::default();
-        heartbeats.note_told(NodeId(2), seconds(10));
+        heartbeats.note_sent(NodeId(2), seconds(10));
         assert_eq!(heartbeats.waiting(&leader, seconds(10)), [NodeId(3)]);
         assert_eq!(heartbeats.waiting(&leader, seconds(11)), [NodeId(2), NodeId(3)]);
         heartbeats.note_writing(Some(seconds(8)));

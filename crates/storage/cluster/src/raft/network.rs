@@ -61,17 +61,17 @@ impl RaftNetworkFactory<Types> for Network {
 }
 
 impl Link {
-    pub(super) async fn ask<Q: Serialize, A: DeserializeOwned>(
+    pub(super) async fn request<Q: Serialize, A: DeserializeOwned>(
         &self,
         method: Method,
-        question: &Q,
+        request: &Q,
         deadline: Duration,
     ) -> RpcResult<A> {
         let Network { env, node, peers, heartbeats } = &self.network;
         if method == Method::RaftAppend {
-            heartbeats.note_told(self.target, env.clock.monotonic());
+            heartbeats.note_sent(self.target, env.clock.monotonic());
         }
-        let called = peers.call(self.target, Call::new(method, question, deadline)).await;
+        let called = peers.call(self.target, Call::new(method, request, deadline)).await;
         let response = called.and_then(|response| response.parse::<Result<A, RaftError<u64>>>(self.target));
         match response {
             Ok(Ok(response)) => Ok(response),
@@ -110,12 +110,12 @@ impl RaftNetwork<Types> for Connection {
             Some(last) => self.appends.send(&self.link, request, last).await,
             None if self.link.network.heartbeats.step_aside() => Err(Link::broken("this leader is stepping down")),
             // A heartbeat keeps openraft's short timeout, because a late one is useless.
-            None => self.link.ask(Method::RaftAppend, &request, option.hard_ttl()).await,
+            None => self.link.request(Method::RaftAppend, &request, option.hard_ttl()).await,
         }
     }
 
     async fn vote(&mut self, request: VoteRequest<u64>, option: RPCOption) -> RpcResult<VoteResponse<u64>> {
-        self.link.ask(Method::RaftVote, &request, option.hard_ttl()).await
+        self.link.request(Method::RaftVote, &request, option.hard_ttl()).await
     }
 
     /// Announces the snapshot repeatedly until the node has installed it. Pages fetched before a timeout are kept.

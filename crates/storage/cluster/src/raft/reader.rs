@@ -82,16 +82,16 @@ impl Reader {
         let mut leaders = self.leaders.clone();
         let mut expired = leaders.expiry(self.deadline);
         loop {
-            let asked = async {
+            let pending = async {
                 match leaders.known().await {
                     None => Err(NoIndex::Stopped),
                     Some(leader) if leader == self.node => Ok(self.confirm().await),
-                    Some(leader) => Ok(self.ask(leader, leaders.clone()).await),
+                    Some(leader) => Ok(self.query(leader, leaders.clone()).await),
                 }
             };
             tokio::select! {
                 biased;
-                index = asked => if let Some(index) = index? {
+                index = pending => if let Some(index) = index? {
                     return Ok(index);
                 },
                 () = &mut expired => return Err(NoIndex::NoQuorum),
@@ -135,11 +135,11 @@ impl Reader {
         let sign = AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let call = Call::new(Method::RaftAppend, &sign, CONFIRM_DEADLINE);
         let others: BTreeSet<u64> = voters.iter().flatten().copied().filter(|node| *node != self.node.0).collect();
-        let ask = |node: u64| {
+        let query = |node: u64| {
             let (peers, call) = (self.peers.clone(), call.clone());
             async move { (node, peers.call(NodeId(node), call).await) }
         };
-        let mut responses: FuturesUnordered<_> = others.into_iter().map(ask).collect();
+        let mut responses: FuturesUnordered<_> = others.into_iter().map(query).collect();
         let mut followers = BTreeSet::from([self.node.0]);
         let is_majority = |config: &BTreeSet<u64>, followers: &BTreeSet<u64>| {
             config.len() < 2 * config.intersection(followers).count()
@@ -160,7 +160,7 @@ impl Reader {
     }
 
     /// Requests the read index from `leader`. Gives up as soon as another leader is known.
-    async fn ask(&self, leader: NodeId, mut leaders: LeaderWatch) -> Option<u64> {
+    async fn query(&self, leader: NodeId, mut leaders: LeaderWatch) -> Option<u64> {
         let response = tokio::select! {
             biased;
             response = self.peers.call(leader, Call::new(Method::ReadIndex, &(), self.deadline)) => response,

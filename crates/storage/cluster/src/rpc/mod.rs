@@ -24,6 +24,6 @@ mod wire;
 
 pub(crate) use call::{Call, CallError, Handler, HandlerFuture, Method, Response};
 pub(crate) use levels::FeatureLevels;
-pub(crate) use peers::{DoorFault, Peers, ask_stranger};
+pub(crate) use peers::{DoorFault, Peers, call_stranger};
 pub(crate) use server::Server;
 pub(crate) use tls::Tls;

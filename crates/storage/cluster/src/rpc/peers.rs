@@ -149,9 +149,9 @@ impl Peers {
     }
 
     /// Returns whether any peer reports that this node was removed from the cluster. Removal is permanent.
-    pub(crate) async fn say_removed(&self) -> bool {
-        let ask = |node| self.call(node, Call::new(Method::OldestReader, &(), CONNECT_DEADLINE));
-        let responses = join_all(self.nodes().into_iter().map(ask)).await;
+    pub(crate) async fn report_removal(&self) -> bool {
+        let query = |node| self.call(node, Call::new(Method::OldestReader, &(), CONNECT_DEADLINE));
+        let responses = join_all(self.nodes().into_iter().map(query)).await;
         responses.iter().any(|response| matches!(response, Err(CallError::Forbidden { .. })))
     }
 
@@ -285,7 +285,7 @@ pub(crate) enum DoorFault {
 /// # Errors
 ///
 /// [`DoorFault`].
-pub(crate) async fn ask_stranger(
+pub(crate) async fn call_stranger(
     env: &Env,
     levels: &FeatureLevels,
     address: &str,
@@ -293,7 +293,7 @@ pub(crate) async fn ask_stranger(
     call: Call,
 ) -> Result<(Response, [u8; 32]), DoorFault> {
     let mut expired = env.clock.sleep(call.deadline);
-    let asked = async {
+    let pending = async {
         let failed = |error: &dyn std::error::Error| DoorFault::Failed(error.to_string());
         let stream = env.net.connect(address.to_owned()).await.map_err(|error| failed(&error))?;
         let (stream, fingerprint) = connect_as_stranger(env, expected, stream)
@@ -303,7 +303,7 @@ pub(crate) async fn ask_stranger(
     };
     tokio::select! {
         biased;
-        response = asked => response,
+        response = pending => response,
         () = &mut expired => Err(DoorFault::Failed("the request timed out".to_owned())),
     }
 }
@@ -329,7 +329,7 @@ impl Tls {
     /// # Errors
     ///
     /// [`DoorFault`].
-    pub(crate) async fn ask_member(
+    pub(crate) async fn call_member(
         &self,
         env: &Env,
         levels: &FeatureLevels,
@@ -337,7 +337,7 @@ impl Tls {
         call: Call,
     ) -> Result<Response, DoorFault> {
         let mut expired = env.clock.sleep(call.deadline);
-        let asked = async {
+        let pending = async {
             let failed = |error: std::io::Error| match is_of_another_cluster(&error) {
                 true => DoorFault::AnotherCluster,
                 false => DoorFault::Failed(error.to_string()),
@@ -348,7 +348,7 @@ impl Tls {
         };
         tokio::select! {
             biased;
-            response = asked => response,
+            response = pending => response,
             () = &mut expired => Err(DoorFault::Failed("the request timed out".to_owned())),
         }
     }

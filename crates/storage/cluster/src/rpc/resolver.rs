@@ -95,7 +95,7 @@ mod tests {
 
     #[derive(Clone, Copy)]
     enum Dns {
-        Says(u8),
+        Resolves(u8),
         Fails,
         Hangs,
     }
@@ -109,7 +109,7 @@ mod tests {
     impl Net for Network {
         fn resolve(&self, _: String, port: u16) -> NetFuture<'static, Vec<SocketAddr>> {
             match *self.dns.lock() {
-                Dns::Says(host) => Box::pin(async move { Ok(vec![([127, 0, 0, host], port).into()]) }),
+                Dns::Resolves(host) => Box::pin(async move { Ok(vec![([127, 0, 0, host], port).into()]) }),
                 Dns::Fails => Box::pin(async { Err(io::ErrorKind::NotFound.into()) }),
                 Dns::Hangs => Box::pin(std::future::pending()),
             }
@@ -131,7 +131,7 @@ mod tests {
             let network = Arc::new(Network { dns: Mutex::new(Dns::Fails), dialled: Mutex::default() });
             let (env, resolver) = (Env { net: network.clone(), ..Env::real() }, Resolver::default());
             assert!(resolver.connect(&env, "node:7").await.is_err());
-            for dns in [Dns::Says(1), Dns::Says(2), outage, outage] {
+            for dns in [Dns::Resolves(1), Dns::Resolves(2), outage, outage] {
                 *network.dns.lock() = dns;
                 resolver.connect(&env, "node:7").await.unwrap();
             }

@@ -146,22 +146,22 @@ async fn whoever_has_no_certificate_can_only_ask_to_join() {
     let door = Door::open(Env::real());
     let running = start(&door).await;
     let right = fingerprint(door.authority.certificate());
-    let ask = |fingerprint, method| {
+    let query = |fingerprint, method| {
         let (env, address) = (door.env.clone(), running.address.clone());
         let call = Call::new(method, &"question", DEADLINE);
-        async move { ask_stranger(&env, &FeatureLevels::new(1), &address, fingerprint, call).await }
+        async move { call_stranger(&env, &FeatureLevels::new(1), &address, fingerprint, call).await }
     };
-    assert_eq!(ask(Some(right), Method::Join).await.unwrap().1, right);
-    assert_eq!(ask(None, Method::Join).await.unwrap().1, right);
-    assert!(matches!(ask(Some([0; 32]), Method::Join).await, Err(DoorFault::AnotherCluster)));
-    let refused = ask(Some(right), Method::ShardRead).await;
+    assert_eq!(query(Some(right), Method::Join).await.unwrap().1, right);
+    assert_eq!(query(None, Method::Join).await.unwrap().1, right);
+    assert!(matches!(query(Some([0; 32]), Method::Join).await, Err(DoorFault::AnotherCluster)));
+    let refused = query(Some(right), Method::ShardRead).await;
     assert!(matches!(&refused, Err(DoorFault::Failed(reason)) if reason.contains("403")), "{refused:?}");
     running.server.ban(vec![NodeId(1)]);
     let banned = caller(&door, &running);
     let refused = banned.call(NodeId(2), call(Method::ShardRead)).await;
     assert!(matches!(refused, Err(CallError::Forbidden { .. })), "{refused:?}");
-    assert!(banned.say_removed().await);
-    assert!(!door.peers(NodeId(3), &[(NodeId(2), &running.address)]).say_removed().await);
+    assert!(banned.report_removal().await);
+    assert!(!door.peers(NodeId(3), &[(NodeId(2), &running.address)]).report_removal().await);
     running.stop().await;
 }
 

@@ -31,13 +31,13 @@ impl ClusterSecret {
 
     /// Returns the caller's proof of the secret for `nonce`. A caller without this proof gets no response that would
     /// allow offline guessing.
-    pub(crate) fn ask(&self, nonce: &[u8; 32]) -> [u8; 32] {
+    pub(crate) fn caller_proof(&self, nonce: &[u8; 32]) -> [u8; 32] {
         self.derive(&[QUESTION, nonce])
     }
 
-    /// Returns whether `proof` equals the result of [`ClusterSecret::ask`], in constant time.
-    pub(crate) fn has_asked(&self, nonce: &[u8; 32], proof: &[u8; 32]) -> bool {
-        self.ask(nonce).ct_eq(proof).into()
+    /// Returns whether `proof` equals the result of [`ClusterSecret::caller_proof`], in constant time.
+    pub(crate) fn is_caller_proof(&self, nonce: &[u8; 32], proof: &[u8; 32]) -> bool {
+        self.caller_proof(nonce).ct_eq(proof).into()
     }
 
     /// Returns the responder's proof of the secret for `nonce` and `response`. The proof is bound to the `fingerprint`
@@ -87,7 +87,8 @@ mod tests {
             assert_ne!(proof, other);
         }
         assert!(
-            secret.has_asked(&[1; 32], &secret.ask(&[1; 32])) && !secret.has_asked(&[0; 32], &secret.ask(&[1; 32]))
+            secret.is_caller_proof(&[1; 32], &secret.caller_proof(&[1; 32]))
+                && !secret.is_caller_proof(&[0; 32], &secret.caller_proof(&[1; 32]))
         );
         assert!(secret.admits(7, &secret.admission(7)) && !secret.admits(8, &secret.admission(7)));
         assert_eq!(format!("{secret:?}"), "ClusterSecret");

@@ -86,7 +86,7 @@ impl ClockReader {
     }
 
     async fn round(&mut self) {
-        self.ask().await;
+        self.query().await;
         let times = self.consensus.times();
         let offset = times.offset(self.env.clock.now());
         self.report(times, offset);
@@ -94,7 +94,7 @@ impl ClockReader {
         self.env.clock.sleep(if times.confirmed.0 == 0 { PERIOD_AT_FIRST } else { PERIOD }).await;
     }
 
-    async fn ask(&self) {
+    async fn query(&self) {
         // Release 0.1 does not support the call.
         if self.consensus.engine().view().level() < CONFIRMED_FROM {
             return;

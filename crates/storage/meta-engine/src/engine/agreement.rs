@@ -17,7 +17,7 @@ const STEPS: [u64; 4] = [1, 32, 1024, 32_768];
 /// Samples kept per interval.
 const KEPT: usize = 32;
 /// Samples per interval that are sent to another node.
-const TOLD: usize = 4;
+const SAMPLES_SENT: usize = 4;
 
 /// The hash of all effects up to and including one entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +67,7 @@ impl EffectsMarks {
 
     /// Returns the samples to send to another node, oldest first.
     fn told(&self) -> Vec<EffectsMark> {
-        let newest = self.marks.iter().flat_map(|marks| marks.iter().rev().take(TOLD));
+        let newest = self.marks.iter().flat_map(|marks| marks.iter().rev().take(SAMPLES_SENT));
         let told: BTreeMap<u64, EffectsMark> = newest.map(|(index, mark)| (*index, *mark)).collect();
         told.into_values().collect()
     }

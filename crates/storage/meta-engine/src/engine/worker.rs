@@ -88,7 +88,7 @@ impl Worker {
                 }
             };
             match job {
-                Some(Job::Flush(done)) => self.flush_and_tell(done).await,
+                Some(Job::Flush(done)) => self.flush_and_notify(done).await,
                 Some(Job::Fill(mirror, done)) => {
                     let missing = self.core.current().base.packs().clone();
                     self.fills.push(Fill { mirror, missing, done: Some(done) });
@@ -104,7 +104,7 @@ impl Worker {
         }
     }
 
-    async fn flush_and_tell(&mut self, done: Option<oneshot::Sender<Result<()>>>) {
+    async fn flush_and_notify(&mut self, done: Option<oneshot::Sender<Result<()>>>) {
         let result = self.flush().await;
         if let Err(error) = &result {
             tracing::error!(%error, source = ?error, "cannot flush the metadata");

@@ -48,7 +48,7 @@ pub struct Walk {
     /// Stack of wants that have not been requested yet.
     pending: Vec<Want>,
     /// Requested wants that await a response, in order.
-    asked: Vec<Asked>,
+    requested: Vec<Requested>,
     /// Received pages that wait for their children or blobs.
     open: BTreeMap<u64, OpenPage>,
     next_id: u64,
@@ -81,7 +81,7 @@ struct Want {
 }
 
 /// A requested want, and the local records in its key range.
-struct Asked {
+struct Requested {
     want: Want,
     low: Option<Vec<u8>>,
     local: Vec<LocalRecord>,
@@ -111,8 +111,8 @@ impl Walk {
             return Err(Error::ParamsDiffer);
         }
         let (roots, pending) = (vec![None; goals.len()], Vec::new());
-        let (asked, open, written) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        let mut walk = Walk { schema, pages, goals, pending, asked, open, next_id: 0, roots, written };
+        let (requested, open, written) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let mut walk = Walk { schema, pages, goals, pending, requested, open, next_id: 0, roots, written };
         walk.begin();
         Ok(walk)
     }
@@ -151,18 +151,18 @@ impl Walk {
     /// Returns the next request, or `None` once everything has arrived. Repeats a request that has had no response.
     /// Reads local pages.
     pub fn request(&mut self) -> Option<Vec<u8>> {
-        if self.asked.is_empty() {
-            self.asked = self.next_batch();
+        if self.requested.is_empty() {
+            self.requested = self.next_batch();
         }
         let mut request = Vec::new();
-        for Asked { want, local, .. } in &self.asked {
+        for Requested { want, local, .. } in &self.requested {
             let have = local.iter().map(LocalRecord::fingerprint).collect();
             Wanted { kind: want.kind, hash: want.hash, location: want.location, have }.encode(&mut request);
         }
-        (!self.asked.is_empty()).then_some(request)
+        (!self.requested.is_empty()).then_some(request)
     }
 
-    fn next_batch(&mut self) -> Vec<Asked> {
+    fn next_batch(&mut self) -> Vec<Requested> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while batch.len() < WANTS_MAX {
             let Some(want) = self.pending.last().copied() else { break };
@@ -191,7 +191,7 @@ impl Walk {
                 // Unreadable local pages are fetched as if they were missing.
                 let _ = gather(&self.pages, &root, want.level, (low.as_deref(), high.as_deref()), &mut local);
             }
-            batch.push(Asked { want, low, local });
+            batch.push(Requested { want, low, local });
         }
         batch
     }
@@ -220,35 +220,35 @@ impl Walk {
     /// others it may continue, with the same server or another.
     pub fn take(&mut self, response: Bytes, sink: &mut dyn PageSink) -> Result<()> {
         let mut response = Message::new(response);
-        if response.is_empty() && !self.asked.is_empty() {
+        if response.is_empty() && !self.requested.is_empty() {
             return Err(Error::Malformed { what: "page sync message", reason: "the response is empty" });
         }
         let mut parts = Vec::new();
-        while !response.is_empty() && parts.len() < self.asked.len() {
+        while !response.is_empty() && parts.len() < self.requested.len() {
             parts.push(response.part()?);
         }
         if parts.contains(&Part::Gone) {
             return Err(Error::Gone);
         }
-        let mut asked = std::mem::take(&mut self.asked);
-        let unanswered = asked.split_off(parts.len());
+        let mut requested = std::mem::take(&mut self.requested);
+        let unanswered = requested.split_off(parts.len());
         let mut outcome = Ok(());
-        for (asked, part) in asked.into_iter().zip(parts) {
-            let want = asked.want;
+        for (requested, part) in requested.into_iter().zip(parts) {
+            let want = requested.want;
             if outcome.is_ok() {
-                outcome = self.take_part(asked, part, sink);
+                outcome = self.take_part(requested, part, sink);
             }
             if outcome.is_err() {
                 self.pending.push(want);
             }
         }
-        self.pending.extend(unanswered.into_iter().rev().map(|asked| asked.want));
+        self.pending.extend(unanswered.into_iter().rev().map(|requested| requested.want));
         outcome
     }
 
-    fn take_part(&mut self, asked: Asked, part: Part, sink: &mut dyn PageSink) -> Result<()> {
+    fn take_part(&mut self, requested: Requested, part: Part, sink: &mut dyn PageSink) -> Result<()> {
         let wrong = |reason| Error::Malformed { what: "page", reason };
-        let Asked { want, low, local } = asked;
+        let Requested { want, low, local } = requested;
         match (want.kind, part) {
             (Kind::Blob, Part::Blob(value)) => {
                 if Hash::of_blob(&value) != want.hash {

@@ -109,14 +109,14 @@ fn p8_merge_asks_about_conflicts_only() {
     };
     let ours = world.apply(&base, &batch(&[(3, Some(5)), (9, Some(9)), (20, None), (30, None)])).0;
     let theirs = world.apply(&base, &batch(&[(4, Some(6)), (9, Some(8)), (20, None), (30, Some(7))])).0;
-    let mut asked = Vec::new();
+    let mut requested = Vec::new();
     let mut resolve = |conflict: &Conflict| {
-        asked.push((conflict.key[0], conflict.base.clone(), conflict.ours.clone(), conflict.theirs.clone()));
+        requested.push((conflict.key[0], conflict.base.clone(), conflict.ours.clone(), conflict.theirs.clone()));
         None
     };
     let both = world.write(|writer| merge(&base, &ours, &theirs, &mut resolve, writer)).0;
     let value = |value| Some(Bytes::copy_from_slice(&[value]));
-    assert_eq!(asked, [(9, value(1), value(9), value(8)), (30, value(1), None, value(7))]);
+    assert_eq!(requested, [(9, value(1), value(9), value(8)), (30, value(1), None, value(7))]);
     let get = |key| both.get(&[key]).unwrap();
     assert_eq!([get(3), get(4), get(9), get(20), get(30)], [value(5), value(6), None, None, None]);
 }

@@ -217,7 +217,7 @@ impl Annotations<'_> {
         let (bucket, key, reading) =
             (bucket.id, key.to_owned(), self.store.metadata().read_since(bucket.found_at).await?);
         let limit = request.limit;
-        let page = self.store.metadata().ask(reading, move |view| {
+        let page = self.store.metadata().query_on(reading, move |view| {
             let found = match find_without_body(view, bucket, &key, version)? {
                 Ok(found) => found,
                 Err(error) => return Ok(Err(error)),
@@ -303,7 +303,7 @@ impl Annotations<'_> {
         self.store.shadows().settle(bucket, &target.key).await?;
         let (bucket, target, reading) =
             (bucket.id, target.clone(), self.store.metadata().read_since(bucket.found_at).await?);
-        let found = self.store.metadata().ask_little(reading, move |view| {
+        let found = self.store.metadata().query_small(reading, move |view| {
             let AnnotationTarget { key, version, name } = &target;
             let found = match find_without_body(view, bucket, key, *version)? {
                 Ok(found) => found,

@@ -93,7 +93,7 @@ async fn repair_on_read(maintenance: Maintenance, mut faults: mpsc::Receiver<Fau
 async fn repair(maintenance: Maintenance) {
     let mut topologies = maintenance.shared.store.cluster().subscribe();
     let mut paused = maintenance.shared.store.cluster().subscribe_paused_work();
-    let mut orders = maintenance.shared.heal_orders.subscribe();
+    let mut requests = maintenance.shared.heal_requests.subscribe();
     let mut counted = disks_to_count(&maintenance);
     loop {
         log_failure("repair", maintenance.repairer().run().await);
@@ -104,7 +104,7 @@ async fn repair(maintenance: Maintenance) {
         tokio::select! {
             () = maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD) => {}
             Ok(()) = paused.changed() => {}
-            Ok(()) = orders.changed() => log_failure("census", maintenance.shard_auditor().run().await),
+            Ok(()) = requests.changed() => log_failure("census", maintenance.shard_auditor().run().await),
             Ok(()) = topologies.changed() => {
                 let now = disks_to_count(&maintenance);
                 if now != counted {
@@ -144,10 +144,10 @@ async fn audit(maintenance: Maintenance) {
 
 /// Scrubs all local disks concurrently, each at its own rate, when a pass is due or an operator requests one.
 async fn scrub(maintenance: Maintenance) {
-    let mut orders = maintenance.scrubber().orders.subscribe();
+    let mut requests = maintenance.scrubber().requests.subscribe();
     let mut passes = FuturesUnordered::new();
     let mut busy: BTreeSet<u128> = BTreeSet::new();
-    let mut ordered: Option<Ordered> = None;
+    let mut requested: Option<RequestedScrub> = None;
     loop {
         for disk in maintenance.shared.store.local_disks() {
             let id = disk.identity().disk_id;
@@ -158,16 +158,16 @@ async fn scrub(maintenance: Maintenance) {
         }
         tokio::select! {
             biased;
-            Ok(()) = orders.changed() => {
+            Ok(()) = requests.changed() => {
                 // Slow passes in progress restart from the beginning.
                 let pass = |disk| scrub_pass(maintenance.clone(), disk, Pace::Fast).boxed();
                 passes = maintenance.shared.store.local_disks().into_iter().map(pass).collect();
                 busy = maintenance.shared.store.local_disks().iter().map(|disk| disk.identity().disk_id).collect();
-                ordered = Some(Ordered { left: busy.clone(), total: ScrubProgress::default() });
+                requested = Some(RequestedScrub { left: busy.clone(), total: ScrubProgress::default() });
             }
             Some((id, progress)) = passes.next(), if !passes.is_empty() => {
                 busy.remove(&id);
-                ordered = ordered.and_then(|ordered| ordered.after(id, progress));
+                requested = requested.and_then(|requested| requested.after(id, progress));
             }
             () = maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD) => {}
         }
@@ -175,12 +175,12 @@ async fn scrub(maintenance: Maintenance) {
 }
 
 /// A scrub that an operator requested.
-struct Ordered {
+struct RequestedScrub {
     left: BTreeSet<u128>,
     total: ScrubProgress,
 }
 
-impl Ordered {
+impl RequestedScrub {
     /// Records the end of the pass over one disk. Returns `None` when all disks are done.
     fn after(mut self, disk: u128, progress: ScrubProgress) -> Option<Self> {
         if self.left.remove(&disk) {
@@ -224,7 +224,7 @@ async fn free(maintenance: Maintenance) {
 }
 
 async fn reclaim(maintenance: Maintenance) {
-    let mut orders = maintenance.reclaimer().orders.subscribe();
+    let mut requests = maintenance.reclaimer().requests.subscribe();
     loop {
         tokio::select! {
             () = maintenance.shared.store.env().clock.sleep(maintenance.reclaimer().period()) => {
@@ -232,9 +232,9 @@ async fn reclaim(maintenance: Maintenance) {
                     log_failure("reclaim", maintenance.reclaimer().run_if_due().await);
                 }
             }
-            Ok(()) = orders.changed() => {
-                let order = *orders.borrow_and_update();
-                log_failure("reclaim", maintenance.reclaimer().carry_out(order).await);
+            Ok(()) = requests.changed() => {
+                let request = *requests.borrow_and_update();
+                log_failure("reclaim", maintenance.reclaimer().carry_out(request).await);
             }
         }
     }

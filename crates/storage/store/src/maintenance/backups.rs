@@ -52,7 +52,7 @@ impl Maintenance {
             }
             Ok(ages)
         };
-        store.metadata().ask(reading, read).await
+        store.metadata().query_on(reading, read).await
     }
 }
 

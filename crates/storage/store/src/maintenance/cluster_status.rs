@@ -147,12 +147,12 @@ impl Maintenance {
     /// Registers the handler for the queries that other nodes send on behalf of operators.
     pub(crate) fn register_query_handler(&self) {
         let shared = Arc::downgrade(&self.shared);
-        let respond = move |question: Vec<u8>| {
+        let respond = move |query: Vec<u8>| {
             let maintenance = shared.upgrade().map(|shared| Self { shared });
             async move {
                 let maintenance = maintenance?;
-                let question: Question = postcard::from_bytes(&question).ok()?;
-                let report = maintenance.obey(question).await;
+                let query: Question = postcard::from_bytes(&query).ok()?;
+                let report = maintenance.obey(query).await;
                 Some(postcard::to_stdvec(&report).expect("reports are plain values, which always encode"))
             }
             .boxed()
@@ -161,20 +161,20 @@ impl Maintenance {
     }
 
     /// Executes a query on this node. Returns the node's report if one was requested.
-    async fn obey(&self, question: Question) -> Option<WorkReport> {
-        match question {
+    async fn obey(&self, query: Question) -> Option<WorkReport> {
+        match query {
             Question::Report => return Some(self.work_report().await),
-            Question::Heal => self.shared.heal_orders.send_modify(|count| *count += 1),
+            Question::Heal => self.shared.heal_requests.send_modify(|count| *count += 1),
             Question::Scrub => self.scrubber().begin(),
         }
         None
     }
 
     /// Sends a query to all nodes, including this one.
-    async fn ask_all(&self, question: Question) -> Vec<NodeWork> {
-        let asked = postcard::to_stdvec(&question).expect("queries are plain values, which always encode");
-        let mut responses = self.shared.store.cluster().queries(Topic::Work).ask_others(&asked).await;
-        let own = postcard::to_stdvec(&self.obey(question).await).expect("reports are plain values");
+    async fn query_all(&self, query: Question) -> Vec<NodeWork> {
+        let asked = postcard::to_stdvec(&query).expect("queries are plain values, which always encode");
+        let mut responses = self.shared.store.cluster().queries(Topic::Work).query_others(&asked).await;
+        let own = postcard::to_stdvec(&self.obey(query).await).expect("reports are plain values");
         responses.insert(self.shared.store.cluster().node(), Ok(own));
         let parsed = responses.into_iter().map(|(node, response)| {
             let report = response.and_then(|bytes| {
@@ -196,7 +196,7 @@ impl Maintenance {
     /// `Unavailable` when the metadata cannot be read.
     pub async fn heal_report(&self) -> Result<HealReport> {
         let queue = self.shared.store.metadata().query(|view| Queue::read(view)).await?;
-        let (objects, nodes) = tokio::join!(self.unreadable_objects(), self.ask_all(Question::Report));
+        let (objects, nodes) = tokio::join!(self.unreadable_objects(), self.query_all(Question::Report));
         let objects = objects?;
         let (mut repair, rebuild) = (sum(&nodes, |report| report.repair), sum(&nodes, |report| report.rebuild));
         repair.left = (!queue.truncated).then(|| queue.missing(if objects.are_lost() { 0 } else { i16::MIN }));
@@ -230,7 +230,7 @@ impl Maintenance {
 
     /// Returns the progress of rebalancing in the cluster.
     pub async fn rebalance_report(&self) -> RebalanceReport {
-        let nodes = self.ask_all(Question::Report).await;
+        let nodes = self.query_all(Question::Report).await;
         let moves = sum(&nodes, |report| report.moves);
         let paused = self.shared.store.cluster().paused_work().rebalance;
         RebalanceReport {
@@ -244,12 +244,12 @@ impl Maintenance {
 
     /// Returns the work report of each node.
     pub async fn work_reports(&self) -> Vec<NodeWork> {
-        self.ask_all(Question::Report).await
+        self.query_all(Question::Report).await
     }
 
     /// Starts an unthrottled scrub from the beginning on all nodes. Returns each node's response.
     pub async fn begin_scrub_everywhere(&self) -> Vec<NodeWork> {
-        self.ask_all(Question::Scrub).await
+        self.query_all(Question::Scrub).await
     }
 
     /// Resumes repair if it was paused, and starts a shard audit on all nodes. Returns each node's response.
@@ -259,7 +259,7 @@ impl Maintenance {
     /// `Unavailable` when the metadata cannot be changed.
     pub async fn begin_heal_everywhere(&self) -> Result<Vec<NodeWork>> {
         self.shared.store.cluster().resume(Work::Repair).await.map_err(|error| Error::metadata(&error))?;
-        Ok(self.ask_all(Question::Heal).await)
+        Ok(self.query_all(Question::Heal).await)
     }
 
     /// Returns whether `node` can be stopped now without affecting clients.

@@ -89,7 +89,7 @@ struct Shared {
     store: Store,
     progress: Arc<WorkProgress>,
     /// Each change triggers a shard audit and a repair pass.
-    heal_orders: watch::Sender<u64>,
+    heal_requests: watch::Sender<u64>,
     repairer: Repairer,
     rebuilder: Rebuilder,
     shard_auditor: ShardAuditor,
@@ -129,7 +129,7 @@ impl Maintenance {
                 store: store.clone(),
                 progress: progress.clone(),
                 repairer: repairer.clone(),
-                orders: Arc::default(),
+                requests: Arc::default(),
             },
             garbage_collector: GarbageCollector {
                 store: store.clone(),
@@ -138,7 +138,7 @@ impl Maintenance {
             },
             expirer: Expirer { store: store.clone() },
             reclaimer: Reclaimer::new(store.clone()),
-            heal_orders: watch::Sender::default(),
+            heal_requests: watch::Sender::default(),
             store,
             progress,
             repairer,

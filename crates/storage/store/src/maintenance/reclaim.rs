@@ -54,7 +54,7 @@ const MEMORY_SHARE: usize = 4;
 pub struct Reclaimer {
     pub(crate) store: Store,
     /// Each change requests an immediate scan.
-    pub(crate) orders: Arc<watch::Sender<u64>>,
+    pub(crate) requests: Arc<watch::Sender<u64>>,
     /// The number of the last completed request, and how many writes it retired.
     finished: Arc<watch::Sender<(u64, u64)>>,
     /// The monotonic time at which the next scan is due, unless space is short.
@@ -67,7 +67,7 @@ impl Reclaimer {
         Self {
             due: Arc::new(Mutex::new(store.env().clock.monotonic() + pause_min(&store))),
             store,
-            orders: Arc::default(),
+            requests: Arc::default(),
             finished: Arc::default(),
             is_faulty: Arc::default(),
         }
@@ -75,27 +75,27 @@ impl Reclaimer {
 
     /// Requests an immediate scan from this node's background task, and waits for it. Returns the number of retired
     /// writes, or `None` after a timeout. The scan continues in that case.
-    pub async fn order(&self) -> Option<u64> {
+    pub async fn request(&self) -> Option<u64> {
         let mut finished = self.finished.subscribe();
         let mut number = 0;
-        self.orders.send_modify(|orders| {
-            *orders += 1;
-            number = *orders;
+        self.requests.send_modify(|requests| {
+            *requests += 1;
+            number = *requests;
         });
         tokio::select! {
-            Ok(done) = finished.wait_for(|(order, _)| number <= *order) => Some(done.1),
+            Ok(done) = finished.wait_for(|(request, _)| number <= *request) => Some(done.1),
             () = self.store.env().clock.sleep(ORDER_PATIENCE) => None,
         }
     }
 
-    /// Runs one scan, which satisfies all requests up to the number `order`.
+    /// Runs one scan, which satisfies all requests up to the number `request`.
     ///
     /// # Errors
     ///
     /// As [`Reclaimer::run`].
-    pub(crate) async fn carry_out(&self, order: u64) -> Result<()> {
+    pub(crate) async fn carry_out(&self, request: u64) -> Result<()> {
         let retired = self.run().await?;
-        self.finished.send_replace((order, retired));
+        self.finished.send_replace((request, retired));
         Ok(())
     }
 

@@ -114,7 +114,7 @@ pub struct Scrubber {
     pub(crate) progress: Arc<WorkProgress>,
     pub(crate) repairer: Repairer,
     /// Each change requests a scrub of all local disks from the beginning.
-    pub(crate) orders: Arc<watch::Sender<u64>>,
+    pub(crate) requests: Arc<watch::Sender<u64>>,
 }
 
 impl Scrubber {
@@ -135,7 +135,7 @@ impl Scrubber {
 
     /// Requests an unthrottled scrub of all local disks from the background task, starting at the beginning.
     pub fn begin(&self) {
-        self.orders.send_modify(|count| *count += 1);
+        self.requests.send_modify(|count| *count += 1);
     }
 
     /// Returns whether a pass over `disk` is in progress, was interrupted, or is due.

@@ -63,8 +63,11 @@ impl SnapshotScheduler {
             let default = self.store.config().snapshots.clone();
             let round =
                 Round { now, confirmed, default, left_out: 0, commands: Vec::new(), pause: PERIOD_MAX, next: None };
-            let round =
-                self.store.metadata().ask(cluster.consensus().newest(), move |view| round.plan(view, &after)).await?;
+            let round = self
+                .store
+                .metadata()
+                .query_on(cluster.consensus().newest(), move |view| round.plan(view, &after))
+                .await?;
             rest += clock.monotonic().saturating_sub(begun) * REST_FACTOR;
             (wake, next) = (wake.min(begun + round.pause), round.next);
             if 0 < round.left_out {

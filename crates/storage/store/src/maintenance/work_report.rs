@@ -109,7 +109,7 @@ mod tests {
             Heal: [Question::Heal],
             Scrub: [Question::Scrub],
         });
-        questions.iter().for_each(|(name, question)| samples.add_postcard(1, name, question));
+        questions.iter().for_each(|(name, query)| samples.add_postcard(1, name, query));
         let tally = |shards| Tally { shards, bytes: 300 };
         let shard_work = |done| ShardWork { done: tally(done), rate: Some(301), left: Some(tally(302)) };
         let progress = |bytes| ScrubProgress { bytes, findings: 4 };

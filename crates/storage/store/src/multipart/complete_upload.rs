@@ -63,7 +63,7 @@ impl Uploads<'_> {
         let found = self
             .store
             .metadata()
-            .ask(reading, move |view| match query::upload(view, bucket, &key, id)? {
+            .query_on(reading, move |view| match query::upload(view, bucket, &key, id)? {
                 Some(record) => Ok(Some((record, query::parts(view, bucket, id)?))),
                 None => Ok(None),
             })

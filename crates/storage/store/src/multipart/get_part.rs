@@ -143,7 +143,7 @@ impl Uploads<'_> {
         let id = meta::record::UploadId::parse(&upload.token).ok_or(Error::NoSuchUpload)?;
         let (bucket, key, reading) =
             (bucket.id, upload.key.clone(), self.store.metadata().read_since(bucket.found_at).await?);
-        let found = self.store.metadata().ask(reading, move |view| match query::upload(view, bucket, &key, id)? {
+        let found = self.store.metadata().query_on(reading, move |view| match query::upload(view, bucket, &key, id)? {
             Some(upload) => Ok(Some(Found::InProgress(upload, query::part(view, bucket, id, number)?))),
             None => find_completed(view, bucket, &key, id),
         });

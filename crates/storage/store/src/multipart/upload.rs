@@ -233,8 +233,11 @@ impl Uploads<'_> {
         let (id, record) = self.find(bucket, upload).await?;
         let origin = bucket.origin;
         let (bucket, reading) = (bucket.id, self.store.metadata().read_since(bucket.found_at).await?);
-        let page =
-            self.store.metadata().ask(reading, move |view| query::list_parts(view, bucket, id, after, limit)).await?;
+        let page = self
+            .store
+            .metadata()
+            .query_on(reading, move |view| query::list_parts(view, bucket, id, after, limit))
+            .await?;
         let parts = page.parts.into_iter().map(|(number, part)| Part {
             number,
             size: part.size(),
@@ -261,7 +264,7 @@ impl Uploads<'_> {
         let page = self
             .store
             .metadata()
-            .ask(reading, move |view| {
+            .query_on(reading, move |view| {
                 let upload_marker = request.upload_marker.as_deref().and_then(meta::record::UploadId::parse);
                 let request = query::ListUploads {
                     prefix: &request.prefix,
@@ -309,7 +312,7 @@ impl Uploads<'_> {
         let id = meta::record::UploadId::parse(&upload.token).ok_or(Error::NoSuchUpload)?;
         let key = upload.key.clone();
         let record =
-            self.store.metadata().ask_little(reading, move |view| query::upload(view, bucket, &key, id)).await?;
+            self.store.metadata().query_small(reading, move |view| query::upload(view, bucket, &key, id)).await?;
         record.map(|record| (id, record)).ok_or(Error::NoSuchUpload)
     }
 }

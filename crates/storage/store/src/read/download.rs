@@ -68,7 +68,7 @@ struct Reader {
     /// The current maximum length of `ahead`.
     window: usize,
     /// The time of the last poll.
-    asked_at: Duration,
+    requested_at: Duration,
     /// Whether the client is waiting for a read.
     is_awaited: bool,
     has_begun: bool,
@@ -98,7 +98,7 @@ impl Download {
             current_since: now,
             ahead: VecDeque::new(),
             window: WINDOW_MIN,
-            asked_at: now,
+            requested_at: now,
             is_awaited: false,
             has_begun: false,
             store: store.clone(),
@@ -131,7 +131,7 @@ impl Reclaimable for Mutex<Reader> {
     fn reclaim(&self, now: Duration) {
         // A download whose lock is held is active.
         let Some(mut reader) = self.try_lock() else { return };
-        if !reader.is_awaited && reader.asked_at + IDLE_TIME <= now {
+        if !reader.is_awaited && reader.requested_at + IDLE_TIME <= now {
             reader.give_up();
         }
     }
@@ -140,7 +140,7 @@ impl Reclaimable for Mutex<Reader> {
 impl Reader {
     /// Polls until data is available for the client or the download is complete.
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<()>> {
-        self.asked_at = self.store.env().clock.monotonic();
+        self.requested_at = self.store.env().clock.monotonic();
         let needs_more = self.current.is_none() && !self.left.is_empty();
         if needs_more {
             if self.portion_size_max < usize::MAX || !self.store.budget.is_plentiful() {
@@ -223,7 +223,7 @@ impl Reader {
     /// Adapts the portion size to the time that the client took to consume the current portion.
     fn adapt(&mut self) {
         let Some(current) = &self.current else { return };
-        let elapsed = self.asked_at.saturating_sub(self.current_since).as_millis().max(1);
+        let elapsed = self.requested_at.saturating_sub(self.current_since).as_millis().max(1);
         let size = u128::from(current.size) * PORTION_TIME.as_millis() / elapsed;
         let size = usize::try_from(size).unwrap_or(usize::MAX).max(PORTION_SIZE_MIN);
         self.portion_size_max = if size <= PORTION_SIZE_MAX { size } else { usize::MAX };

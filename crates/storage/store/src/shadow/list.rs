@@ -32,9 +32,9 @@ impl Shadows<'_> {
             return Ok(None);
         };
         let (mut page, mut left) = (ListPage::default(), request.limit);
-        let mut asked = ListRequest { limit: request.limit.max(PAGE_SIZE_MIN), ..request.clone() };
+        let mut page_request = ListRequest { limit: request.limit.max(PAGE_SIZE_MIN), ..request.clone() };
         loop {
-            let (mut entries, next) = self.join(bucket, source_bucket.as_ref(), &asked).await?;
+            let (mut entries, next) = self.join(bucket, source_bucket.as_ref(), &page_request).await?;
             while let Some((name, entry)) = entries.pop_first() {
                 match entry {
                     Entry::Object(object) => page.objects.push(object),
@@ -50,16 +50,16 @@ impl Shadows<'_> {
                 }
             }
             let Some(next) = next else { return Ok(Some(page)) };
-            asked.after = next;
+            page_request.after = next;
         }
     }
 
     /// Returns whether any key that starts with `prefix` has an object.
     async fn has_object(self, bucket: &Bucket, source_bucket: &dyn SourceBucket, prefix: &str) -> Result<bool> {
-        let mut asked = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
+        let mut request = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
         loop {
-            match self.join(bucket, source_bucket, &asked).await? {
-                (entries, Some(next)) if entries.is_empty() => asked.after = next,
+            match self.join(bucket, source_bucket, &request).await? {
+                (entries, Some(next)) if entries.is_empty() => request.after = next,
                 (entries, _) => return Ok(!entries.is_empty()),
             }
         }
@@ -68,7 +68,7 @@ impl Shadows<'_> {
     async fn join(self, bucket: &Bucket, source_bucket: &dyn SourceBucket, request: &ListRequest) -> Result<Joined> {
         let (id, theirs, request) = (bucket.id, source_bucket.list(request).await?, request.clone());
         let reading = self.store.metadata().read_since(bucket.found_at).await?;
-        self.store.metadata().ask(reading, move |view| join(view, id, &request, theirs)).await
+        self.store.metadata().query_on(reading, move |view| join(view, id, &request, theirs)).await
     }
 
     /// Lists a page of versions. Returns `None` once the migration has ended, or if the limit is 0. Versions get their
@@ -78,8 +78,8 @@ impl Shadows<'_> {
             return Ok(None);
         };
         let ListVersionsRequest { prefix, delimiter, key_marker: after, limit, .. } = request.clone();
-        let asked = ListRequest { prefix, delimiter, after, limit: limit.min(VERSIONED_KEYS_MAX) };
-        let theirs = source_bucket.histories(&asked).await?;
+        let page_request = ListRequest { prefix, delimiter, after, limit: limit.min(VERSIONED_KEYS_MAX) };
+        let theirs = source_bucket.histories(&page_request).await?;
         let copies =
             stream::iter(theirs.histories).map(|history| self.copy_of(bucket, &source_bucket, history).start());
         copies.buffered(COPIES_AT_ONCE).try_collect::<()>().await?;
@@ -103,19 +103,19 @@ impl Shadows<'_> {
             let first = query::ListVersions { prefix: &own, limit: 1, ..Default::default() };
             Ok(query::is_unmarked(view, id, &own)? || !query::list_versions(view, id, &first)?.entries.is_empty())
         };
-        if metadata.ask(metadata.read_since(bucket.found_at).await?, is_certain).await? {
+        if metadata.query_on(metadata.read_since(bucket.found_at).await?, is_certain).await? {
             return Ok(true);
         }
-        let mut asked = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
+        let mut request = ListRequest { prefix: prefix.to_owned(), limit: 1000, ..ListRequest::default() };
         loop {
-            let page = source_bucket.histories(&asked).await?;
+            let page = source_bucket.histories(&request).await?;
             for history in page.histories {
                 if self.mark(bucket, &history.key).await?.is_some_and(|mark| !mark.is_settled()) {
                     return Ok(true);
                 }
             }
             let Some(next) = page.next else { return Ok(false) };
-            asked.after = next;
+            request.after = next;
         }
     }
 }

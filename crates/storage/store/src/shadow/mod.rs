@@ -145,7 +145,7 @@ impl Shadows<'_> {
     async fn mark(self, bucket: &Bucket, key: &str) -> Result<Option<ShadowMark>> {
         let (id, key, metadata) = (bucket.id, key.to_owned(), self.store.metadata());
         let reading = metadata.read_since(bucket.found_at).await?;
-        metadata.ask_little(reading, move |view| query::shadow_mark(view, id, &key)).await
+        metadata.query_small(reading, move |view| query::shadow_mark(view, id, &key)).await
     }
 }
 

@@ -94,7 +94,7 @@ impl Shadows<'_> {
     async fn step_all(self) -> Result<Duration> {
         let metadata = self.store.metadata();
         let mut pauses = Vec::new();
-        for (bucket, shadow) in metadata.ask(metadata.read_since(0).await?, query::shadows).await? {
+        for (bucket, shadow) in metadata.query_on(metadata.read_since(0).await?, query::shadows).await? {
             pauses.push(self.step(bucket, shadow).await?);
         }
         Ok(pauses.into_iter().min().unwrap_or(LOOK_PERIOD))
@@ -104,7 +104,7 @@ impl Shadows<'_> {
         let metadata = self.store.metadata();
         let reading = metadata.read().await?;
         let found_at = reading.index;
-        let record = metadata.ask_little(reading, move |view: &dyn View| query::bucket_by_id(view, id)).await?;
+        let record = metadata.query_small(reading, move |view: &dyn View| query::bucket_by_id(view, id)).await?;
         let Some(record) = record.filter(|record| record.shadow == Some(shadow)) else {
             metadata.propose(Command::DrainShadow(DrainShadow { bucket: id, shadow, limit: PAGE_SIZE.into() })).await?;
             return Ok(Duration::ZERO);

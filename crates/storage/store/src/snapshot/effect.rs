@@ -89,7 +89,7 @@ impl Snapshots<'_> {
     pub async fn count_removed_versions(self, bucket: &Bucket, from: &Bucket) -> Result<(u64, bool)> {
         let (sides, mut count, mut after) = ([bucket.id, from.id], 0, None::<VersionKey>);
         for _ in 0..COUNTED_PAGES_MAX {
-            let page = self.ask_of([bucket, from], move |view| {
+            let page = self.query_relatives([bucket, from], move |view| {
                 query::changed_versions(view, sides, [after.as_ref(), None], VERSION_COUNT_MAX)
             });
             let page = page.await?;
@@ -117,7 +117,7 @@ impl Snapshots<'_> {
     ) -> Result<(Vec<Effect>, Option<String>)> {
         let after = cursor.as_deref().map(parse_cursor).transpose()?;
         let (sides, is_versioned) = ([bucket.id, from.id], bucket.versioning.is_some());
-        let page = self.ask_of([bucket, from], move |view| {
+        let page = self.query_relatives([bucket, from], move |view| {
             let page = query::changed_versions(view, sides, [after.as_ref(), None], VERSION_COUNT_MAX)?;
             let next = page.rest.and(page.changes.keys().next_back().map(format_cursor));
             let mut effects = Vec::new();

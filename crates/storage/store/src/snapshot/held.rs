@@ -82,7 +82,7 @@ impl Snapshots<'_> {
             held.sort_by_key(|held| Reverse(held.bytes));
             Ok(held)
         };
-        self.metadata.ask(reading, count).await
+        self.metadata.query_on(reading, count).await
     }
 }
 

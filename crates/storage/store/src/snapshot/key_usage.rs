@@ -100,13 +100,13 @@ impl Scan<'_> {
             None => (cursor.to_owned(), None),
         };
         let metadata = self.store_snapshots.metadata;
-        let range = metadata.ask(self.reading.clone(), move |view| Range::next(view, &name, after)).await?;
+        let range = metadata.query_on(self.reading.clone(), move |view| Range::next(view, &name, after)).await?;
         let Some(Range { bucket, snapshots, after, until }) = range else { return Ok(None) };
         let origin = bucket.record.origin.unwrap_or(bucket.id);
         let (mut counts, mut previous) = (Counts::new(), NO_BUCKET);
         for state in snapshots.iter().chain([&bucket]) {
             let (sides, bounds) = ([previous, state.id], [after.clone(), until.clone()]);
-            let deltas = metadata.ask(self.reading.clone(), move |view| differences(view, sides, &bounds)).await?;
+            let deltas = metadata.query_on(self.reading.clone(), move |view| differences(view, sides, &bounds)).await?;
             self.count(&mut counts, origin, deltas).await?;
             self.add_rows(state, &counts);
             previous = state.id;
@@ -116,7 +116,8 @@ impl Scan<'_> {
         }
         let (id, mut counts, mut next) = (bucket.id, Counts::new(), Some((String::new(), None)));
         while let Some(marker) = next {
-            let (deltas, rest) = metadata.ask(self.reading.clone(), move |view| uploads(view, id, &marker)).await?;
+            let (deltas, rest) =
+                metadata.query_on(self.reading.clone(), move |view| uploads(view, id, &marker)).await?;
             self.count(&mut counts, origin, deltas).await?;
             next = rest;
         }

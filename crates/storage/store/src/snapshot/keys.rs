@@ -92,7 +92,7 @@ impl Snapshots<'_> {
     /// `NoSuchBucket`, `InvalidRequest` unless they are relatives.
     pub async fn diff(self, before: &Bucket, after: &Bucket, selection: KeySelection) -> Result<ChangePage> {
         let sides = [before.id, after.id];
-        self.ask_of([before, after], move |view| query::changed_keys(view, sides, &selection)).await
+        self.query_relatives([before, after], move |view| query::changed_keys(view, sides, &selection)).await
     }
 
     /// Plans one page of restoring the selected keys of `bucket` to their state in `from`.
@@ -102,7 +102,7 @@ impl Snapshots<'_> {
     /// As [`Snapshots::diff`].
     pub async fn plan_restore(self, bucket: &Bucket, from: &Bucket, selection: KeySelection) -> Result<Plan> {
         let (source, target) = (from.id, bucket.clone());
-        let plan = self.ask_of([bucket, from], move |view| {
+        let plan = self.query_relatives([bucket, from], move |view| {
             let ChangePage { changes, next } = query::changed_keys(view, [target.id, source], &selection)?;
             let keys = changes.into_iter().map(|change| (change, KeyOutcome::Copied)).collect();
             Plan::new(view, source, &target, &selection, (keys, next))
@@ -127,7 +127,7 @@ impl Snapshots<'_> {
         if from.origin == fork && from.origin == bucket.origin {
             return Err(Error::InvalidRequest(NO_FORK));
         }
-        let plan = self.ask_of([bucket, from], move |view| {
+        let plan = self.query_relatives([bucket, from], move |view| {
             let Some(ancestry) = Ancestry::find(view, [fork, source, target.id], &KeyRange::page(&selection, None))?
             else {
                 return Ok(None);
@@ -189,19 +189,19 @@ impl Snapshots<'_> {
     }
 
     /// Runs a query on a view in which both relatives exist. A deleted one would look as if all its keys were deleted.
-    pub(super) async fn ask_of<T: Send + 'static>(
+    pub(super) async fn query_relatives<T: Send + 'static>(
         self,
         [first, second]: [&Bucket; 2],
-        question: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
+        query: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
     ) -> Result<T> {
         if first.origin != second.origin {
             return Err(Refusal::Unrelated.into());
         }
         let reading = self.metadata.read_since(first.found_at.max(second.found_at)).await?;
         let (first, second) = (first.id, second.id);
-        let result = self.metadata.ask(reading, move |view| {
+        let result = self.metadata.query_on(reading, move |view| {
             let are_there = query::bucket_by_id(view, first)?.is_some() && query::bucket_by_id(view, second)?.is_some();
-            are_there.then(|| question(view)).transpose()
+            are_there.then(|| query(view)).transpose()
         });
         result.await?.ok_or(Error::NoSuchBucket)
     }

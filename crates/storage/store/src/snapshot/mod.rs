@@ -120,7 +120,7 @@ impl Snapshots<'_> {
     pub async fn find(self, bucket: &Bucket, name: &str) -> Result<Snapshot> {
         let reading = self.metadata.read().await?;
         let (id, name, found_at) = (bucket.id, name.to_owned(), reading.index);
-        let found = self.metadata.ask_little(reading, move |view| query::snapshot_by_name(view, id, &name)).await?;
+        let found = self.metadata.query_small(reading, move |view| query::snapshot_by_name(view, id, &name)).await?;
         found.map(|found| Snapshot::of(found, found_at)).ok_or(Error::NoSuchSnapshot)
     }
 
@@ -132,7 +132,7 @@ impl Snapshots<'_> {
     pub async fn list(self, bucket: &Bucket) -> Result<Vec<Snapshot>> {
         let reading = self.metadata.read_since(bucket.found_at).await?;
         let (id, found_at) = (bucket.id, reading.index);
-        let found = self.metadata.ask(reading, move |view| query::snapshots_by_age(view, id)).await?;
+        let found = self.metadata.query_on(reading, move |view| query::snapshots_by_age(view, id)).await?;
         Ok(found.into_iter().map(|found| Snapshot::of(found, found_at)).collect())
     }
 
@@ -149,7 +149,7 @@ impl Snapshots<'_> {
             let states: Vec<BucketId> = found.iter().map(|snapshot| snapshot.bucket.id).chain([id]).collect();
             Ok(found.into_iter().map(|found| Snapshot::of(found, found_at)).zip(sizes(view, &states)?).collect())
         };
-        self.metadata.ask(reading, measure).await
+        self.metadata.query_on(reading, measure).await
     }
 
     /// Changes the expiry or the lock of a snapshot.
@@ -169,7 +169,7 @@ impl Snapshots<'_> {
     pub async fn schedule(self, bucket: &Bucket) -> Result<Option<Schedule>> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
         let default = self.default_schedule.cloned();
-        self.metadata.ask_little(reading, move |view| Schedule::of(view, id, default.as_ref())).await
+        self.metadata.query_small(reading, move |view| Schedule::of(view, id, default.as_ref())).await
     }
 
     /// Sets or removes the schedule of a bucket. Removing it keeps the snapshots that it has taken.

@@ -203,7 +203,7 @@ impl Snapshots<'_> {
     pub(super) async fn load(self, bucket: BucketId) -> Result<State> {
         let reading = self.metadata.read().await?;
         let found_at = reading.index;
-        self.metadata.ask(reading, move |view| State::read(view, bucket, found_at)).await
+        self.metadata.query_on(reading, move |view| State::read(view, bucket, found_at)).await
     }
 
     /// Changes the journal of `bucket` by compare-and-swap, and returns the result. `change` must be idempotent.

@@ -94,10 +94,10 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
     if let AdminCommand::Token = command {
         parity::confirm_another_disk(session, Consent::AskOnTerminal, "Create a join token for more nodes?").await?;
     }
-    let mut response = session.ask(command).await?;
+    let mut response = session.send_command(command).await?;
     if let AdminCommand::SafeToStop { node: None } = command {
         let OwnNode { node, .. } = text::read(&response)?;
-        response = session.ask(&AdminCommand::SafeToStop { node: Some(node) }).await?;
+        response = session.send_command(&AdminCommand::SafeToStop { node: Some(node) }).await?;
     }
     if *json {
         terminal::print_json(&response)?
@@ -118,7 +118,7 @@ async fn follow(session: &Session, arguments: &AdminArguments, period: Duration)
         terminal::print(&format!("{HOME}{CLEAR_BELOW}"));
     }
     loop {
-        let response = session.ask(command).await?;
+        let response = session.send_command(command).await?;
         if *json {
             terminal::print_json_line(&response)?;
         } else {

@@ -12,7 +12,7 @@ pub(super) async fn confirm_another_disk(session: &Session, consent: Consent, qu
         return Ok(());
     }
     // A server that fails this request also rejects the disk, with a more useful message.
-    let Ok(overview) = session.ask(&AdminCommand::Info(Watch { watch: None })).await else { return Ok(()) };
+    let Ok(overview) = session.send_command(&AdminCommand::Info(Watch { watch: None })).await else { return Ok(()) };
     if !overview["profile"].as_str().is_some_and(|profile| profile.ends_with("+0")) {
         return Ok(());
     }

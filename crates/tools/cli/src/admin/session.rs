@@ -80,7 +80,7 @@ impl Session {
     }
 
     /// Sends the request for `command`. If the server lacks the route, retries in the format of release 0.1.
-    pub(super) async fn ask(&self, command: &AdminCommand) -> anyhow::Result<Value> {
+    pub(super) async fn send_command(&self, command: &AdminCommand) -> anyhow::Result<Value> {
         let pending = async {
             match self.send(Request::of(command)).await {
                 Err(Error::Refused { status: StatusCode::NOT_FOUND, body, .. }) if lacks_route(&body) => {

@@ -182,7 +182,7 @@ impl Run {
                 return self.shell.output.fail(&error);
             }
             self.tally.copied.fetch_add(1, Relaxed);
-            return self.shell.tell_copy("would", &job);
+            return self.shell.report_copy("would", &job);
         }
         self.mover.progress.plan(job.leaf.size);
         let (shell, mover, tally) = (self.shell.clone(), self.mover.clone(), self.tally.clone());
@@ -194,7 +194,7 @@ impl Run {
                 Ok(Made::Copy) => {
                     tally.copied.fetch_add(1, Relaxed);
                     if shell.output.is_json() || shell.is_verbose {
-                        shell.tell_copy("success", &job);
+                        shell.report_copy("success", &job);
                     }
                 }
                 Err(error) => {
@@ -276,7 +276,7 @@ impl Run {
         if self.is_repeated && is_idle {
             return Ok(());
         }
-        self.shell.output.tell(&summary, || summary.text(self.mode))
+        self.shell.output.report(&summary, || summary.text(self.mode))
     }
 }
 
@@ -311,24 +311,24 @@ impl Target {
 
 impl Shell {
     /// Prints one completed or planned copy. Output errors are ignored, so that copying continues.
-    fn tell_copy(&self, status: &'static str, job: &Job) {
+    fn report_copy(&self, status: &'static str, job: &Job) {
         let action = if job.afterwards == Afterwards::Delete { "move" } else { "copy" };
         let (source, target) = (job.source.shown(), job.target.shown());
         let event = Event { status, action, source: Some(&source), target: &target, size: Some(job.leaf.size) };
-        let _ = self.output.tell(&event, || format!("{action} {} -> {}", printable(&source), printable(&target)));
+        let _ = self.output.report(&event, || format!("{action} {} -> {}", printable(&source), printable(&target)));
     }
 
     /// Reports the files that are not deleted because they are behind symbolic links.
-    pub(crate) fn tell_linked(&self, files: u64) {
+    pub(crate) fn report_linked(&self, files: u64) {
         if 0 < files {
             self.output.notice(&format!("not deleted: {} behind a symbolic link", count(files, "file")));
         }
     }
 
     /// Prints one deletion.
-    pub(crate) fn tell_deletion(&self, status: &'static str, target: &str) {
+    pub(crate) fn report_deletion(&self, status: &'static str, target: &str) {
         let event = Event { status, action: "delete", source: None, target, size: None };
-        let _ = self.output.tell(&event, || format!("delete {}", printable(target)));
+        let _ = self.output.report(&event, || format!("delete {}", printable(target)));
     }
 }
 

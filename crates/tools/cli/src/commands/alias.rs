@@ -51,8 +51,8 @@ impl Shell {
         let keys = if is_anonymous {
             None
         } else {
-            let ask = |what, given: Option<String>| given.map_or_else(|| ask(what), Ok);
-            let (access_key, secret_key) = (ask("Access key", access_key)?, ask("Secret key", secret_key)?);
+            let prompt = |what, given: Option<String>| given.map_or_else(|| prompt(what), Ok);
+            let (access_key, secret_key) = (prompt("Access key", access_key)?, prompt("Secret key", secret_key)?);
             Some(Keys { access_key, secret_key, session_token: None })
         };
         let alias = Alias { url, keys, region };
@@ -99,7 +99,7 @@ impl Shell {
         let mut aliases = file.read()?;
         aliases.insert(name.to_owned(), alias.clone());
         file.write(&self.env, aliases)?;
-        self.tell_alias(name, alias, &file.path.to_string_lossy())
+        self.report_alias(name, alias, &file.path.to_string_lossy())
     }
 
     /// Prints all aliases and the source of each.
@@ -109,7 +109,7 @@ impl Shell {
     /// Fails if an alias file is unreadable or invalid.
     pub(crate) fn list_aliases(&self) -> Result<()> {
         let aliases = self.services.aliases()?;
-        aliases.iter().try_for_each(|(name, (alias, source))| self.tell_alias(name, alias, source))
+        aliases.iter().try_for_each(|(name, (alias, source))| self.report_alias(name, alias, source))
     }
 
     /// Removes an alias from Stonecrop's alias file.
@@ -125,13 +125,13 @@ impl Shell {
         };
         file.write(&self.env, aliases)?;
         let entry = Entry { status: "success", alias: name, url: &alias.url, access_key: "", source: "" };
-        self.output.tell(&entry, || format!("removed {}", printable(name)))
+        self.output.report(&entry, || format!("removed {}", printable(name)))
     }
 
-    fn tell_alias(&self, name: &str, alias: &Alias, source: &str) -> Result<()> {
+    fn report_alias(&self, name: &str, alias: &Alias, source: &str) -> Result<()> {
         let access_key = alias.keys.as_ref().map_or("", |keys| &keys.access_key);
         let entry = Entry { status: "success", alias: name, url: &alias.url, access_key, source };
-        self.output.tell(&entry, || {
+        self.output.report(&entry, || {
             let who = if access_key.is_empty() { "without credentials" } else { access_key };
             let text = format!("{name:<12} {}  {who}  ({source})", alias.url);
             printable(&text).into_owned()
@@ -140,7 +140,7 @@ impl Shell {
 }
 
 /// Prompts for a value on the terminal, or reads the next line of standard input.
-pub(crate) fn ask(what: &str) -> Result<String> {
+pub(crate) fn prompt(what: &str) -> Result<String> {
     let read = || {
         let mut line = String::new();
         stdin().lock().read_line(&mut line).map(|_| line)

@@ -79,7 +79,7 @@ impl Backups<'_> {
             Repository::create(env, &storage, &key).await
         };
         create.await.map_err(self.failed())?;
-        self.shell.output.tell(&json!({ "status": "success", "repository": self.place, "newKey": is_new }), || {
+        self.shell.output.report(&json!({ "status": "success", "repository": self.place, "newKey": is_new }), || {
             format!(
                 "created the repository {}\nkeep a copy of {:?} in another location: nothing can be restored without \
                  it",
@@ -99,12 +99,12 @@ impl Backups<'_> {
             let run = async { self.open().await?.run(&cluster, options).await.map_err(self.failed()) };
             match run.await {
                 Ok(RunReport { point, added, failures, omitted }) => {
-                    self.tell_failures("", &failures);
+                    self.report_failures("", &failures);
                     let mut event = point_json(&point);
                     event["added"] = added.into();
                     let omitted = omitted.map(|own| format!("{}/{}", own.bucket, own.prefix));
                     event["omitted"] = json!(omitted);
-                    self.shell.output.tell(&event, || {
+                    self.shell.output.report(&event, || {
                         let omitted =
                             omitted.map(|it| format!("\nomitted the repository's own files in {}", printable(&it)));
                         format!("{}{}\nadded {}", point_text(&point), omitted.unwrap_or_default(), size(added))
@@ -120,7 +120,7 @@ impl Backups<'_> {
     /// Lists the restore points.
     pub(crate) async fn list(&self) -> Result<()> {
         let points = self.points(&self.open().await?).await?;
-        points.iter().try_for_each(|point| self.shell.output.tell(&point_json(point), || point_text(point)))
+        points.iter().try_for_each(|point| self.shell.output.report(&point_json(point), || point_text(point)))
     }
 
     /// Lists the restore points that hold the data of `place`, which is `BUCKET/KEY` or `BUCKET/FOLDER/`.
@@ -142,7 +142,7 @@ impl Backups<'_> {
                     let taken = UnixMillis(point.taken);
                     let event = json!({ "point": point.number, "taken": iso_8601(taken), "versions": versions });
                     let text = || format!("point {}  {}  {}", point.number, moment(taken), count(versions, "version"));
-                    self.shell.output.tell(&event, text)?;
+                    self.shell.output.report(&event, text)?;
                 }
                 Err(error) => self.fail(&format!("point {}", point.number), &error.to_string()),
             }
@@ -151,7 +151,7 @@ impl Backups<'_> {
             self.shell.output.notice(NONCURRENT_FILES);
         }
         let event = json!({ "status": "summary", "points": found });
-        self.shell.output.tell(&event, || format!("found in {}", count(found, "restore point")))
+        self.shell.output.report(&event, || format!("found in {}", count(found, "restore point")))
     }
 
     /// Verifies all restore points, and reads `percent` of their data.
@@ -160,7 +160,7 @@ impl Backups<'_> {
             self.open().await?.verify(percent).await.map_err(self.failed())?;
         problems.iter().for_each(|problem| self.fail(self.place, problem));
         let event = json!({ "status": "summary", "points": points, "read": read, "problems": problems.len() });
-        self.shell.output.tell(&event, || {
+        self.shell.output.report(&event, || {
             let (points, problems) = (count(points as u64, "restore point"), count(problems.len() as u64, "problem"));
             format!("{points} checked, {} of objects read, {problems}", size(read))
         })
@@ -182,7 +182,7 @@ impl Backups<'_> {
         let mut event = json!({ "status": status, "removed": pruning.removed, "kept": pruning.kept });
         (event["freed"], event["noncurrent"]) = (freed.into(), noncurrent.into());
         let (removed, kept) = (count(pruning.removed.len() as u64, "restore point"), pruning.kept);
-        self.shell.output.tell(&event, || match noncurrent {
+        self.shell.output.report(&event, || match noncurrent {
             0 => format!("{verb} {removed} and {}; {kept} kept", size(freed)),
             _ => format!(
                 "{verb} {removed}; {kept} kept\nthe repository's bucket is versioned, so {} will remain in use until \
@@ -215,7 +215,7 @@ impl Backups<'_> {
         if options.buckets.is_empty() && point.has_identities() && options.identities != IdentityChoice::Never {
             let event = json!({ "status": "success", "identities": true });
             match repository.restore_identities(&point, &service).await {
-                Ok(()) => self.shell.output.tell(&event, || "restored the identities".to_owned())?,
+                Ok(()) => self.shell.output.report(&event, || "restored the identities".to_owned())?,
                 Err(error) => self.fail("the identities", &error.to_string()),
             }
         }
@@ -228,7 +228,7 @@ impl Backups<'_> {
             let remote = Remote::new(service.clone(), "s3://".to_owned(), &bucket.bucket);
             let is_private = async || matches!(is_public(&remote).await, Ok(Some(false)));
             match repository.restore(saved, &bucket, target, is_private).await {
-                Ok(report) => self.tell_report(&bucket, (number, saved), target, report).await?,
+                Ok(report) => self.report_restore(&bucket, (number, saved), target, report).await?,
                 Err(error) => self.fail(&bucket.bucket, &error.to_string()),
             }
         }
@@ -236,7 +236,7 @@ impl Backups<'_> {
     }
 
     /// Reports the restore of `bucket` from the point with this number, and the effects on its settings.
-    async fn tell_report(
+    async fn report_restore(
         &self,
         bucket: &Peer,
         (number, saved): (u64, &SavedBucket),
@@ -244,7 +244,7 @@ impl Backups<'_> {
         RestoreReport { restored, was_filled, missing_key }: RestoreReport,
     ) -> Result<()> {
         let name = &bucket.bucket;
-        self.tell_restored(name, (number, saved), restored)?;
+        self.report_restored(name, (number, saved), restored)?;
         let disables_rules = was_filled && target != Target::Original(LifecycleRules::Kept);
         let has_rules = |settings: Settings| settings.configurations.contains_key(&LIFECYCLE);
         if disables_rules && bucket.settings().await.is_ok_and(has_rules) {
@@ -291,7 +291,7 @@ impl Backups<'_> {
         Err(Error::Refused { place: self.place.to_owned(), message })
     }
 
-    fn tell_restored(&self, bucket: &str, (number, saved): (u64, &SavedBucket), restored: Restored) -> Result<()> {
+    fn report_restored(&self, bucket: &str, (number, saved): (u64, &SavedBucket), restored: Restored) -> Result<()> {
         let digest = &saved.digest;
         let is_verified = !matches!(restored, Restored::Compared);
         let repaired = if let Restored::Repaired(repaired) = restored { repaired } else { 0 };
@@ -304,17 +304,17 @@ impl Backups<'_> {
                 let event = json!({ "status": "success", "bucket": bucket, "proven": false, "repaired": repaired });
                 let repaired = count(repaired, "version");
                 let text = || format!("repaired {repaired} of {bucket}; its changes since the backup were kept");
-                return self.shell.output.tell(&event, text);
+                return self.shell.output.report(&event, text);
             }
             Restored::Kept { repaired, unreadable, is_same } => {
-                self.tell_failures(&format!("{bucket}/"), &unreadable);
+                self.report_failures(&format!("{bucket}/"), &unreadable);
                 let (repaired, left) = (count(repaired, "version"), count(unreadable.count, "version"));
                 let differs = if is_same { "" } else { "; its changes since the backup were kept" };
                 self.fail(bucket, &format!("repaired {repaired}; {left} cannot be read{differs}"));
                 return Ok(());
             }
             Restored::Incomplete(failures, settings) => {
-                self.tell_failures(&format!("{bucket}/"), &failures);
+                self.report_failures(&format!("{bucket}/"), &failures);
                 if !settings.is_empty() {
                     self.fail(bucket, &format!("these settings are not restored yet: {}", settings.join(", ")));
                 }
@@ -334,12 +334,12 @@ impl Backups<'_> {
         } else {
             "but the cluster runs an older release, which cannot report unreadable versions"
         };
-        self.shell.output.tell(&event, || {
+        self.shell.output.report(&event, || {
             format!("{verb} {what}{bucket}: {}, digest {:.16}, {claim}", contents(digest), digest.digest)
         })
     }
 
-    fn tell_failures(&self, prefix: &str, Failures { count, named }: &Failures) {
+    fn report_failures(&self, prefix: &str, Failures { count, named }: &Failures) {
         named.iter().for_each(|(key, reason)| self.fail(&format!("{prefix}{key}"), reason));
         if let more @ 1.. = count - named.len() as u64 {
             self.fail(self.place, &format!("{more} more failed"));

@@ -65,7 +65,7 @@ impl Shell {
                 enable_versions(&target).await?;
             }
             let event = Event { status: "success", action: "make", bucket: &target.bucket };
-            self.output.tell(&event, || format!("created {}", target.shown()))?;
+            self.output.report(&event, || format!("created {}", target.shown()))?;
         }
         Ok(())
     }
@@ -79,7 +79,7 @@ impl Shell {
         for target in self.whole_buckets(targets)? {
             enable_versions(&target).await?;
             let event = Event { status: "success", action: "enable", bucket: &target.bucket };
-            self.output.tell(&event, || format!("versioning is enabled for {}", target.shown()))?;
+            self.output.report(&event, || format!("versioning is enabled for {}", target.shown()))?;
         }
         Ok(())
     }
@@ -116,7 +116,7 @@ impl Shell {
             }
             let (status, verb) = if mode == Mode::Act { ("success", "removed") } else { ("would", "would remove") };
             let event = Event { status, action: "remove", bucket: &target.bucket };
-            self.output.tell(&event, || format!("{verb} {}", target.shown()))?;
+            self.output.report(&event, || format!("{verb} {}", target.shown()))?;
         }
         Ok(())
     }

@@ -157,7 +157,7 @@ impl Copying<'_> {
                 Err(error) => shell.output.fail(&error),
             }
         }
-        shell.tell_linked(linked);
+        shell.report_linked(linked);
         seen
     }
 

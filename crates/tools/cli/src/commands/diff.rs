@@ -67,7 +67,7 @@ impl Shell {
             };
             count += 1;
             let event = Difference { status: "success", difference: sign, key: &name, sizes };
-            self.output.tell(&event, || format!("{sign} {}", printable(&name)))?;
+            self.output.report(&event, || format!("{sign} {}", printable(&name)))?;
         }
         let is_prefix = |place: &&Place| matches!(place, Place::Remote(remote) if !remote.key.is_empty());
         match [&first, &second].into_iter().find(is_prefix) {

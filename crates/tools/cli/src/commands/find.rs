@@ -63,7 +63,7 @@ impl Shell {
                 let Leaf { size, modified, etag, .. } = leaf;
                 let (key, etag) = (shown.clone(), etag.unwrap_or_default());
                 let object = Object { key, size, modified, etag, ..Object::default() };
-                self.output.tell(&Entry::of(&object), || printable(&shown).into_owned())?;
+                self.output.report(&Entry::of(&object), || printable(&shown).into_owned())?;
             }
         }
         Ok(())

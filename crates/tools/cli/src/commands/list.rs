@@ -85,10 +85,10 @@ impl Shell {
             is_empty &= page.folders.is_empty() && page.objects.is_empty();
             for key in &page.folders {
                 let entry = Entry { status: "success", kind: "folder", key, ..Entry::default() };
-                self.output.tell(&entry, || format!("{:19} {:>10}  {}", "", "folder", printable(&key[folder..])))?;
+                self.output.report(&entry, || format!("{:19} {:>10}  {}", "", "folder", printable(&key[folder..])))?;
             }
             for object in &page.objects {
-                self.output.tell(&Entry::of(object), || line(object, &object.key[folder..]))?;
+                self.output.report(&Entry::of(object), || line(object, &object.key[folder..]))?;
             }
             next = page.next;
             if next.is_none() {
@@ -105,7 +105,7 @@ impl Shell {
             let entry =
                 Entry { status: "success", kind: "bucket", key: &bucket.name, last_modified, ..Entry::default() };
             let text = || format!("{} {:>10}  {}", moment(bucket.created), "bucket", printable(&bucket.name));
-            self.output.tell(&entry, text)?;
+            self.output.report(&entry, text)?;
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::bulk::pattern::Filter;
-use crate::commands::snapshots::ask;
+use crate::commands::snapshots::call_extension;
 use crate::services::place::Remote;
 use crate::terminal::output::Output;
 use crate::{Error, Result, Shell};
@@ -80,7 +80,7 @@ impl Shell {
             match result {
                 Ok(Some(found)) => {
                     places += 1;
-                    self.output.tell(&found, || found.text())?;
+                    self.output.report(&found, || found.text())?;
                 }
                 Ok(None) => {}
                 Err(error) => self.fail(&error),
@@ -90,11 +90,11 @@ impl Shell {
             self.point_to_folder(&family, &target.as_folder()).await;
         }
         for (_, bucket) in family.places.iter().filter(|(kind, _)| matches!(kind, Kind::Bucket | Kind::Fork)) {
-            tell_replicas(&self.output, bucket).await?;
+            report_replicas(&self.output, bucket).await?;
         }
         for bucket in &family.copied {
             let event = json!({ "kind": "external-copy", "bucket": bucket, "searched": false });
-            self.output.tell(&event, || {
+            self.output.report(&event, || {
                 format!(
                     "{bucket} has been backed up or replicated: search the repositories with `stonecrop backup \
                      locate`"
@@ -102,7 +102,7 @@ impl Shell {
             })?;
         }
         let summary = json!({ "status": "summary", "places": places });
-        self.output.tell(&summary, || format!("found in {} in this service", count(places, "place")))
+        self.output.report(&summary, || format!("found in {} in this service", count(places, "place")))
     }
 
     /// Prints a hint if the name matches no key but has data as a folder.
@@ -167,7 +167,7 @@ impl Family {
 
     /// Adds a bucket and its snapshots, the newest first. A deleted bucket has only snapshots.
     async fn add(&mut self, kind: Kind, bucket: Remote) -> Result<()> {
-        let list: SnapshotList = ask(&bucket, Method::GET, "snapshots", &[]).await?;
+        let list: SnapshotList = call_extension(&bucket, Method::GET, "snapshots", &[]).await?;
         if !bucket.bucket.starts_with("deleted_") {
             self.places.extend([(kind, bucket.clone()), (Kind::Uploads, bucket.clone())]);
         }
@@ -186,8 +186,8 @@ impl Family {
 }
 
 /// Prints the other sites that have the versions of `bucket`.
-async fn tell_replicas(output: &Output, bucket: &Remote) -> Result<()> {
-    let status: ReplicationStatus = match ask(bucket, Method::GET, "replication", &[]).await {
+async fn report_replicas(output: &Output, bucket: &Remote) -> Result<()> {
+    let status: ReplicationStatus = match call_extension(bucket, Method::GET, "replication", &[]).await {
         Ok(status) => status,
         Err(error) => {
             output.fail(&error);
@@ -198,11 +198,11 @@ async fn tell_replicas(output: &Output, bucket: &Remote) -> Result<()> {
     for target in &status.targets {
         let (site, there) = (&target.site, &target.bucket);
         let event = json!({ "kind": "replica", "of": name, "site": site, "bucket": there, "searched": false });
-        output.tell(&event, || format!("{name} is replicated to {site}/{there}: repeat the search there"))?;
+        output.report(&event, || format!("{name} is replicated to {site}/{there}: repeat the search there"))?;
     }
     if status.replica || status.paired && status.targets.is_empty() {
         let event = json!({ "kind": "source", "of": name, "searched": false });
-        output.tell(&event, || format!("{name} receives versions from another site: repeat the search there"))?;
+        output.report(&event, || format!("{name} receives versions from another site: repeat the search there"))?;
     }
     Ok(())
 }

@@ -63,22 +63,22 @@ async fn wait_for_grant(arguments: &LoginArguments) -> anyhow::Result<Grant> {
     let client = Client::new(&env, Reach::Everywhere, &roots);
     let login = TerminalLogin { secret: format!("{:032x}{:032x}", env.random_u128(), env.random_u128()) };
     // Check that the address serves a console before directing the user to it.
-    ask(&client, url, &login).await?;
+    poll_grant(&client, url, &login).await?;
     eprintln!("Open this address in a browser:\n\n  {url}{}\n\nand enter the code {}", login.path(), login.code());
     let deadline = env.clock.monotonic() + WAIT_MAX;
     while env.clock.monotonic() < deadline {
         env.clock.sleep(PERIOD).await;
-        if let Some(grant) = ask(&client, url, &login).await? {
+        if let Some(grant) = poll_grant(&client, url, &login).await? {
             return Ok(grant);
         }
     }
     bail!("the login timed out: the code was not entered within ten minutes")
 }
 
-async fn ask(client: &Client, url: &str, login: &TerminalLogin) -> anyhow::Result<Option<Grant>> {
+async fn poll_grant(client: &Client, url: &str, login: &TerminalLogin) -> anyhow::Result<Option<Grant>> {
     let request = Request::post(format!("{url}{}", TerminalLogin::GRANT_PATH));
     let request = request.body(Bytes::from(format!("secret={}", login.secret)))?;
-    let response = client.ask(request, LIMITS).await.with_context(|| format!("cannot reach {url}"))?;
+    let response = client.fetch(request, LIMITS).await.with_context(|| format!("cannot reach {url}"))?;
     match response.status() {
         StatusCode::NO_CONTENT => Ok(None),
         StatusCode::OK => serde_json::from_slice(response.body()).map(Some).context("cannot parse the response"),

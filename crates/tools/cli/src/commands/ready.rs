@@ -29,18 +29,18 @@ impl Shell {
         let url = url.ok_or_else(|| Error::NoAlias { name: name.to_owned(), path: self.services.alias_file().path })?;
         let endpoint = self.services.endpoint(&Alias { url, keys: None, region: None })?;
         loop {
-            let asked = async {
+            let pending = async {
                 let mut connection = Connection::open(&self.env, &endpoint).await?;
                 connection.send(Method::GET, path, Bytes::new(), Keep::Nothing).await
             };
             let failure = tokio::select! {
-                response = asked => response.err(),
+                response = pending => response.err(),
                 () = self.env.clock.sleep(RESPONSE_TIMEOUT) => Some(s3_client::Error::Silent),
             };
             let state = failure.as_ref().map_or("ready".to_owned(), |error| format!("not ready: {error}"));
             let event = json!({ "status": "success", "alias": name, "healthy": failure.is_none() });
             self.output
-                .tell(&event, || printable(&format!("The cluster '{name}' is {}", state.trim())).into_owned())?;
+                .report(&event, || printable(&format!("The cluster '{name}' is {}", state.trim())).into_owned())?;
             if failure.is_none() {
                 return Ok(());
             }

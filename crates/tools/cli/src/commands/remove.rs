@@ -76,7 +76,7 @@ impl<'a> Deleter<'a> {
         let batch = std::mem::take(&mut self.batch);
         if self.mode == Mode::DryRun {
             self.deleted += batch.len() as u64;
-            batch.iter().for_each(|(key, _)| self.shell.tell_deletion("would", &self.bucket.shown_key(key)));
+            batch.iter().for_each(|(key, _)| self.shell.report_deletion("would", &self.bucket.shown_key(key)));
             return Ok(());
         }
         // A key that XML cannot represent is deleted by a separate request, which has the key in its path.
@@ -93,24 +93,24 @@ impl<'a> Deleter<'a> {
             // Each error in the response corresponds to one version of its key.
             match left.iter().position(|undeleted| undeleted.key == *key) {
                 Some(at) => drop(left.swap_remove(at)),
-                None => self.tell(key),
+                None => self.report_key(key),
             }
         }
         for (key, version) in single {
             let object = self.bucket.at(&key);
             let name = s3_client::ObjectName { version: version.as_deref(), ..object.name() };
             match object.service.delete(name).await {
-                Ok(()) => self.tell(&key),
+                Ok(()) => self.report_key(&key),
                 Err(error) => self.shell.output.fail(&object.error()(error)),
             }
         }
         Ok(())
     }
 
-    fn tell(&mut self, key: &str) {
+    fn report_key(&mut self, key: &str) {
         self.deleted += 1;
         if self.shell.output.is_json() || self.shell.is_verbose {
-            self.shell.tell_deletion("success", &self.bucket.shown_key(key));
+            self.shell.report_deletion("success", &self.bucket.shown_key(key));
         }
     }
 }
@@ -151,7 +151,7 @@ impl Shell {
             };
         }
         if !self.output.is_json() {
-            self.output.tell(&(), || match options.mode {
+            self.output.report(&(), || match options.mode {
                 Mode::Act => format!("deleted {}", count(deleted, "object")),
                 Mode::DryRun => format!("nothing was changed: {} to delete", count(deleted, "object")),
             })?;
@@ -248,7 +248,7 @@ impl Shell {
                 },
                 Place::Local(path) => {
                     deleted += 1;
-                    self.tell_deletion("would", &path.to_string_lossy());
+                    self.report_deletion("would", &path.to_string_lossy());
                 }
             }
         }

@@ -56,7 +56,7 @@ impl Shell {
                 share: &presigned_url,
                 seconds: valid.as_secs(),
             };
-            self.output.tell(&event, || presigned_url.clone())?;
+            self.output.report(&event, || presigned_url.clone())?;
         }
         Ok(())
     }

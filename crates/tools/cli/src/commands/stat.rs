@@ -83,7 +83,7 @@ impl Shell {
             etag: &found.etag,
             metadata: &metadata,
         };
-        self.output.tell(&facts, || {
+        self.output.report(&facts, || {
             let size = format!("{} ({} bytes)", size(found.size), found.size);
             let head =
                 [("size", size), ("modified", format!("{} UTC", moment(found.modified))), ("etag", found.etag.clone())];
@@ -105,6 +105,6 @@ impl Shell {
         };
         let shown = target.shown();
         let facts = BucketFacts { status: "success", kind: "bucket", name: &shown, versioning };
-        self.output.tell(&facts, || format!("{}\n  {:<28} {versioning}", printable(&shown), "versioning"))
+        self.output.report(&facts, || format!("{}\n  {:<28} {versioning}", printable(&shown), "versioning"))
     }
 }

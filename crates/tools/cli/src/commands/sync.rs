@@ -164,7 +164,7 @@ impl Shell {
         }
         let Some(limits) = options.deletes else { return Ok(()) };
         if options.watch.is_none() {
-            self.tell_linked(linked);
+            self.report_linked(linked);
         }
         if !is_complete {
             // An unreadable source file would look like a deleted one.

@@ -126,7 +126,7 @@ impl Shell {
         let status = if options.mode == Mode::Act { "success" } else { "would" };
         let event = Event { status, action, key: &newest.key, version_id };
         let would = if options.mode == Mode::Act { "" } else { "would be " };
-        self.output.tell(&event, || format!("{}: {would}{text}", printable(&target.shown())))
+        self.output.report(&event, || format!("{}: {would}{text}", printable(&target.shown())))
     }
 }
 

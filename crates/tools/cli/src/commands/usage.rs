@@ -38,7 +38,7 @@ impl Shell {
                     Err(error) => return Err(error),
                 }
             }
-            folders.tell(&self.output, &place)?;
+            folders.report(&self.output, &place)?;
         }
         Ok(())
     }
@@ -63,12 +63,12 @@ impl FolderSizes {
         }
     }
 
-    pub(crate) fn tell(self, output: &Output, place: &Place) -> Result<()> {
+    pub(crate) fn report(self, output: &Output, place: &Place) -> Result<()> {
         // The total comes last, as in `du`.
         for (folder, (bytes, objects)) in self.folders.into_iter().rev() {
             let shown = if folder.is_empty() { place.shown() } else { inside(place, &folder).shown() };
             let usage = Usage { status: "success", prefix: &shown, size: bytes, objects };
-            output.tell(&usage, || {
+            output.report(&usage, || {
                 format!("{:>10}  {:>15}  {}", size(bytes), count(objects, "object"), printable(&shown))
             })?;
         }

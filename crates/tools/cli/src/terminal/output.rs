@@ -53,7 +53,7 @@ impl Output {
     /// # Errors
     ///
     /// Returns [`Error::Pipe`] if standard output is closed.
-    pub(crate) fn tell(&self, event: &impl Serialize, text: impl FnOnce() -> String) -> Result<()> {
+    pub(crate) fn report(&self, event: &impl Serialize, text: impl FnOnce() -> String) -> Result<()> {
         let line = match self.form {
             Form::Text => text(),
             Form::Json => {
@@ -68,7 +68,7 @@ impl Output {
     ///
     /// # Errors
     ///
-    /// Fails like [`Output::tell`].
+    /// Fails like [`Output::report`].
     pub(crate) fn write(&self, bytes: &[u8]) -> Result<()> {
         let _bar = self.clear_bar();
         stdout().write_all(bytes).map_err(Error::Pipe)
@@ -81,7 +81,7 @@ impl Output {
         if self.is_json() {
             // JSON errors go to standard output, so that programs read one stream. If it is closed, the next result
             // ends the command.
-            let _ = self.tell(&Failure { status: "error", error: &text }, String::new);
+            let _ = self.report(&Failure { status: "error", error: &text }, String::new);
         } else {
             self.notice(&text);
         }

@@ -24,8 +24,8 @@ const COLUMNS: [Column; 5] = [
 ];
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let question = ["after", "errors", "bucket", "slower"].map(|name| (name, request.parameter(name)));
-    let trace: Trace = request.api().admin(Method::GET, &["trace"]).with(&question).json().await?;
+    let query = ["after", "errors", "bucket", "slower"].map(|name| (name, request.parameter(name)));
+    let trace: Trace = request.api().admin(Method::GET, &["trace"]).with(&query).json().await?;
     let rows = fitting(trace.requests.iter().rev().map(row), ROWS_SIZE_MAX);
     let missed = trace.missed + (trace.requests.len() - rows.len()) as u64;
     let next = after(request, &trace.next.to_string());

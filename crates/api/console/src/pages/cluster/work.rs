@@ -15,7 +15,7 @@ use crate::view::text::{moment, short};
 use crate::view::{Page, Tone, card, form, hint};
 
 /// The admin API path of each command, and the notice shown when it succeeds.
-const ORDERS: [(&str, &str); 6] = [
+const COMMANDS: [(&str, &str); 6] = [
     ("heal/start", "All nodes are checking for missing shards and repairing them."),
     ("heal/stop", "Repair is stopped until you resume it."),
     ("rebalance/pause", "Rebalancing is paused until you resume it."),
@@ -144,7 +144,7 @@ fn scrub(request: &PageRequest, status: &ScrubStatus) -> Markup {
 
 pub(crate) async fn order(request: &PageRequest) -> Result<Response> {
     let (path, notice) =
-        ORDERS.into_iter().find(|(path, _)| *path == request.field("order")).ok_or_else(|| missing("command"))?;
+        COMMANDS.into_iter().find(|(path, _)| *path == request.field("order")).ok_or_else(|| missing("command"))?;
     if path == "heal/stop" {
         request.confirm("Stop repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
     }

@@ -71,7 +71,7 @@ pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
 }
 
 /// `POST /?stonecrop-cluster`.
-pub(crate) async fn ask_cluster(frontend: &Frontend, mut request: Request) -> Result<Response> {
+pub(crate) async fn request_cluster(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let asked = message::decode(&request.body.read_whole(&frontend.buffered_bodies, MESSAGE_SIZE_MAX).await?)?;
     let Frontend { store, directory, .. } = frontend;
     Ok(match asked {

@@ -22,7 +22,7 @@ pub(crate) async fn get_part(frontend: &Frontend, mut request: Request) -> Resul
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
     let checksum_mode = single(&request.headers, "x-amz-checksum-mode")?;
-    let tells_checksum = checksum_mode.is_some_and(|mode| mode.eq_ignore_ascii_case("enabled"));
+    let returns_checksum = checksum_mode.is_some_and(|mode| mode.eq_ignore_ascii_case("enabled"));
     let range = range::requested(&request.headers)?;
     let number = part_number(&request)?.ok_or_else(|| {
         Error::invalid_argument("This operation requires both partNumber and uploadId.", "partNumber", "")
@@ -34,7 +34,7 @@ pub(crate) async fn get_part(frontend: &Frontend, mut request: Request) -> Resul
     encode(&part, found.headers_mut());
     if range.is_some() {
         response::set(found.headers_mut(), CONTENT_RANGE, &range::content_range(&part.range, part.size));
-    } else if let Some(checksum) = part.checksum.as_ref().filter(|_| tells_checksum) {
+    } else if let Some(checksum) = part.checksum.as_ref().filter(|_| returns_checksum) {
         let name = HeaderName::from_static(checksum::header_name(checksum.algorithm()));
         response::set(found.headers_mut(), name, &checksum::encode_value(checksum, None));
     }

@@ -53,7 +53,7 @@ async fn measure_disks(session: &Session, seen: &Overview, node: u64, status: &S
     let mut disks = Vec::new();
     for disk in seen.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed) {
         status.set(format!("measuring {} on node {node}", terminal::plain(&disk.path)));
-        let outcome = ask(session, &format!("disks/{}/speedtest", disk.id)).await;
+        let outcome = measure(session, &format!("disks/{}/speedtest", disk.id)).await;
         disks.push(Disk { disk: disk.id.clone(), node, path: disk.path.clone(), outcome });
     }
     disks.sort_by(|one, other| one.path.cmp(&other.path));
@@ -69,7 +69,7 @@ async fn measure_links(session: &Session, nodes: &[Node], status: &StatusLine) -
         let measured = pairs.map(async |(from, to)| Link {
             from,
             to,
-            outcome: ask(session, &format!("nodes/{from}/links/{to}/speedtest")).await,
+            outcome: measure(session, &format!("nodes/{from}/links/{to}/speedtest")).await,
         });
         links.extend(join_all(measured).await);
     }
@@ -77,7 +77,7 @@ async fn measure_links(session: &Session, nodes: &[Node], status: &StatusLine) -
     links
 }
 
-async fn ask<T: DeserializeOwned>(session: &Session, path: &str) -> Outcome<T> {
+async fn measure<T: DeserializeOwned>(session: &Session, path: &str) -> Outcome<T> {
     match session.request(Request::post(path)).await.and_then(|response| read(&response)) {
         Ok(speed) => Outcome::Measured(speed),
         Err(error) => Outcome::Failed { error: format!("{error:#}") },

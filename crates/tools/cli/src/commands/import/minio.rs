@@ -37,7 +37,7 @@ pub(super) struct Exports {
 
 impl Exports {
     /// Reads the given export files, and fetches the others if the source is MinIO.
-    pub(super) async fn gather(import: &Import, asker: Option<&str>) -> Result<Self> {
+    pub(super) async fn gather(import: &Import, caller: Option<&str>) -> Result<Self> {
         let Import { shell, options, source, .. } = import;
         let bucket = options.buckets.first().map(String::as_str);
         let is_minio = source.service.is_minio(bucket).await.map_err(|error| match bucket {
@@ -58,7 +58,7 @@ impl Exports {
             None => None,
         };
         let identities =
-            iam.map(|iam| Identities::read(&iam, asker)).transpose().map_err(unusable("the IAM export"))?;
+            iam.map(|iam| Identities::read(&iam, caller)).transpose().map_err(unusable("the IAM export"))?;
         let admin = shell.services.admin(options.admin_url.as_deref())?.map(|admin| Service::new(&shell.env, admin));
         Ok(Self {
             is_minio: is_minio || identities.is_some() || buckets.is_some(),
@@ -105,7 +105,7 @@ impl Import {
                 continue;
             }
             let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run: !self.acts() };
-            match ask(admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found) {
+            match call_admin(admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found) {
                 Ok(Presence::Missing) if sent.dry_run => {
                     self.report.row(Kind::Missing, &subject, "the identity")?;
                     present.insert(subject);
@@ -124,7 +124,7 @@ impl Import {
     /// Reports the active keys that the export lacks, because they may have been removed since an earlier import.
     ///
     /// An imported user has a key of its own name. The keys of other users count only if the export has the user.
-    pub(super) async fn tell_extra_keys(&self, exports: &Exports) -> Result<()> {
+    pub(super) async fn report_extra_keys(&self, exports: &Exports) -> Result<()> {
         let Some(Identities { entries, .. }) = &exports.identities else { return Ok(()) };
         let exported = BTreeSet::from_iter(entries.iter().map(|(name, identity)| describe(name, identity).0));
         let service = &self.target.service;
@@ -160,12 +160,12 @@ impl Import {
         let bytes @ Some(_) = bytes.map_err(unusable("the bucket export"))? else { return Ok(()) };
         let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, &subject, NO_ADMIN) };
         let path = format!("buckets/{bucket}/quota");
-        let mut found = ask::<BucketQuota>(admin, Method::GET, &path, None::<&()>).await?;
+        let mut found = call_admin::<BucketQuota>(admin, Method::GET, &path, None::<&()>).await?;
         if let Ok(BucketQuota { quota, .. }) = &found
             && self.acts()
             && (quota.bytes.is_none() || self.options.is_exact)
         {
-            found = ask(admin, Method::PUT, &path, Some(&NewQuota { bytes, objects: quota.objects })).await?;
+            found = call_admin(admin, Method::PUT, &path, Some(&NewQuota { bytes, objects: quota.objects })).await?;
         }
         match found.map(|found| found.quota.bytes) {
             Ok(found) if found == bytes => Ok(()),
@@ -191,7 +191,7 @@ fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
 }
 
 /// Sends a request to the admin API. The inner error is the reason for a refusal of only this request.
-async fn ask<T: DeserializeOwned>(
+async fn call_admin<T: DeserializeOwned>(
     admin: &Service,
     method: Method,
     path: &str,

@@ -76,7 +76,7 @@ impl Shell {
     pub(crate) async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
         let MigrationSource { url, bucket, keys, region } = self.migration_source(from)?;
         options.buckets.extend(bucket);
-        let asker = keys.as_ref().map(|keys| keys.access_key.clone());
+        let caller = keys.as_ref().map(|keys| keys.access_key.clone());
         let service = Service::new(&self.env, self.services.endpoint(&Alias { url: url.clone(), keys, region })?);
         let (source, target) = (Remote::new(service, format!("{url}/"), ""), Remote::parse(&self.services, "s3://")?);
         if url == target.service.endpoint().to_string() {
@@ -89,7 +89,7 @@ impl Shell {
         let bar = self.output.is_watched().then(|| progress.clone().show(&self.env, self.output.clone()));
         let report = Report::new(self, progress);
         let import = Arc::new(Import { shell: self.clone(), options, source, target, mover, report });
-        let done = import.run(asker.as_deref()).await;
+        let done = import.run(caller.as_deref()).await;
         bar.inspect(|bar| bar.abort());
         drop(self.output.clear_bar());
         done.and_then(|()| import.report.finish(&import.options))
@@ -97,12 +97,12 @@ impl Shell {
 }
 
 impl Import {
-    async fn run(self: &Arc<Self>, asker: Option<&str>) -> Result<()> {
-        let exports = Exports::gather(self, asker).await?;
+    async fn run(self: &Arc<Self>, caller: Option<&str>) -> Result<()> {
+        let exports = Exports::gather(self, caller).await?;
         let pairs = self.prepare(&exports).await?;
-        self.tell_extra_buckets(&pairs).await?;
+        self.report_extra_buckets(&pairs).await?;
         self.import_identities(&exports).await?;
-        self.tell_extra_keys(&exports).await?;
+        self.report_extra_keys(&exports).await?;
         if let Some(interval) = self.options.follow {
             return self.follow(&exports, interval).await;
         }
@@ -126,7 +126,7 @@ impl Import {
         let mut told = None;
         loop {
             match async { self.walk_all(&self.prepare(exports).await?, Pass::Copy).await }.await {
-                Ok(()) => self.report.tell_news(&mut told)?,
+                Ok(()) => self.report.report_progress(&mut told)?,
                 Err(error @ Error::Service { .. }) => self.shell.fail(&error),
                 Err(error) => return Err(error),
             }

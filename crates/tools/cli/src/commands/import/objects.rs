@@ -93,7 +93,7 @@ impl Import {
                 }
                 Pass::Copy => plan.can_append() || self.options.is_exact && !plan.is_empty(),
                 Pass::Compare => {
-                    self.tell_differences(&pair.target.shown_key(&key), &plan)?;
+                    self.report_differences(&pair.target.shown_key(&key), &plan)?;
                     self.options.verifies || pair.has_lock
                 }
             };
@@ -140,7 +140,7 @@ impl Import {
         Ok(())
     }
 
-    fn tell_differences(&self, subject: &str, plan: &Plan<'_>) -> Result<()> {
+    fn report_differences(&self, subject: &str, plan: &Plan<'_>) -> Result<()> {
         self.report.same.fetch_add(plan.same.len() as u64, Relaxed);
         for (kind, versions) in [(Kind::Missing, &plan.missing.iter().collect()), (Kind::Extra, &plan.extra)] {
             let Some(newest) = Vec::as_slice(versions).last() else { continue };

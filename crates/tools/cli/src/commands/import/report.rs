@@ -80,23 +80,23 @@ impl Report {
         let line = |kind, subject, detail| format!("{kind:<10}  {:<40}  {}", printable(subject), printable(detail));
         let mut rows = self.rows.lock();
         *rows += 1;
-        self.shell.output.tell(&Row { status: "difference", kind, subject, detail }, || {
+        self.shell.output.report(&Row { status: "difference", kind, subject, detail }, || {
             let title = if *rows == 1 { line("DIFFERENCE", "ITEM", "DETAIL") + "\n" } else { String::new() };
             title + &line(kind, subject, detail)
         })
     }
 
     /// Prints the progress, unless the count still equals `told`, the last count printed.
-    pub(super) fn tell_news(&self, told: &mut Option<u64>) -> Result<()> {
+    pub(super) fn report_progress(&self, told: &mut Option<u64>) -> Result<()> {
         let summary = self.summary("progress");
         let done = summary.copied + summary.deleted;
-        if told.replace(done) == Some(done) { Ok(()) } else { self.shell.output.tell(&summary, || summary.work()) }
+        if told.replace(done) == Some(done) { Ok(()) } else { self.shell.output.report(&summary, || summary.work()) }
     }
 
     /// Prints the summary, and returns the number of differences.
     pub(super) fn finish(&self, options: &ImportOptions) -> Result<u64> {
         let summary = self.summary("summary");
-        self.shell.output.tell(&summary, || {
+        self.shell.output.report(&summary, || {
             let work = if options.mode == Mode::DryRun { "nothing was changed".to_owned() } else { summary.work() };
             let (same, identities) = (count(summary.same, "version"), number(summary.identities));
             let is_partial = 0 < summary.same && !options.verifies;

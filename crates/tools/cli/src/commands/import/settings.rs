@@ -89,7 +89,7 @@ impl Import {
 
     /// Reports the buckets that only the target has, in an import of all buckets. They may have been removed from the
     /// source or created in the target, so they count as differences only in an exact import.
-    pub(super) async fn tell_extra_buckets(&self, pairs: &[Arc<Pair>]) -> Result<()> {
+    pub(super) async fn report_extra_buckets(&self, pairs: &[Arc<Pair>]) -> Result<()> {
         if !self.options.buckets.is_empty() {
             return Ok(());
         }

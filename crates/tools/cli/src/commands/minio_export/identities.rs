@@ -76,13 +76,13 @@ struct Export {
 }
 
 impl Identities {
-    /// Reads an IAM export. `asker` is an access key of the source. If it belongs to no user, it is assumed to be the
+    /// Reads an IAM export. `caller` is an access key of the source. If it belongs to no user, it is assumed to be the
     /// root key.
     ///
     /// # Errors
     ///
     /// Returns [`Error::Missing`] or [`Error::Malformed`] if a file is absent or invalid.
-    pub(crate) fn read(archive: &Archive, asker: Option<&str>) -> Result<Self> {
+    pub(crate) fn read(archive: &Archive, caller: Option<&str>) -> Result<Self> {
         let export = Export {
             policies: asset(archive, "policies")?,
             users: asset(archive, "users")?,
@@ -105,7 +105,7 @@ impl Identities {
             own.entries.push((name.clone(), Identity::Key { user, secret_key, active, expires: None }));
         }
         for (name, account) in asset(archive, "svcaccts")? {
-            if let Err(text) = own.add_service_account(&export, &name, account, asker) {
+            if let Err(text) = own.add_service_account(&export, &name, account, caller) {
                 own.remark("key", &name, format!("skipped: {text}"));
             }
         }

@@ -67,7 +67,7 @@ impl Shell {
         if is_closed {
             closing::check_closed(&target, &policy).await?;
         }
-        self.tell_public(&target, &policy).await
+        self.report_public(&target, &policy).await
     }
 
     /// Prints the anonymous access to a bucket.
@@ -77,10 +77,10 @@ impl Shell {
     /// Fails like [`Shell::set_public`].
     pub(crate) async fn public(&self, target: &str) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
-        self.tell_public(&target, &policy_of(&target).await?).await
+        self.report_public(&target, &policy_of(&target).await?).await
     }
 
-    async fn tell_public(&self, target: &Remote, policy: &Value) -> Result<()> {
+    async fn report_public(&self, target: &Remote, policy: &Value) -> Result<()> {
         let is_public = closing::is_public(target).await?.unwrap_or_else(|| {
             self.output.notice("only the bucket policy is shown: GetBucketPolicyStatus is not available to this user");
             false
@@ -109,11 +109,11 @@ impl Shell {
         for (actions, resources) in grants {
             let text = format!("anonymous: {} on {}", actions.join(", "), resources.join(", "));
             let grant = Grant { status: "success", bucket: &target.bucket, actions, resources };
-            self.output.tell(&grant, || printable(&text).into_owned())?;
+            self.output.report(&grant, || printable(&text).into_owned())?;
         }
         if is_private {
             let grant = Grant { status: "success", bucket: &target.bucket, actions: Vec::new(), resources: Vec::new() };
-            self.output.tell(&grant, || format!("{}{} is private", target.start, target.bucket))?;
+            self.output.report(&grant, || format!("{}{} is private", target.start, target.bucket))?;
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::commands::alias;
-use crate::commands::snapshots::ask;
+use crate::commands::snapshots::call_extension;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
 use crate::terminal::output::Output;
@@ -69,26 +69,30 @@ impl Replication<'_> {
             (options.url, options.region) = (alias.url, alias.region.unwrap_or(options.region));
             keys = alias.keys.filter(|keys| access_key.is_none() && keys.session_token.is_none());
         }
-        let read =
-            |what| alias::ask(what).map_err(|_| Error::Usage("expected the credentials of the site on standard input"));
+        let read = |what| {
+            alias::prompt(what).map_err(|_| Error::Usage("expected the credentials of the site on standard input"))
+        };
         let (access_key, secret_key) = match keys {
             Some(keys) => (keys.access_key, keys.secret_key),
             None => (access_key.map_or_else(|| read("Access key of the site"), Ok)?, read("Secret key of the site")?),
         };
         let body = serde_json::to_vec(&NewSite { name, access_key, secret_key, options })
             .expect("plain values always serialize");
-        self.tell_site(&self.ask_sites(Method::POST, "", body).await?)
+        self.report_site(&self.request_sites(Method::POST, "", body).await?)
     }
 
     /// Lists the sites with their current status.
     pub(crate) async fn list_sites(&self) -> Result<()> {
-        self.ask_sites::<Vec<_>>(Method::GET, "", Vec::new()).await?.iter().try_for_each(|site| self.tell_site(site))
+        self.request_sites::<Vec<_>>(Method::GET, "", Vec::new())
+            .await?
+            .iter()
+            .try_for_each(|site| self.report_site(site))
     }
 
     /// Removes a site.
     pub(crate) async fn remove_site(&self, name: &str) -> Result<()> {
-        self.ask_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
-        self.0.output.tell(&json!({ "status": "success", "site": name }), || {
+        self.request_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
+        self.0.output.report(&json!({ "status": "success", "site": name }), || {
             format!(
                 "removed the site {name}. The site keeps its buckets and any replicated identities, including their \
                  access keys"
@@ -110,15 +114,15 @@ impl Replication<'_> {
         let mut kept = Vec::<String>::new();
         if let Some(consent) = options.overwrite {
             parameters.push(("overwrite", String::new()));
-            kept = ask(&bucket, Method::GET, "replication", &parameters).await.unwrap_or_else(|error| {
+            kept = call_extension(&bucket, Method::GET, "replication", &parameters).await.unwrap_or_else(|error| {
                 vec![format!("the settings of {site}/{to} could not be compared, and may remain unchanged: {error}")]
             });
             kept.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
             consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
         }
-        ask::<()>(&bucket, Method::POST, "replication", &parameters).await?;
+        call_extension::<()>(&bucket, Method::POST, "replication", &parameters).await?;
         let result = json!({ "status": "success", "bucket": name, "site": site, "to": to, "warnings": kept });
-        self.0.output.tell(&result, || {
+        self.0.output.report(&result, || {
             let way = if options.is_two_way { "to and from" } else { "to" };
             format!("{name} is being replicated {way} {site}/{to}: stonecrop replicate status {name}")
         })
@@ -127,8 +131,14 @@ impl Replication<'_> {
     /// Stops replicating a bucket to a site.
     pub(crate) async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
-        ask::<()>(&bucket, Method::POST, "replication", &[("site", site.to_owned()), ("stop", String::new())]).await?;
-        self.0.output.tell(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
+        call_extension::<()>(
+            &bucket,
+            Method::POST,
+            "replication",
+            &[("site", site.to_owned()), ("stop", String::new())],
+        )
+        .await?;
+        self.0.output.report(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
             format!("{} is no longer replicated to {site}, which keeps its data", bucket.bucket)
         })
     }
@@ -166,7 +176,7 @@ impl Replication<'_> {
         let settings: Vec<_> = differences.iter().map(entry).collect();
         let result =
             json!({ "status": "success", "bucket": bucket.bucket, "settings": settings, "warnings": warnings });
-        self.0.output.tell(&result, || {
+        self.0.output.report(&result, || {
             let lines = differences.iter().map(|difference| format!("\n  {}", difference_line(difference, "applied")));
             format!("{} is now an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
         })
@@ -178,11 +188,11 @@ impl Replication<'_> {
         let (bucket, clock) = (self.0.snapshots().bucket_named(bucket)?, &self.0.env.clock);
         let deadline = clock.monotonic().saturating_add(patience);
         loop {
-            let status: ReplicationStatus = ask(&bucket, Method::GET, "replication", &[]).await?;
+            let status: ReplicationStatus = call_extension(&bucket, Method::GET, "replication", &[]).await?;
             let mut states = status.targets.iter().map(|target| target.state);
             let is_busy = states.clone().any(|state| matches!(state, TargetState::Behind | TargetState::Failing));
             if !is_busy || deadline <= clock.monotonic() {
-                self.0.output.tell(&status, || status_text(&bucket.bucket, &status))?;
+                self.0.output.report(&status, || status_text(&bucket.bucket, &status))?;
                 let is_whole = states.all(|state| matches!(state, TargetState::Proven | TargetState::Compared));
                 return Ok(is_whole && !status.targets.is_empty());
             }
@@ -193,8 +203,9 @@ impl Replication<'_> {
     /// Lists the writes that lost a conflict in two-way replication.
     pub(crate) async fn conflicts(&self, bucket: &str) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
-        let list: ConflictList = ask(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
-        self.0.output.tell(&list, || conflicts_text(&list))
+        let list: ConflictList =
+            call_extension(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
+        self.0.output.report(&list, || conflicts_text(&list))
     }
 
     /// Prints the digest of a bucket or a snapshot.
@@ -202,7 +213,7 @@ impl Replication<'_> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
         let digest = self.digest_of(peer_of(&bucket)).await.map_err(refused(&bucket))?;
         let text = || format!("{}  {}  {}", digest.digest, bucket.bucket, contents(&digest));
-        self.0.output.tell(&digest, text)
+        self.0.output.report(&digest, text)
     }
 
     async fn digest_of(&self, peer: Peer) -> replication_client::Result<Digest> {
@@ -221,7 +232,7 @@ impl Replication<'_> {
         Ok(set_digest?.digest())
     }
 
-    async fn ask_sites<T: DeserializeOwned>(&self, method: Method, more: &str, body: Vec<u8>) -> Result<T> {
+    async fn request_sites<T: DeserializeOwned>(&self, method: Method, more: &str, body: Vec<u8>) -> Result<T> {
         let service = Remote::parse(&self.0.services, "s3://")?;
         let response = service.service.administer(method, &format!("/?stonecrop-sites{more}"), body).await;
         let response = response.map_err(service.error())?;
@@ -231,10 +242,10 @@ impl Replication<'_> {
         })
     }
 
-    fn tell_site(&self, site: &SiteEntry) -> Result<()> {
+    fn report_site(&self, site: &SiteEntry) -> Result<()> {
         let SiteEntry { name, options, error, warning } = site;
         warning.iter().for_each(|warning| self.0.output.notice(&format!("warning: {}", printable(warning))));
-        self.0.output.tell(site, || {
+        self.0.output.report(site, || {
             let kind = if options.plain { "plain S3: current objects only" } else { "Stonecrop" };
             let mut text = format!("{name}  {}  {kind}, every {} s", options.url, options.every_seconds);
             for limit in &options.limits {

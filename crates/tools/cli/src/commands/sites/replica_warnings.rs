@@ -6,7 +6,7 @@ use replication_wire::protocol::{FencingToken, SnapshotPin};
 use s3_client::count;
 use s3_wire::snapshots::{Snapshot, SnapshotList};
 
-use crate::commands::snapshots::{ask, shown_time};
+use crate::commands::snapshots::{call_extension, shown_time};
 use crate::services::place::Remote;
 
 const NO_ROUND: &str =
@@ -25,7 +25,7 @@ pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Fenc
         }),
         Err(error) => Some(format!("the bucket could not be checked for unreadable versions: {error}")),
     });
-    match ask::<SnapshotList>(bucket, Method::GET, "snapshots", &[]).await {
+    match call_extension::<SnapshotList>(bucket, Method::GET, "snapshots", &[]).await {
         Ok(SnapshotList { snapshots, .. }) => {
             let has_base = snapshots.iter().any(|it| SnapshotPin::tag_of(binding.holder(), &it.name).is_some());
             lines.extend((!has_base).then(|| NO_ROUND.to_owned()));

@@ -8,7 +8,7 @@ use s3_client::{number, printable};
 use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
 use serde::Serialize;
 
-use super::{Parameters, Snapshots, ask};
+use super::{Parameters, Snapshots, call_extension};
 use crate::services::place::{Place, Remote};
 use crate::{Error, Result};
 
@@ -64,7 +64,7 @@ impl<'a> Pages<'a> {
         if self.has_ended {
             return Ok(None);
         }
-        let page = ask(self.bucket, self.method.clone(), self.name, &self.parameters).await?;
+        let page = call_extension(self.bucket, self.method.clone(), self.name, &self.parameters).await?;
         Ok(Some(self.take(page)))
     }
 
@@ -141,7 +141,7 @@ impl Snapshots {
     /// Fails if a name is invalid or a request fails.
     pub(crate) async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
-        Ok(self.tell_changes(&mut Pages::diff(&first.bucket, &second), |_| true).await?.changed())
+        Ok(self.report_changes(&mut Pages::diff(&first.bucket, &second), |_| true).await?.changed())
     }
 
     /// Returns whether `text` is a snapshot name without `s3://`, and is not an existing local path.
@@ -160,14 +160,14 @@ impl Snapshots {
     }
 
     /// Fetches all pages, and prints the changes that `wanted` selects.
-    pub(super) async fn tell_changes(&self, pages: &mut Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
+    pub(super) async fn report_changes(&self, pages: &mut Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
         while let Some(changes) = pages.next().await? {
-            changes.iter().filter(|change| wanted(change)).try_for_each(|change| self.tell_change(change))?;
+            changes.iter().filter(|change| wanted(change)).try_for_each(|change| self.report_change(change))?;
         }
         Ok(pages.tally)
     }
 
-    pub(super) fn tell_change(&self, change: &Change) -> Result<()> {
-        self.output.tell(change, || format!("{:8}  {}", word(change), printable(&change.key)))
+    pub(super) fn report_change(&self, change: &Change) -> Result<()> {
+        self.output.report(change, || format!("{:8}  {}", word(change), printable(&change.key)))
     }
 }

@@ -6,7 +6,7 @@ use http::Method;
 use s3_client::printable;
 use s3_wire::events::{FeedChange, FeedPage};
 
-use super::{Snapshots, ask, shown_time};
+use super::{Snapshots, call_extension, shown_time};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
@@ -22,9 +22,9 @@ impl Snapshots {
     /// Fails if the name is invalid or a request fails.
     pub(crate) async fn list_changes(&self, name: &str, after: Option<String>) -> Result<()> {
         let keys = self.keys_named(name)?;
-        let mut page = self.tell_page(&keys, after).await?;
+        let mut page = self.report_page(&keys, after).await?;
         while page.truncated {
-            page = self.tell_page(&keys, Some(page.cursor)).await?;
+            page = self.report_page(&keys, Some(page.cursor)).await?;
         }
         Ok(())
     }
@@ -36,12 +36,12 @@ impl Snapshots {
     /// Fails like [`Snapshots::list_changes`].
     pub(crate) async fn follow_changes(&self, name: &str, after: Option<String>) -> Result<()> {
         let keys = self.keys_named(name)?;
-        let mut page = self.tell_page(&keys, after.or_else(|| Some("now".to_owned()))).await?;
+        let mut page = self.report_page(&keys, after.or_else(|| Some("now".to_owned()))).await?;
         loop {
             if !page.truncated {
                 self.env.clock.sleep(LOOK_PERIOD).await;
             }
-            match self.tell_page(&keys, Some(page.cursor.clone())).await {
+            match self.report_page(&keys, Some(page.cursor.clone())).await {
                 Err(Error::Service { source, .. }) if is_outage(&source) => {
                     self.output.notice("the service is unavailable: retrying");
                     self.env.clock.sleep(RETRY_PAUSE).await;
@@ -51,16 +51,16 @@ impl Snapshots {
         }
     }
 
-    async fn tell_page(&self, keys: &Remote, after: Option<String>) -> Result<FeedPage> {
+    async fn report_page(&self, keys: &Remote, after: Option<String>) -> Result<FeedPage> {
         let after = after.map(|after| ("after", after));
-        let page: FeedPage = ask(keys, Method::GET, "changes", after.as_slice()).await?;
+        let page: FeedPage = call_extension(keys, Method::GET, "changes", after.as_slice()).await?;
         if page.begun {
             self.output
                 .notice(&format!("started recording the changes of {} after cursor {}", keys.bucket, page.cursor));
         }
         for change in page.changes.iter().filter(|change| change.key.starts_with(&keys.key)) {
             let FeedChange { cursor, time, event, key, .. } = change;
-            self.output.tell(change, || format!("{cursor}  {}  {event:20}  {}", shown_time(time), printable(key)))?;
+            self.output.report(change, || format!("{cursor}  {}  {event:20}  {}", shown_time(time), printable(key)))?;
         }
         Ok(page)
     }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::changes::{Pages, is_left};
 use super::restore::undo_advice;
-use super::{Snapshots, ask};
+use super::{Snapshots, call_extension};
 use crate::bulk::run::Mode;
 use crate::commands::usage::FolderSizes;
 use crate::services::place::Place;
@@ -35,9 +35,9 @@ impl Snapshots {
         if let Some(name) = at {
             source.bucket = format!("{}--at-{name}", source.bucket);
         }
-        ask::<()>(&source, Method::POST, "fork", &[("to", fork.bucket.clone())]).await?;
+        call_extension::<()>(&source, Method::POST, "fork", &[("to", fork.bucket.clone())]).await?;
         let event = json!({ "status": "success", "action": "fork", "source": source.bucket, "bucket": fork.bucket });
-        self.output.tell(&event, || format!("created {} as a fork of {}", fork.shown(), source.shown()))
+        self.output.report(&event, || format!("created {} as a fork of {}", fork.shown(), source.shown()))
     }
 
     /// Prints the usage like `du`, but only of the current objects that each fork has not inherited.
@@ -57,7 +57,7 @@ impl Snapshots {
                     }
                 }
             }
-            folders.tell(&self.output, &Place::Remote(fork))?;
+            folders.report(&self.output, &Place::Remote(fork))?;
         }
         Ok(())
     }
@@ -88,13 +88,13 @@ impl Snapshots {
         let (what, mut trial) =
             (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
         // In the dry run, the server also checks all pages against policies, the quota, encryption keys and shards.
-        let tally = self.tell_changes(&mut trial, if mode == Mode::DryRun { |_| true } else { is_left }).await?;
+        let tally = self.report_changes(&mut trial, if mode == Mode::DryRun { |_| true } else { is_left }).await?;
         if let Some(warning) = &trial.warning {
             self.output.notice(&printable(warning));
         }
         if mode == Mode::DryRun {
             let event = json!({ "status": "would", "action": "merge", "keys": tally });
-            return self.output.tell(&event, || {
+            return self.output.report(&event, || {
                 format!("would merge {what}: {}, {}", tally.text(), count(tally.conflicts, "conflict"))
             });
         }
@@ -103,9 +103,9 @@ impl Snapshots {
         }
         let undo = self.undo_name("merge");
         let mut pages = pages(("undo", undo.clone()));
-        let tally = self.tell_changes(&mut pages, is_left).await?;
+        let tally = self.report_changes(&mut pages, is_left).await?;
         let undo = pages.undo.or((0 < tally.changed()).then_some(undo));
-        self.output.tell(
+        self.output.report(
             &json!({ "status": "success", "action": "merge", "undo": undo, "keys": tally, "warning": trial.warning }),
             || {
                 let mut text = format!("merged {what}: {}, {} kept", tally.text(), number(tally.kept));
@@ -125,9 +125,9 @@ impl Snapshots {
         let buckets: Result<Vec<_>> = buckets.iter().map(|bucket| self.bucket_named(bucket)).collect();
         for bucket in buckets? {
             consent.confirm(&format!("Permanently delete {} and all its objects?", bucket.shown()))?;
-            ask::<()>(&bucket, Method::POST, "remove", &[]).await?;
+            call_extension::<()>(&bucket, Method::POST, "remove", &[]).await?;
             let event = json!({ "status": "success", "action": "remove", "bucket": bucket.bucket });
-            self.output.tell(&event, || format!("removed {}", bucket.shown()))?;
+            self.output.report(&event, || format!("removed {}", bucket.shown()))?;
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ impl Snapshots {
             self.output.notice(&format!("no bucket, fork or snapshot uses {wanted}"));
         }
         let width = rows.iter().map(|row| row.key.len()).max().unwrap_or_default();
-        rows.iter().try_for_each(|row| self.output.tell(row, || line(row, width)))
+        rows.iter().try_for_each(|row| self.output.report(row, || line(row, width)))
     }
 }
 

@@ -80,7 +80,7 @@ impl Snapshots {
 }
 
 /// Sends the S3 extension request `name` for a bucket, and decodes the response. An empty body decodes as `()`.
-pub(crate) async fn ask<T: DeserializeOwned>(
+pub(crate) async fn call_extension<T: DeserializeOwned>(
     bucket: &Remote,
     method: Method,
     name: &str,
@@ -105,7 +105,7 @@ fn refused(bucket: &Remote, error: s3_client::Error) -> Error {
 }
 
 async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
-    ask(bucket, Method::GET, "snapshots", &[]).await
+    call_extension(bucket, Method::GET, "snapshots", &[]).await
 }
 
 /// Formats a timestamp from a response for display.

@@ -25,23 +25,23 @@ impl Snapshots {
         while let Some(changes) = pages.next().await? {
             window.extend(changes);
             if pages.has_ended || WINDOW_SIZE <= window.len() {
-                self.tell_window(&std::mem::take(&mut window))?;
+                self.report_window(&std::mem::take(&mut window))?;
             }
         }
         Ok(pages.tally.changed())
     }
 
-    fn tell_window(&self, changes: &[Change]) -> Result<()> {
+    fn report_window(&self, changes: &[Change]) -> Result<()> {
         let renames = renames(changes);
         let moved: BTreeSet<&String> = renames.values().map(|deleted| &deleted.key).collect();
         for change in changes.iter().filter(|change| !moved.contains(&change.key)) {
             let Some(Change { key: from, before, .. }) = renames.get(&change.key) else {
-                self.tell_change(change)?;
+                self.report_change(change)?;
                 continue;
             };
             let Change { key, after, .. } = change;
             let event = json!({ "change": "renamed", "key": key, "from": from, "before": before, "after": after });
-            self.output.tell(&event, || format!("renamed   {} -> {}", printable(from), printable(key)))?;
+            self.output.report(&event, || format!("renamed   {} -> {}", printable(from), printable(key)))?;
         }
         Ok(())
     }

@@ -45,7 +45,7 @@ impl Snapshots {
             put(&target, file).await?;
         }
         let event = json!({ "manifest": manifest, "changes": pages.tally.changed() });
-        self.output.tell(&event, || format!("{}: {}", pages.tally.text(), printable(&manifest)))
+        self.output.report(&event, || format!("{}: {}", pages.tally.text(), printable(&manifest)))
     }
 }
 

@@ -10,7 +10,7 @@ use s3_wire::timestamp;
 use serde_json::json;
 
 use super::changes::{Pages, is_left, selection};
-use super::{Parameters, Snapshots, ask, decode, shown_time, snapshots_of};
+use super::{Parameters, Snapshots, call_extension, decode, shown_time, snapshots_of};
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
@@ -56,7 +56,7 @@ impl Snapshots {
         let what = format!("{} to {} ({} UTC)", target.shown(), snapshot.name, shown_time(&snapshot.taken));
         let what = printable(&what);
         if options.mode == Mode::DryRun {
-            let tally = self.tell_changes(&mut diff, |_| true).await?;
+            let tally = self.report_changes(&mut diff, |_| true).await?;
             let removed = match self.check_restore(&target, parameters).await {
                 // A user who may only list versions can still see what a restore would change.
                 Err(Error::Refused { message, .. }) => {
@@ -68,7 +68,9 @@ impl Snapshots {
             let event = json!({
                 "status": "would", "action": "restore", "to": snapshot.name, "keys": tally, "removedVersions": removed,
             });
-            return self.output.tell(&event, || format!("would restore {what}: {}{}", tally.text(), removal(removed)));
+            return self
+                .output
+                .report(&event, || format!("would restore {what}: {}{}", tally.text(), removal(removed)));
         }
         let removed = self.check_restore(&target, parameters.clone()).await?;
         if options.consent == Consent::Ask {
@@ -88,7 +90,7 @@ impl Snapshots {
     async fn choose_undo(&self, target: &Remote) -> Result<Snapshot> {
         if let Some((name, keys)) = selection(target) {
             let scope = [(if name == "key" { "undo-key" } else { "undo-prefix" }, keys)];
-            match ask(target, Method::GET, "snapshots", &scope).await {
+            match call_extension(target, Method::GET, "snapshots", &scope).await {
                 Ok(SnapshotList { undo: None, .. }) => {
                     let wanted = format!("from before a restore or a merge of {}", target.key);
                     return Err(Error::NoSnapshot { bucket: target.at("").shown(), wanted });
@@ -108,7 +110,7 @@ impl Snapshots {
     async fn check_restore(&self, target: &Remote, mut parameters: Parameters) -> Result<Option<RemovedVersions>> {
         parameters.push(("dry-run", String::new()));
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
-        match self.tell_changes(&mut pages, |_| false).await {
+        match self.report_changes(&mut pages, |_| false).await {
             Err(error) if is_unknown_parameter(&error) => {
                 self.output.notice("the server cannot check the quota and the encryption keys before a restore");
                 Ok(None)
@@ -131,15 +133,15 @@ impl Snapshots {
         };
         let ChangePage { atomic, lifecycle_disabled, .. } = first;
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
-        pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.tell_change(change))?;
-        let tally = self.tell_changes(&mut pages, is_left).await?;
+        pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.report_change(change))?;
+        let tally = self.report_changes(&mut pages, is_left).await?;
         let warning = pages.warning.take();
         let undo = pages.undo.or((atomic || 0 < tally.changed()).then_some(undo));
         let event = json!({
             "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
             "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally), "warning": warning,
         });
-        self.output.tell(&event, || {
+        self.output.report(&event, || {
             let how = if atomic { "objects have their original modification times".to_owned() } else { tally.text() };
             let mut text = format!("restored {what}: {how}");
             if lifecycle_disabled {

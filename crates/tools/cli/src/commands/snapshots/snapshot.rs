@@ -8,7 +8,7 @@ use s3_wire::snapshots::{Snapshot, SnapshotList};
 use s3_wire::timestamp;
 use serde_json::json;
 
-use super::{Parameters, Snapshots, ask, refused, shown_time, snapshots_of};
+use super::{Parameters, Snapshots, call_extension, refused, shown_time, snapshots_of};
 use crate::bulk::run::Mode;
 use crate::commands::sites::warn_of_pinned;
 use crate::services::place::Remote;
@@ -37,7 +37,7 @@ impl Snapshots {
         }
         let given = [("name", name), ("lock", lock.map(seconds)), ("expire", expire.map(seconds))];
         let parameters: Parameters = given.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-        self.tell_snapshot(&ask(&bucket, Method::POST, "snapshots", &parameters).await?)
+        self.report_snapshot(&call_extension(&bucket, Method::POST, "snapshots", &parameters).await?)
     }
 
     /// Lists the snapshots of a bucket, the oldest first.
@@ -48,7 +48,7 @@ impl Snapshots {
     pub(crate) async fn list_snapshots(&self, bucket: &str) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         let SnapshotList { snapshots, .. } =
-            ask(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
+            call_extension(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
         let width = snapshots.iter().map(|snapshot| snapshot.name.len()).fold("NAME".len(), usize::max);
         let row = |[name, taken, objects, frees, term]: [&str; 5]| {
             format!("{:width$}  {taken:19}  {objects:>11}  {frees:>11}  {term}", printable(name))
@@ -61,7 +61,7 @@ impl Snapshots {
         for snapshot in &snapshots {
             let [objects, frees] =
                 [snapshot.objects.map(number), snapshot.frees.map(size)].map(|text| text.unwrap_or("?".to_owned()));
-            self.output.tell(snapshot, || {
+            self.output.report(snapshot, || {
                 row([&snapshot.name, &shown_time(&snapshot.taken), &objects, &frees, &term(snapshot)])
             })?;
         }
@@ -82,7 +82,9 @@ impl Snapshots {
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         consent.confirm(LOCK_QUESTION)?;
-        self.tell_snapshot(&ask(&bucket, Method::POST, "lock", &[("name", name), ("seconds", seconds(span))]).await?)
+        self.report_snapshot(
+            &call_extension(&bucket, Method::POST, "lock", &[("name", name), ("seconds", seconds(span))]).await?,
+        )
     }
 
     /// Sets a snapshot to expire after `span` from now. `None` removes the expiry.
@@ -106,7 +108,7 @@ impl Snapshots {
             ))?;
         }
         let parameters = [("name", name), ("seconds", span.map_or("never".to_owned(), seconds))];
-        self.tell_snapshot(&ask(&bucket, Method::POST, "expiry", &parameters).await?)
+        self.report_snapshot(&call_extension(&bucket, Method::POST, "expiry", &parameters).await?)
     }
 
     /// Sets the snapshot schedule of a bucket if `rules` is not empty, and prints the schedule.
@@ -124,10 +126,10 @@ impl Snapshots {
             if rules.contains("lock:") {
                 consent.confirm(LOCK_QUESTION)?;
             }
-            ask::<()>(&bucket, Method::POST, "schedule", &[("rules", rules.clone())]).await?;
+            call_extension::<()>(&bucket, Method::POST, "schedule", &[("rules", rules.clone())]).await?;
             schedule = Some(rules).filter(|rules| rules != "off");
         }
-        self.output.tell(&json!({ "bucket": bucket.bucket, "schedule": schedule }), || match &schedule {
+        self.output.report(&json!({ "bucket": bucket.bucket, "schedule": schedule }), || match &schedule {
             Some(rules) => format!("{} has the schedule {}", bucket.shown(), printable(rules)),
             None => format!("{} has no schedule", bucket.shown()),
         })
@@ -147,7 +149,7 @@ impl Snapshots {
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         let SnapshotList { mut snapshots, .. } =
-            ask(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
+            call_extension(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
         if let Some(name) = names.iter().find(|name| !snapshots.iter().any(|snapshot| snapshot.name == **name)) {
             return Err(Error::NoSnapshot { bucket: bucket.shown(), wanted: name.clone() });
         }
@@ -183,7 +185,7 @@ impl Snapshots {
                 continue;
             }
             let event = json!({ "status": status, "action": "delete", "bucket": snapshot.bucket });
-            self.output.tell(&event, || format!("{verb} {}", printable(&snapshot.shown())))?;
+            self.output.report(&event, || format!("{verb} {}", printable(&snapshot.shown())))?;
             gone.push(listed);
         }
         let frees = match gone[..] {
@@ -199,9 +201,9 @@ impl Snapshots {
         Ok(())
     }
 
-    fn tell_snapshot(&self, snapshot: &Snapshot) -> Result<()> {
+    fn report_snapshot(&self, snapshot: &Snapshot) -> Result<()> {
         let (name, taken) = (printable(&snapshot.bucket), shown_time(&snapshot.taken));
-        self.output.tell(snapshot, || format!("{name}: taken {taken} UTC, kept {}", term(snapshot)))
+        self.output.report(snapshot, || format!("{name}: taken {taken} UTC, kept {}", term(snapshot)))
     }
 }
 
