@@ -303,7 +303,7 @@ async fn open<'a>(
     resources: Resources,
 ) -> anyhow::Result<Opened<'a>> {
     let stack: &Stack = slot.insert(Stack::open(env.clone(), stack_config(config, resources)).await?);
-    let _patience = stack.cluster.be_patient();
+    let _quorum_wait = stack.cluster.suspend_timeouts();
     let env = Env { clock: stack.cluster.clock(), ..env.clone() };
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
     let master = keyring.master_key(&stack.store, &config.keys).await?;

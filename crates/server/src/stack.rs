@@ -46,7 +46,7 @@ impl Stack {
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
         let opened = {
-            let _patience = cluster.be_patient();
+            let _quorum_wait = cluster.suspend_timeouts();
             Store::open(env, cluster.clone(), config.store).await
         };
         if opened.is_err()

@@ -76,14 +76,14 @@ pub struct Limits {
     /// The maximum number of concurrent connections. Further ones wait in the kernel's listen queue.
     pub connections_max: usize,
     /// The timeout for a request head, and the idle timeout between two requests on a connection.
-    pub header_patience: Duration,
+    pub header_timeout: Duration,
     /// The timeout for receiving the next few kilobytes of a request body. It also applies to sending the next bytes of
     /// a response if `pauses_max` is reached.
-    pub body_patience: Duration,
+    pub body_timeout: Duration,
     /// The number of clients that may stop reading a response indefinitely.
     pub pauses_max: usize,
     /// The time that a shutdown waits for requests in progress.
-    pub shutdown_patience: Duration,
+    pub shutdown_timeout: Duration,
     /// The memory budget for the buffered XML bodies of all requests, in bytes.
     pub xml_bytes_max: usize,
     /// The memory budget for all S3 Select queries, in bytes.
@@ -96,10 +96,10 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             connections_max: 4096,
-            header_patience: Duration::from_secs(60),
-            body_patience: Duration::from_secs(30),
+            header_timeout: Duration::from_secs(60),
+            body_timeout: Duration::from_secs(30),
             pauses_max: 2048,
-            shutdown_patience: Duration::from_secs(30),
+            shutdown_timeout: Duration::from_secs(30),
             xml_bytes_max: 64 * 1024 * 1024,
             query_bytes_max: 128 * 1024 * 1024,
             bucket_log_bytes_max: 32 * 1024 * 1024,

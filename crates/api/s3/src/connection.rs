@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) struct StallGuard {
     stream: TcpStream,
     clock: Arc<dyn Clock>,
-    patience: Duration,
+    timeout: Duration,
     pauses: Arc<Semaphore>,
     waiting: Waiting,
 }
@@ -40,9 +40,9 @@ enum Waiting {
 }
 
 impl StallGuard {
-    /// Wraps `stream`. A write times out after `patience` unless a permit of `pauses` is available.
-    pub(crate) fn new(stream: TcpStream, clock: Arc<dyn Clock>, patience: Duration, pauses: Arc<Semaphore>) -> Self {
-        Self { stream, clock, patience, pauses, waiting: Waiting::Not }
+    /// Wraps `stream`. A write times out after `timeout` unless a permit of `pauses` is available.
+    pub(crate) fn new(stream: TcpStream, clock: Arc<dyn Clock>, timeout: Duration, pauses: Arc<Semaphore>) -> Self {
+        Self { stream, clock, timeout, pauses, waiting: Waiting::Not }
     }
 
     /// Returns the result of a write, or a timeout error if it has been blocked for too long.
@@ -52,7 +52,7 @@ impl StallGuard {
             return outcome;
         }
         if matches!(self.waiting, Waiting::Not) {
-            self.waiting = Waiting::Briefly(self.clock.sleep(self.patience));
+            self.waiting = Waiting::Briefly(self.clock.sleep(self.timeout));
         }
         if let Waiting::Briefly(timer) = &mut self.waiting {
             ready!(timer.as_mut().poll(context));

@@ -83,7 +83,7 @@ impl Frontend {
         let authenticator = Authenticator::new(&config, env.clock.clone());
         let trace = Arc::new(RequestTrace::new(env.clock.clone()));
         let limits = &config.limits;
-        let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_patience, env.clock.clone());
+        let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_timeout, env.clock.clone());
         let queries = Queries::new(limits);
         let settings = SettingsCache::default();
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
@@ -390,7 +390,7 @@ impl Frontend {
             return Err(Error::with_message(ErrorCode::InvalidRequest, message));
         }
         let framing =
-            BodyFraming { payload, content_length, checksum_trailer, patience: self.config.limits.body_patience };
+            BodyFraming { payload, content_length, checksum_trailer, timeout: self.config.limits.body_timeout };
         Ok(RequestBody::new(body, framing, self.env.clock.clone(), received))
     }
 }

@@ -16,7 +16,7 @@ use crate::frontend::{new_host_id, new_request_id};
 use crate::response::{self, ErrorContext};
 
 /// The time that a request waits for the node to start. After that, clients that retry can use another node.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns a router that serves the routes of `early` immediately. All other requests wait until `later` provides a
 /// router.
@@ -28,7 +28,7 @@ pub fn hold(env: &Env, early: Router, later: watch::Receiver<Option<Router>>) ->
             let come = async { later.wait_for(Option::is_some).await.ok()?.clone() };
             let router = tokio::select! {
                 router = come => router,
-                () = env.clock.sleep(PATIENCE) => None,
+                () = env.clock.sleep(TIMEOUT) => None,
             };
             match router {
                 Some(router) => router.oneshot(request).await.into_response(),

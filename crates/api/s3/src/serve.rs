@@ -119,7 +119,7 @@ async fn accept(
     let drained = connections.acquire_many(permits_all);
     tokio::select! {
         _ = drained => {}
-        () = env.clock.sleep(server.limits.shutdown_patience) => {
+        () = env.clock.sleep(server.limits.shutdown_timeout) => {
             tracing::warn!("shutdown timeout expired with requests still in progress");
         }
     }
@@ -155,11 +155,11 @@ impl Server {
     /// Prepares a new connection for requests, including the TLS handshake if TLS is enabled.
     async fn greet(&self, stream: TcpStream) -> io::Result<Wire> {
         let guard =
-            |stream| StallGuard::new(stream, self.env.clock.clone(), self.limits.body_patience, self.pauses.clone());
+            |stream| StallGuard::new(stream, self.env.clock.clone(), self.limits.body_timeout, self.pauses.clone());
         let Some(acceptor) = &self.acceptor else { return Ok(Either::Left(guard(stream))) };
         tokio::select! {
             greeted = tls::greet(acceptor, stream, guard, &*self.env.clock, &self.shutdown) => greeted.map(Either::Right),
-            () = self.env.clock.sleep(self.limits.header_patience) => Err(io::ErrorKind::TimedOut.into()),
+            () = self.env.clock.sleep(self.limits.header_timeout) => Err(io::ErrorKind::TimedOut.into()),
         }
     }
 
@@ -200,7 +200,7 @@ impl Server {
         });
         let mut connection = http1::Builder::new()
             .timer(TokioTimer::new())
-            .header_read_timeout(self.limits.header_patience)
+            .header_read_timeout(self.limits.header_timeout)
             .max_buf_size(BUFFER_SIZE_MAX)
             .max_header_size(HEADER_SECTION_SIZE_HARD_MAX)
             .max_headers(HEADERS_MAX)

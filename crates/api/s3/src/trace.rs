@@ -18,7 +18,7 @@ const PAGE_SIZE: usize = 1000;
 const WATCH: Duration = Duration::from_secs(30);
 
 /// The timeout of a read that waits for the first matching request, and its polling interval.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// A finished request.
@@ -105,7 +105,7 @@ impl RequestTrace {
         let mut page = TracePage { next, ..TracePage::default() };
         loop {
             self.remembered.lock().fill_page(&mut page, &wanted);
-            if !page.requests.is_empty() || begun + PATIENCE <= self.clock.monotonic() {
+            if !page.requests.is_empty() || begun + TIMEOUT <= self.clock.monotonic() {
                 return page;
             }
             self.clock.sleep(PERIOD).await;
@@ -181,6 +181,6 @@ mod tests {
         assert_eq!((page.requests.len(), page.missed, page.requests[0].id.as_str()), (PAGE_SIZE, 5, "5"));
         let page = trace.read(Some(u64::MAX), |_| false).await;
         assert!(page.requests.is_empty());
-        assert_eq!(clock.monotonic(), PATIENCE, "it waits for requests to come");
+        assert_eq!(clock.monotonic(), TIMEOUT, "it waits for requests to come");
     }
 }

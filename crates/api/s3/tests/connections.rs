@@ -72,7 +72,7 @@ fn counting() -> Router {
 }
 
 /// Returns the real environment with a clock whose timers expire immediately.
-fn impatient_env() -> Env {
+fn env_without_delays() -> Env {
     Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..Env::real() }
 }
 
@@ -123,7 +123,7 @@ async fn a_head_that_is_too_large_is_refused() {
 
 #[tokio::test]
 async fn a_head_that_never_ends_is_cut_off() {
-    let limits = Limits { header_patience: Duration::from_millis(20), ..Limits::default() };
+    let limits = Limits { header_timeout: Duration::from_millis(20), ..Limits::default() };
     let server = Server::start(&Env::real(), counting(), limits).await;
     let response = server.exchange(b"GET / HTTP/1.1\r\nHost: a\r\nX-Slow: ").await;
     assert!(!response.contains("200"), "{response:?}");
@@ -188,7 +188,7 @@ const GET: &[u8] = b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 async fn a_client_may_pause_and_gets_the_rest() {
     let size = 64 << 20;
     let limits = Limits { pauses_max: 2, ..Limits::default() };
-    let server = Server::start(&impatient_env(), large(size), limits).await;
+    let server = Server::start(&env_without_delays(), large(size), limits).await;
     let mut paused = Vec::new();
     for _ in 0..2 {
         let mut stream = server.connect().await;
@@ -209,7 +209,7 @@ async fn a_client_may_pause_and_gets_the_rest() {
 #[tokio::test]
 async fn a_client_that_takes_no_bytes_is_dropped_when_too_many_pause() {
     let limits = Limits { pauses_max: 0, ..Limits::default() };
-    let server = Server::start(&impatient_env(), large(1 << 30), limits).await;
+    let server = Server::start(&env_without_delays(), large(1 << 30), limits).await;
     let mut stream = server.connect().await;
     stream.write_all(GET).await.unwrap();
     // The server ends the connection by itself, and then, shutting down, does not wait for this client.

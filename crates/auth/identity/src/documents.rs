@@ -23,7 +23,7 @@ type ErasedChange = Arc<dyn Fn(&mut Transaction<'_>) -> Result<Box<dyn Any + Sen
 const SEAL_ATTEMPTS_MAX: usize = 16;
 
 /// Timeout for a change that waits for, or conflicts with, other changes on this node and on other nodes.
-const CHANGE_PATIENCE: Duration = Duration::from_secs(30);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The backoff before a change is retried after a conflict.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(5), max: Duration::from_millis(500) };
@@ -175,11 +175,11 @@ impl Documents {
     }
 
     async fn change_erased(&self, change: ErasedChange) -> Result<Box<dyn Any + Send>> {
-        let deadline = self.env.clock.monotonic() + CHANGE_PATIENCE;
+        let deadline = self.env.clock.monotonic() + CHANGE_TIMEOUT;
         let _turn = tokio::select! {
             biased;
             turn = self.turn.lock() => turn,
-            () = self.env.clock.sleep(CHANGE_PATIENCE) => return Err(Error::Contended),
+            () = self.env.clock.sleep(CHANGE_TIMEOUT) => return Err(Error::Contended),
         };
         let mut conflicts = 0;
         loop {

@@ -59,9 +59,9 @@ async fn an_answer_has_its_limits() {
     assert!(response.is_err());
 
     // With this clock, every timeout expires immediately.
-    let impatient = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..env.clone() };
+    let without_delays = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..env.clone() };
     let (_silent, address) = listen(&env).await;
-    let response = fetch(&impatient, Reach::Everywhere, &format!("http://{address}/")).await;
+    let response = fetch(&without_delays, Reach::Everywhere, &format!("http://{address}/")).await;
     assert_eq!(response.unwrap_err().kind(), io::ErrorKind::TimedOut);
 }
 

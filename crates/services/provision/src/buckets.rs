@@ -19,7 +19,7 @@ use crate::plan::Plan;
 use crate::settings::{Setting, kind};
 
 /// How long to wait for another node that has started an entry. A live node needs a few milliseconds for each step.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Plan {
     /// Applies the entries that were never applied to this store. Returns a warning for each entry that was skipped.
@@ -249,7 +249,7 @@ impl<'a> Place for Buckets<'a> {
         }
     }
 
-    async fn be_patient(&self) {
-        self.env.clock.sleep(PATIENCE).await;
+    async fn wait_for_other_node(&self) {
+        self.env.clock.sleep(TIMEOUT).await;
     }
 }

@@ -69,9 +69,9 @@ impl Sites {
                     Ok(Some(hash)) => {
                         let now = self.env.clock.monotonic();
                         let since = seen.remove(&name).filter(|seen| seen.0 == hash).map_or(now, |seen| seen.1);
-                        let patience = Duration::from_secs(site.options.every_seconds) * (BACKOFF_MAX + 1);
+                        let timeout = Duration::from_secs(site.options.every_seconds) * (BACKOFF_MAX + 1);
                         outdated.insert(name.clone(), (hash, since));
-                        (since + patience < now).then(|| OUTDATED.to_owned())
+                        (since + timeout < now).then(|| OUTDATED.to_owned())
                     }
                 };
                 self.note_identities(&name, failure);

@@ -24,7 +24,7 @@ use crate::pair::Pair;
 use crate::stored::Stored;
 
 /// The timeout for an operation on a site while a caller waits for the response.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const DAY_SECONDS: u64 = 24 * 3600;
 const NO_REVOCATIONS: &str = "without --identities, the site keeps the identities that it has received, and access \
      keys that are deleted on this cluster stay valid at the site";
@@ -185,7 +185,7 @@ impl Sites {
         tokio::select! {
             biased;
             response = response => response,
-            () = self.env.clock.sleep(PATIENCE) => Err(s3_client::Error::Silent.into()),
+            () = self.env.clock.sleep(TIMEOUT) => Err(s3_client::Error::Silent.into()),
         }
     }
 

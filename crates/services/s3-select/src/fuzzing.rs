@@ -21,7 +21,7 @@ const MEMORY_SIZE: usize = 64 << 20;
 struct MemoryHost<'a> {
     object: &'a [u8],
     piece_size: usize,
-    patience: Cell<u32>,
+    steps_left: Cell<u32>,
     records: RefCell<String>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn query(statement: &str, input: &str, output: &str) -> Query {
 
 /// Runs a query on `object`, and returns the records of the response.
 pub(crate) fn run(query: &Query, object: &[u8], piece_size: usize) -> Result<String> {
-    let host = MemoryHost { object, piece_size, patience: Cell::new(100_000), records: RefCell::default() };
+    let host = MemoryHost { object, piece_size, steps_left: Cell::new(100_000), records: RefCell::default() };
     let memory = Memory::new(MEMORY_SIZE);
     let outcome = query.run(&host, &memory);
     assert!(memory.share().lease(MEMORY_SIZE).is_ok(), "all memory is released");
@@ -87,7 +87,7 @@ impl Host for MemoryHost<'_> {
     }
 
     fn is_abandoned(&self) -> bool {
-        self.patience.update(|patience| patience.saturating_sub(1));
-        self.patience.get() == 0 || MEMORY_SIZE < self.records.borrow().len()
+        self.steps_left.update(|steps_left| steps_left.saturating_sub(1));
+        self.steps_left.get() == 0 || MEMORY_SIZE < self.records.borrow().len()
     }
 }

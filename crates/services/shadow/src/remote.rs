@@ -18,7 +18,7 @@ use store::{Error, Etag, PutRequest, Result};
 use crate::error::failure;
 
 /// The timeout for a listing page, for response headers, and for each chunk of a body.
-const PATIENCE: Duration = Duration::from_secs(25);
+const TIMEOUT: Duration = Duration::from_secs(25);
 /// A page ends after the key with which it reaches this many versions.
 const PAGE_VERSIONS_MAX: usize = 10_000;
 const MISMATCH: &str = "an object does not match its checksum or ETag. If the ETags of the migration source are not \
@@ -149,7 +149,7 @@ pub(crate) async fn in_time<T>(env: &Env, response: impl Future<Output = s3_clie
     tokio::select! {
         biased;
         response = response => response.map_err(failure),
-        () = env.clock.sleep(PATIENCE) => Err(failure(s3_client::Error::Silent)),
+        () = env.clock.sleep(TIMEOUT) => Err(failure(s3_client::Error::Silent)),
     }
 }
 

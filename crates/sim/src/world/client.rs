@@ -30,7 +30,7 @@ const KEYS: u64 = 5;
 pub(super) const SIZES: [usize; 8] = [16, 900, 16_384, 16_385, 65_537, 200_000, 700_001, 1_500_000];
 const PART_SIZE: usize = 5 << 20;
 /// The request timeout of a client.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The reason that an operation has no result.
 enum Failed {
@@ -137,7 +137,7 @@ impl Client {
     {
         let machine = self.dice.below(self.machines.len() as u64);
         let machine = &self.machines[usize::try_from(machine).expect("an index fits")];
-        match tokio::time::timeout(PATIENCE, machine.door.visit(|node| work(node.store))).await {
+        match tokio::time::timeout(TIMEOUT, machine.door.visit(|node| work(node.store))).await {
             Ok(Ok(result)) => result.map_err(Failed::Store),
             Ok(Err(missed)) => Err(Failed::Missed(missed)),
             Err(_) => Err(Failed::TimedOut),

@@ -30,7 +30,7 @@ const KEYS: [&str; 2] = ["a", "b"];
 /// Slightly too large to be stored inline in the metadata.
 const BODY_SIZE: usize = 17_000;
 /// Timeout for one step. The step may continue after it.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
@@ -74,7 +74,7 @@ impl Copyist {
                 let outcome = take(&node.store, step, &dice).await;
                 references::check(&node).map(|()| outcome)
             });
-            if let Ok(Ok(outcome)) = tokio::time::timeout(PATIENCE, visit).await {
+            if let Ok(Ok(outcome)) = tokio::time::timeout(TIMEOUT, visit).await {
                 let now = turmoil::sim_elapsed().unwrap_or_default();
                 self.history.lock().note(now, &format!("copyist: {step:?} {outcome:?}"));
                 drop(outcome?);

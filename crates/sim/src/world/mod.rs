@@ -63,7 +63,7 @@ const ERROR_MILLIS: u64 = 60_000;
 /// Delay before a failed node is restarted.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 /// Timeout for the cluster bootstrap, and for clients to finish their work.
-const PATIENCE: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 /// Timeout for complete recovery after all faults have ended.
 const CONVALESCENCE: Duration = Duration::from_secs(240);
 /// Interval between recovery checks. One check costs as much as many steps.
@@ -181,7 +181,7 @@ impl World {
             shadowing.await;
             Ok(())
         });
-        run_steps(sim, &machines, PATIENCE, |_| ())?;
+        run_steps(sim, &machines, TIMEOUT, |_| ())?;
         let clients: Vec<Client> = (0..CLIENTS).map(client).collect();
         let ledger = Arc::new(Ledger {
             machines: machines.clone(),
@@ -207,7 +207,7 @@ impl World {
             )?;
             Ok(())
         });
-        run_steps(sim, &machines, self.span + PATIENCE, |sim| nemesis.act(sim))?;
+        run_steps(sim, &machines, self.span + TIMEOUT, |sim| nemesis.act(sim))?;
 
         nemesis.relent(sim);
         let (relented, last) = (sim.elapsed(), client(CLIENTS));

@@ -28,7 +28,7 @@ use crate::oracle::Violation;
 /// Maximum number of snapshots and forks at a time.
 const KEPT_MAX: usize = 4;
 /// The request timeout.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval between retries.
 const PAUSE: Duration = Duration::from_millis(300);
 
@@ -125,7 +125,7 @@ impl Historian {
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
         let machine = &self.machines[self.any_of(self.machines.len())];
-        let response = tokio::time::timeout(PATIENCE, machine.door.visit(|node| work(node.store)));
+        let response = tokio::time::timeout(TIMEOUT, machine.door.visit(|node| work(node.store)));
         response.await.ok().and_then(Result::ok)
     }
 

@@ -17,7 +17,7 @@ use super::client::{BUCKET, read, sleep};
 use super::door::Missed;
 use super::machine::Machine;
 use super::usurper::{self, Usurpation};
-use super::{LOOK_PERIOD, PATIENCE, run_steps};
+use super::{LOOK_PERIOD, TIMEOUT, run_steps};
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
@@ -47,12 +47,12 @@ pub(super) fn play(
     }
     if machines.len() != usurper::MACHINES {
         sim.client("lost-answer", lose_response(machines.clone(), leader));
-        return run_steps(sim, machines, PATIENCE, |_| ());
+        return run_steps(sim, machines, TIMEOUT, |_| ());
     }
     let (ready, mut is_ready) = oneshot::channel();
     let mut usurpation = None;
     sim.client("lost-entry", lose_entry(machines.clone(), leader, ready));
-    run_steps(sim, machines, PATIENCE, |sim| {
+    run_steps(sim, machines, TIMEOUT, |sim| {
         if is_ready.try_recv().is_ok() {
             usurpation = Usurpation::begin(sim, machines, dice);
         }

@@ -13,7 +13,7 @@ use crate::dice::Dice;
 /// Number of machines that the scenario needs.
 pub(super) const MACHINES: usize = 5;
 /// Timeout for each election, after which all links are repaired.
-const PATIENCE: Duration = Duration::from_secs(6);
+const TIMEOUT: Duration = Duration::from_secs(6);
 /// Time for the usurper to overwrite the entries. It exceeds the timeout of a lost call.
 const HEAD_START: Duration = Duration::from_millis(1300);
 
@@ -35,7 +35,7 @@ impl Usurpation {
         let step = 1 + usize::try_from(dice.below(machines.len() as u64 - 1)).expect("an index fits");
         let heir = (leader + step) % machines.len();
         part(sim, machines, &[leader, heir]);
-        Some(Self { leader, companion: heir, has_usurper: false, heir_waits: None, until: sim.elapsed() + PATIENCE })
+        Some(Self { leader, companion: heir, has_usurper: false, heir_waits: None, until: sim.elapsed() + TIMEOUT })
     }
 
     /// Advances the scenario. Returns false once it is over and all links are repaired.
@@ -53,7 +53,7 @@ impl Usurpation {
                     sim.partition(heir, other.name.as_str());
                 }
                 self.heir_waits = Some(sim.elapsed() + HEAD_START);
-                (self.companion, self.has_usurper, self.until) = (usurper, true, sim.elapsed() + PATIENCE);
+                (self.companion, self.has_usurper, self.until) = (usurper, true, sim.elapsed() + TIMEOUT);
                 true
             }
             None if sim.elapsed() < self.until => true,

@@ -25,7 +25,7 @@ use crate::membership::join::create_token;
 use crate::membership::nodes::Agreed;
 use crate::node_queries::NodeQueries;
 use crate::paused_work::PausedWork;
-use crate::raft::{Patience, RaftConsensus};
+use crate::raft::{QuorumWait, RaftConsensus};
 use crate::read_watermark::ReadWatermarks;
 use crate::start;
 use crate::tables::TableKeeper;
@@ -144,8 +144,8 @@ impl Cluster {
 
     /// Makes reads and proposals on this node wait for a quorum instead of failing, until the guard is dropped.
     /// Intended for startup work. Returns `None` for a standalone node.
-    pub fn be_patient(&self) -> Option<Patience> {
-        self.links.server().map(|_| self.consensus.be_patient())
+    pub fn suspend_timeouts(&self) -> Option<QuorumWait> {
+        self.links.server().map(|_| self.consensus.suspend_timeouts())
     }
 
     /// Returns this node's metadata engine.

@@ -25,7 +25,7 @@ use crate::rebuild_priority::early_replacements;
 use crate::tables::TableKeeper;
 
 /// A voter that is unresponsive for this long is replaced.
-const VOTER_PATIENCE: Duration = Duration::from_secs(20);
+const VOTER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Interval between scans of all manifests for shards on the disks of a leaving node.
 const NEED_PAUSE: Duration = Duration::from_secs(15);
@@ -158,7 +158,7 @@ impl Controller {
         let racks = fleet.nodes.racks();
         let candidate = |(&id, node): (&u64, &crate::membership::nodes::NodeRecord)| {
             let id = NodeId(id);
-            let silent = self.silent_nodes.get(&id).is_some_and(|since| VOTER_PATIENCE <= now.saturating_sub(*since));
+            let silent = self.silent_nodes.get(&id).is_some_and(|since| VOTER_TIMEOUT <= now.saturating_sub(*since));
             let votes = current.contains(&id);
             let fit = !silent && !node.leaving && (votes || !(behind(&id) || self.silent_nodes.contains_key(&id)));
             let rack = racks.get(&id).copied().unwrap_or(RackId(0));

@@ -68,7 +68,7 @@ pub use membership::recovery::{LogState, StoppedNode};
 pub use node_queries::{Queries, QueryHandler, Topic};
 pub use paused_work::{PausedWork, Work};
 pub use placement::{FaultTolerance, Losses};
-pub use raft::Patience;
+pub use raft::QuorumWait;
 pub use read_watermark::ReadWatermark;
 pub use security::ClusterSecret;
 pub use shards::RemoteDisk;

@@ -34,8 +34,8 @@ pub(crate) fn early_replacements(
         let Some(spare) = readable(row, is_responsive).checked_sub(data) else { continue };
         let share_of = |disk| if leaves(disk) { SHARES.first() } else { SHARES.get(spare) };
         let is_overdue = |disk: &DiskId| {
-            let patience = share_of(*disk).map(|share| absence_max / *share);
-            patience.zip(silent.get(disk)).is_some_and(|(patience, silence)| patience <= *silence)
+            let timeout = share_of(*disk).map(|share| absence_max / *share);
+            timeout.zip(silent.get(disk)).is_some_and(|(timeout, silence)| timeout <= *silence)
         };
         let overdue = row.slots.iter().filter_map(|slot| slot.write_target()).filter(is_overdue);
         wanted.extend(overdue.map(|disk| (group, disk)));

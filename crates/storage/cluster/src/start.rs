@@ -174,7 +174,7 @@ impl Parts {
         }
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
         self.wait_for_majority().await?;
-        let _patience = self.links.server().map(|_| self.consensus.be_patient());
+        let _quorum_wait = self.links.server().map(|_| self.consensus.suspend_timeouts());
         let clock = if self.inspects() { None } else { Some(self.read_clock(&open, is_new).await?) };
         let keeper = RosterKeeper::load(consensus.clone(), self.node()).await?;
         if !self.inspects() {

@@ -29,7 +29,7 @@ const DEADLINE: Duration = Duration::from_secs(5);
 const PERIOD: Duration = Duration::from_secs(60);
 
 /// The grace period before the leader raises the feature level automatically. A rollback is possible during it.
-const PATIENCE: Duration = Duration::from_secs(3 * 24 * 3600);
+const GRACE_PERIOD: Duration = Duration::from_secs(3 * 24 * 3600);
 
 /// The progress of a cluster's upgrade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -92,7 +92,7 @@ impl GracePeriod {
         let allowed = allowed.min(common);
         self.held = Some((since, allowed));
         let all_respond = upgrade.nodes.iter().all(|node| node.highest.is_some());
-        (all_respond && PATIENCE <= now.saturating_sub(since)).then_some(allowed)
+        (all_respond && GRACE_PERIOD <= now.saturating_sub(since)).then_some(allowed)
     }
 }
 

@@ -32,13 +32,13 @@ const RECLAIM_PERIOD: Duration = Duration::from_millis(10);
 
 /// How many times longer an upload in progress may wait than a new request. The queue is first in, first out, so an
 /// overloaded server refuses the new requests first. The default of 40 seconds is below boto3's timeout of 60 seconds.
-const IN_PROGRESS_PATIENCE_FACTOR: u32 = 2;
+const IN_PROGRESS_TIMEOUT_FACTOR: u32 = 2;
 
 /// A bound on the bytes that all uploads and downloads buffer together.
 #[derive(Clone)]
 pub(crate) struct MemoryBudget {
     shares: Arc<Shares>,
-    patience: Duration,
+    timeout: Duration,
     clock: Arc<dyn Clock>,
 }
 
@@ -101,9 +101,9 @@ impl Share {
 }
 
 impl MemoryBudget {
-    /// Creates a budget of `bytes`, whose share for large requests is at least `working_min`. `patience` is the timeout
+    /// Creates a budget of `bytes`, whose share for large requests is at least `working_min`. `timeout` is the timeout
     /// of a new request.
-    pub(crate) fn new(bytes: usize, working_min: usize, patience: Duration, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(bytes: usize, working_min: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
         let shares = Shares {
             large: Share::new((bytes / 2).max(working_min)),
             small: Share::new(bytes / 16),
@@ -115,7 +115,7 @@ impl MemoryBudget {
             first_reclaimable: Notify::new(),
             reclaimed_at_millis: AtomicU64::new(0),
         };
-        Self { shares: Arc::new(shares), patience, clock }
+        Self { shares: Arc::new(shares), timeout, clock }
     }
 
     /// Reserves `bytes`, waiting in FIFO order. A request that is larger than its share gets the whole share.
@@ -124,7 +124,7 @@ impl MemoryBudget {
     ///
     /// `SlowDown` when the wait takes too long.
     pub(crate) async fn reserve(&self, bytes: usize) -> Result<Reservation> {
-        self.within(self.patience, self.reserve_without_timeout(bytes)).await
+        self.within(self.timeout, self.reserve_without_timeout(bytes)).await
     }
 
     /// Waits for `bytes` for an upload in progress, which has a longer timeout than a new request.
@@ -133,7 +133,7 @@ impl MemoryBudget {
     ///
     /// `SlowDown` when the wait takes too long.
     pub(crate) async fn reserve_more(&self, bytes: usize) -> Result<Reservation> {
-        self.within(self.in_progress_patience(), self.reserve_without_timeout(bytes)).await
+        self.within(self.in_progress_timeout(), self.reserve_without_timeout(bytes)).await
     }
 
     /// Waits for `bytes` for work that cannot fail with `SlowDown`: a repair, or a download whose status has been sent.
@@ -167,7 +167,7 @@ impl MemoryBudget {
     ///
     /// `SlowDown` when the waits take too long together; otherwise the error of `waits`.
     pub(crate) async fn limit_stall<T>(&self, stalled: Duration, waits: impl Future<Output = Result<T>>) -> Result<T> {
-        self.within(self.in_progress_patience().saturating_sub(stalled), waits).await
+        self.within(self.in_progress_timeout().saturating_sub(stalled), waits).await
     }
 
     /// Runs `wait`, and fails with `SlowDown` after `timeout`. The timer starts only if `wait` is not ready at once.
@@ -179,8 +179,8 @@ impl MemoryBudget {
         }
     }
 
-    fn in_progress_patience(&self) -> Duration {
-        self.patience.saturating_mul(IN_PROGRESS_PATIENCE_FACTOR)
+    fn in_progress_timeout(&self) -> Duration {
+        self.timeout.saturating_mul(IN_PROGRESS_TIMEOUT_FACTOR)
     }
 
     /// Reserves `bytes` if they are available now.
@@ -218,7 +218,7 @@ impl MemoryBudget {
     /// `SlowDown` when the wait takes too long.
     pub(crate) async fn hold(&self, bytes: usize) -> Result<Reservation> {
         let _wanting = Wanting::new(&self.shares.wanting);
-        self.within(self.in_progress_patience(), self.shares.held.take(bytes)).await
+        self.within(self.in_progress_timeout(), self.shares.held.take(bytes)).await
     }
 
     /// Waits until fewer than [`SPILLS_MAX`] uploads are spilling. The caller must hold no working memory.
@@ -228,7 +228,7 @@ impl MemoryBudget {
     /// `SlowDown` when the wait takes too long.
     pub(crate) async fn turn_to_spill(&self) -> Result<SemaphorePermit<'_>> {
         let turn = async { self.shares.spills.acquire().await.map_err(|_| Error::SlowDown) };
-        self.within(self.in_progress_patience(), turn).await
+        self.within(self.in_progress_timeout(), turn).await
     }
 
     /// Returns whether any upload is waiting for buffer memory.
@@ -314,7 +314,7 @@ mod tests {
     }
 
     /// Returns a budget whose timers expire at once.
-    fn impatient_budget(bytes: usize) -> MemoryBudget {
+    fn budget_without_delays(bytes: usize) -> MemoryBudget {
         MemoryBudget::new(bytes, 0, Duration::from_secs(60), Arc::new(ManualClock::new(UnixMillis(0))))
     }
 
@@ -350,7 +350,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_waiter_reclaims_from_a_download_that_registers_later() {
-        let budget = impatient_budget(16 << 20);
+        let budget = budget_without_delays(16 << 20);
         let idle: Arc<dyn Reclaimable> = Arc::new(Idle(Mutex::new(budget.try_reserve(8 << 20))));
         let mut waiter = std::pin::pin!(budget.reserve_without_timeout(4 << 20));
         assert!(futures_util::poll!(&mut waiter).is_pending());
@@ -360,7 +360,7 @@ mod tests {
 
     #[tokio::test]
     async fn consecutive_waits_share_one_timeout() {
-        let budget = impatient_budget(16 << 20);
+        let budget = budget_without_delays(16 << 20);
         let started = budget.clock.monotonic();
         let outcome = budget.limit_stall(Duration::from_secs(100), std::future::pending::<Result<()>>()).await;
         assert!(matches!(outcome, Err(Error::SlowDown)));
@@ -369,7 +369,7 @@ mod tests {
 
     #[tokio::test]
     async fn every_wait_of_an_upload_ends_in_slow_down() {
-        let budget = impatient_budget(16 << 20);
+        let budget = budget_without_delays(16 << 20);
         let _memory = (budget.try_reserve(8 << 20).unwrap(), budget.try_hold(4 << 20).unwrap());
         let _turns = futures_util::future::try_join_all((0..SPILLS_MAX).map(|_| budget.turn_to_spill())).await.unwrap();
         assert!(matches!(budget.reserve(1 << 20).now_or_never(), Some(Err(Error::SlowDown))));

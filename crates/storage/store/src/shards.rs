@@ -36,7 +36,7 @@ const HEDGE_DELAY_MAX: Duration = Duration::from_secs(1);
 const STRIPE_DEADLINE: Duration = Duration::from_secs(30);
 
 /// Timeout for this node to receive a placement table that another node already has.
-const TABLE_PATIENCE: Duration = Duration::from_secs(2);
+const TABLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A future that resolves after a delay.
 pub(crate) type Timer = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -121,7 +121,7 @@ pub(crate) struct Shards {
     cache: ShardCache,
     read_hedges: HedgeBudget,
     write_hedges: HedgeBudget,
-    patience: Duration,
+    timeout: Duration,
     faults: mpsc::Sender<FaultyStripe>,
 }
 
@@ -228,7 +228,7 @@ impl Shards {
             cache: ShardCache::new(config.cache_size_max),
             read_hedges: HedgeBudget::default(),
             write_hedges: HedgeBudget::default(),
-            patience: config.shard_patience,
+            timeout: config.shard_timeout,
             faults,
         }
     }
@@ -275,14 +275,14 @@ impl Shards {
     /// Returns a timer for hedging writes: four times the recent 99th percentile latency, within limits. It is longer
     /// than for reads, because a hedged shard is written twice.
     pub(crate) fn write_hedge_delay(&self) -> Timer {
-        let delay = (self.appends.quantile() * 4).min(HEDGE_DELAY_MAX).max(self.patience * 4);
+        let delay = (self.appends.quantile() * 4).min(HEDGE_DELAY_MAX).max(self.timeout * 4);
         self.env.clock.sleep(delay)
     }
 
     /// Returns a timer for the remaining shards once a write quorum is durable: twice the recent 99th percentile
-    /// latency, but at least `patience`.
-    pub(crate) fn straggler_patience(&self) -> Timer {
-        self.env.clock.sleep((self.appends.quantile() * 2).max(self.patience))
+    /// latency, but at least `timeout`.
+    pub(crate) fn straggler_timeout(&self) -> Timer {
+        self.env.clock.sleep((self.appends.quantile() * 2).max(self.timeout))
     }
 
     /// Picks the group of a new stripe by jump hash over the writable groups.
@@ -312,7 +312,7 @@ impl Shards {
             biased;
             // The channel closes only when the node stops.
             _ = topologies.wait_for(|topology| wanted(topology)) => {}
-            () = self.env.clock.sleep(TABLE_PATIENCE) => {}
+            () = self.env.clock.sleep(TABLE_TIMEOUT) => {}
         }
     }
 

@@ -45,10 +45,10 @@ pub struct StoreConfig {
     /// Size of the read cache, in bytes.
     pub cache_size_max: usize,
     /// How long a new request may wait for memory. An upload in progress may wait twice as long.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// The minimum time before a shard write counts as slow. A write that has its quorum waits at least this long for
     /// the remaining shards. A write without its quorum waits at least four times as long before it hedges.
-    pub shard_patience: Duration,
+    pub shard_timeout: Duration,
     /// Threads that compute ETags. One serves 16 uploads at 8 GB/s. More threads divide the uploads among them and
     /// leave lanes empty, at several times the CPU time.
     pub etag_threads: usize,
@@ -82,8 +82,8 @@ impl Default for StoreConfig {
             shard_unit: 512 << 10,
             memory_size_max: 128 << 20,
             cache_size_max: 64 << 20,
-            patience: Duration::from_secs(20),
-            shard_patience: Duration::from_millis(50),
+            timeout: Duration::from_secs(20),
+            shard_timeout: Duration::from_millis(50),
             etag_threads: 1,
             epoch_period: Duration::from_secs(600),
             scrub_period: 14 * DAY,
@@ -133,7 +133,7 @@ impl Store {
         let metadata = Metadata::open(env.clone(), cluster.clone()).await?;
         let bodies = BodyStore {
             metadata: metadata.clone(),
-            budget: MemoryBudget::new(memory_size, STRIPES_MIN * stripe_size, config.patience, env.clock.clone()),
+            budget: MemoryBudget::new(memory_size, STRIPES_MIN * stripe_size, config.timeout, env.clock.clone()),
             etags: EtagHasher::new(env.spawn.as_ref(), config.etag_threads),
             shards: Shards::new(env, cluster.clone(), &config, fault_sender),
             shard_unit: config.shard_unit,
@@ -283,7 +283,7 @@ impl Store {
         tokio::select! {
             biased;
             turn = self.shared.copies.acquire() => turn.map_err(|_| Error::SlowDown),
-            () = self.env().clock.sleep(self.config().patience) => Err(Error::SlowDown),
+            () = self.env().clock.sleep(self.config().timeout) => Err(Error::SlowDown),
         }
     }
 }

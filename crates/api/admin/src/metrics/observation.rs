@@ -17,7 +17,7 @@ use crate::api::{AdminState, buckets};
 const HOLDINGS_AGE_MAX: Duration = Duration::from_secs(15);
 
 /// The time that a scrape waits for a refresh. Stale values are better than no response.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of the node and the cluster at one point in time.
 pub(super) struct Observation {
@@ -145,7 +145,7 @@ impl Observer {
         }
         tokio::select! {
             counted = latest.wait_for(is_fresh) => drop(counted),
-            () = self.env.clock.sleep(PATIENCE) => {}
+            () = self.env.clock.sleep(TIMEOUT) => {}
         }
         latest.borrow().clone()
     }

@@ -26,7 +26,7 @@ pub(crate) struct BufferedBodies {
     /// A single permit whose holder may exceed the budget.
     beyond: Arc<Semaphore>,
     waiting: AtomicUsize,
-    patience: Duration,
+    timeout: Duration,
     clock: Arc<dyn Clock>,
 }
 
@@ -40,10 +40,10 @@ pub(crate) struct BufferedBody<'a> {
 }
 
 impl BufferedBodies {
-    /// Creates a budget of `size_max` bytes. `patience` is the timeout for a reservation.
-    pub(crate) fn new(size_max: usize, patience: Duration, clock: Arc<dyn Clock>) -> Self {
+    /// Creates a budget of `size_max` bytes. `timeout` applies to each reservation.
+    pub(crate) fn new(size_max: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
         let free = Arc::new(Semaphore::new(size_max.min(Semaphore::MAX_PERMITS)));
-        Self { free, beyond: Arc::new(Semaphore::new(1)), waiting: AtomicUsize::new(0), patience, clock }
+        Self { free, beyond: Arc::new(Semaphore::new(1)), waiting: AtomicUsize::new(0), timeout, clock }
     }
 
     /// Creates an empty body.
@@ -62,7 +62,7 @@ impl BufferedBodies {
             biased;
             Ok(memory) = self.free.clone().acquire_many_owned(size) => Ok(Reserved::Memory(memory)),
             Ok(beyond) = self.beyond.clone().acquire_owned() => Ok(Reserved::Beyond(beyond)),
-            () = self.clock.sleep(self.patience) => Err(ErrorCode::SlowDown.into()),
+            () = self.clock.sleep(self.timeout) => Err(ErrorCode::SlowDown.into()),
         }
     }
 }

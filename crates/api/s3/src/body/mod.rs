@@ -63,7 +63,7 @@ pub(crate) struct BodyFraming {
     /// The algorithm that `x-amz-trailer` announces.
     pub(crate) checksum_trailer: Option<ChecksumAlgorithm>,
     /// The timeout for receiving the next few kilobytes.
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
 }
 
 /// The number of received body bytes, and the arrival time of the last one.
@@ -98,7 +98,7 @@ impl RequestBody {
         clock: Arc<dyn Clock>,
         received: Arc<Received>,
     ) -> Self {
-        let BodyFraming { payload, content_length, checksum_trailer, patience } = framing;
+        let BodyFraming { payload, content_length, checksum_trailer, timeout } = framing;
         let (decoding, remaining_size) = match payload {
             Payload::Unsigned => (Decoding::Plain, content_length),
             Payload::Sha256(expected) => (Decoding::Sha256 { hasher: Digest::new(&SHA256), expected }, content_length),
@@ -106,7 +106,7 @@ impl RequestBody {
                 (Decoding::Chunked(ChunkDecoder::new(signer, trailers, decoded_size)), Some(decoded_size))
             }
         };
-        let source = ProgressBody::new(body, clock.clone(), patience);
+        let source = ProgressBody::new(body, clock.clone(), timeout);
         let (pending, trailers) = (Bytes::new(), Vec::new());
         Self { source, decoding, pending, remaining_size, checksum_trailer, trailers, clock, received, ended: false }
     }

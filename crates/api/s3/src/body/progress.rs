@@ -20,16 +20,16 @@ const PROGRESS_SIZE_MIN: usize = 4096;
 pub(super) struct ProgressBody {
     body: axum::body::Body,
     clock: Arc<dyn Clock>,
-    patience: Duration,
+    timeout: Duration,
     /// The running timeout. `None` until the server has to wait, and again after the client makes enough progress.
     timer: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
     received_since: usize,
 }
 
 impl ProgressBody {
-    /// Wraps `body`. `patience` is the timeout for every few kilobytes.
-    pub(super) fn new(body: axum::body::Body, clock: Arc<dyn Clock>, patience: Duration) -> Self {
-        Self { body, clock, patience, timer: None, received_since: 0 }
+    /// Wraps `body`. `timeout` applies to every few kilobytes.
+    pub(super) fn new(body: axum::body::Body, clock: Arc<dyn Clock>, timeout: Duration) -> Self {
+        Self { body, clock, timeout, timer: None, received_since: 0 }
     }
 
     /// Polls for the next bytes. Returns `None` at the end of the body.
@@ -49,7 +49,7 @@ impl ProgressBody {
                 Poll::Ready(Some(Err(_))) => return Poll::Ready(Some(Err(BodyError::Incomplete))),
                 Poll::Ready(None) => return Poll::Ready(None),
                 Poll::Pending => {
-                    let timer = self.timer.get_or_insert_with(|| self.clock.sleep(self.patience));
+                    let timer = self.timer.get_or_insert_with(|| self.clock.sleep(self.timeout));
                     return match timer.as_mut().poll(context) {
                         Poll::Ready(()) => Poll::Ready(Some(Err(BodyError::TooSlow))),
                         Poll::Pending => Poll::Pending,

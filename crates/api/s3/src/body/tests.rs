@@ -140,7 +140,7 @@ fn receive(signed: &Signed) -> Result<(Bytes, Option<Checksum>)> {
         payload,
         content_length: None,
         checksum_trailer: checksum::announced_trailer(&signed.head.headers)?,
-        patience: Duration::from_secs(1),
+        timeout: Duration::from_secs(1),
     };
     let pieces: Vec<_> = signed.wire.chunks(7).map(Bytes::copy_from_slice).map(Ok::<_, std::io::Error>).collect();
     let body = axum::body::Body::from_stream(futures_util::stream::iter(pieces));
@@ -246,7 +246,7 @@ fn a_body_that_stalls_is_cut_off() {
         payload: Payload::Unsigned,
         content_length: Some(11),
         checksum_trailer: None,
-        patience: Duration::from_secs(30),
+        timeout: Duration::from_secs(30),
     };
     // The timers of this clock expire immediately.
     let clock = Arc::new(ManualClock::new(NOW));
@@ -266,7 +266,7 @@ fn a_body_in_memory_is_bounded_by_what_it_declares_and_by_what_it_is() {
             payload: Payload::Unsigned,
             content_length,
             checksum_trailer: None,
-            patience: Duration::from_secs(30),
+            timeout: Duration::from_secs(30),
         };
         let clock = Arc::new(ManualClock::new(NOW));
         let mut body = RequestBody::new(axum::body::Body::from(CONTENT), framing, clock, Arc::default());

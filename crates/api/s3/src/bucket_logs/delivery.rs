@@ -26,7 +26,7 @@ const STEP_MIN: Duration = Duration::from_millis(100);
 const STEP_MAX: Duration = Duration::from_secs(10);
 
 /// The timeout for the final deliveries at shutdown.
-const LAST_PATIENCE: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
@@ -49,7 +49,7 @@ impl Frontend {
     pub async fn flush_logs(&self) {
         tokio::select! {
             () = self.deliver_due(Due::Now) => {}
-            () = self.env.clock.sleep(LAST_PATIENCE) => tracing::warn!("final access log delivery timed out"),
+            () = self.env.clock.sleep(SHUTDOWN_TIMEOUT) => tracing::warn!("final access log delivery timed out"),
         }
     }
 

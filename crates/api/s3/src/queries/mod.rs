@@ -36,13 +36,13 @@ pub(crate) struct Queries {
     memory: Arc<Memory>,
     running: Arc<Semaphore>,
     waiting: Semaphore,
-    patience: Duration,
+    timeout: Duration,
 }
 
 /// A permit to run a query.
 pub(crate) struct Turn {
     memory: Arc<Memory>,
-    patience: Duration,
+    timeout: Duration,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -63,7 +63,7 @@ impl Queries {
             memory: Arc::new(Memory::new(limits.query_bytes_max)),
             running: Arc::new(Semaphore::new(count)),
             waiting: Semaphore::new(count * WAITING_FACTOR),
-            patience: limits.body_patience,
+            timeout: limits.body_timeout,
         }
     }
 
@@ -76,9 +76,9 @@ impl Queries {
         let _waiting = self.waiting.try_acquire().map_err(|_| ErrorCode::SlowDown)?;
         tokio::select! {
             Ok(_permit) = self.running.clone().acquire_owned() => {
-                Ok(Turn { memory: self.memory.clone(), patience: self.patience, _permit })
+                Ok(Turn { memory: self.memory.clone(), timeout: self.timeout, _permit })
             }
-            () = clock.sleep(self.patience) => Err(ErrorCode::SlowDown.into()),
+            () = clock.sleep(self.timeout) => Err(ErrorCode::SlowDown.into()),
         }
     }
 }
@@ -131,7 +131,7 @@ impl Host for Bridge {
             tokio::select! {
                 biased;
                 Ok(()) = self.messages.send(Ok(message)) => Ok(()),
-                () = self.clock.sleep(self.turn.patience) => Err(ErrorCode::RequestTimeout.into()),
+                () = self.clock.sleep(self.turn.timeout) => Err(ErrorCode::RequestTimeout.into()),
             }
         })
     }

@@ -57,7 +57,7 @@ pub(crate) trait Place: Sync {
     fn set(&self, entry: &Self::Entry, found: &Found) -> impl Future<Output = Result<Attempt>> + Send;
 
     /// Waits longer than another node needs for one step.
-    fn be_patient(&self) -> impl Future<Output = ()> + Send;
+    fn wait_for_other_node(&self) -> impl Future<Output = ()> + Send;
 }
 
 /// The next action for an entry.
@@ -130,7 +130,7 @@ pub(crate) async fn give<P: Place>(place: &P, me: &str, entry: &P::Entry, value:
                 return Ok(reason.or_else(|| state.why_not_reverted(value, found.value.as_deref()).map(str::to_owned)));
             }
             Step::Wait => {
-                place.be_patient().await;
+                place.wait_for_other_node().await;
                 waited_at = Some(version);
                 continue;
             }

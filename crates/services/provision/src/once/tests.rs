@@ -123,7 +123,7 @@ impl Place for Node<'_> {
         Ok(Attempt::Done)
     }
 
-    async fn be_patient(&self) {
+    async fn wait_for_other_node(&self) {
         let others = |polls: &BTreeMap<usize, u64>| polls.clone().into_iter().filter(|(node, _)| *node != self.number);
         let before: BTreeMap<_, _> = others(&self.world.lock().unwrap().polls).collect();
         loop {

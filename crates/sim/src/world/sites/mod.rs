@@ -23,7 +23,7 @@ use self::watch::Watch;
 use super::history::History;
 use super::machine::{Machine, Role};
 use super::release::Release;
-use super::{CONVALESCENCE, PATIENCE, World, run_steps};
+use super::{CONVALESCENCE, TIMEOUT, World, run_steps};
 use crate::dice::Dice;
 use crate::oracle::Violation;
 
@@ -81,11 +81,11 @@ pub(super) fn run(world: World, sim: &mut turmoil::Sim<'_>, history: &Arc<Mutex<
     let users = Arc::new(Users::new(sides.clone(), dice.below(u64::MAX)));
     let (first, second) = (users.clone(), users.clone());
     sim.client("operator", async move { Ok(first.begin().await?) });
-    run_steps(sim, &sides.machines, PATIENCE, |_| ())?;
+    run_steps(sim, &sides.machines, TIMEOUT, |_| ())?;
 
     let mut nemesis = Nemesis::new(sides.clone(), dice.below(u64::MAX));
     sim.client("users", async move { Ok(second.work(world.span).await?) });
-    run_steps(sim, &sides.machines, world.span + PATIENCE, |sim| {
+    run_steps(sim, &sides.machines, world.span + TIMEOUT, |sim| {
         sides.watch.lock().look(&sides.machines);
         nemesis.act(sim);
     })?;

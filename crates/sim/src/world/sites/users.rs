@@ -29,10 +29,10 @@ const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 /// The key of an object whose tag is toggled. The tag changes only while both sides agree on it.
 const FLAG: &str = "flag";
 /// How long a user waits for a replication pass to race with.
-const RACE_PATIENCE: Duration = Duration::from_millis(1500);
+const RACE_TIMEOUT: Duration = Duration::from_millis(1500);
 const UNANSWERED: &str = "no response";
 /// Timeout for a status request during the workload.
-const STATUS_PATIENCE: Duration = Duration::from_millis(300);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The workload that writes to both buckets.
 pub(super) struct Users {
@@ -104,7 +104,7 @@ impl Users {
                 17 => ("quota", self.set_quota(self.dice.pick(&[HOME, SITE]), self.dice.pick(&[None, Some(1)])).await),
                 _ => ("rest", sleep(self.dice.millis(0, 1500)).map(Ok).await),
             };
-            let state = self.status(STATUS_PATIENCE).await?.map(|status| (status.state, status.error));
+            let state = self.status(STATUS_TIMEOUT).await?.map(|status| (status.state, status.error));
             self.sides.history.lock().others += 1;
             self.sides
                 .note(turmoil::sim_elapsed().unwrap_or_default(), &format!("{what} at {side}: {outcome:?}, {state:?}"));
@@ -153,12 +153,12 @@ impl Users {
     }
 
     /// Queries the status, and checks it against the contents of both sides during the query.
-    async fn status(&self, patience: Duration) -> Result<Option<TargetStatus>, Violation> {
+    async fn status(&self, timeout: Duration) -> Result<Option<TargetStatus>, Violation> {
         self.agreed_flag()?;
         self.sides.watch.lock().mark();
         let front = self.sides.front(HOME);
         let pending = self.at(HOME, async move |_, bucket| front.sites().status(&bucket).await);
-        let Ok(Ok(mut status)) = tokio::time::timeout(patience, pending).await else { return Ok(None) };
+        let Ok(Ok(mut status)) = tokio::time::timeout(timeout, pending).await else { return Ok(None) };
         // The watch updates only between simulation steps.
         sleep(Duration::from_millis(2)).await;
         let (status, [home, site]) = (status.targets.pop(), &self.sides.watch.lock().seen);
@@ -185,7 +185,7 @@ impl Users {
             .into_iter()
             .find(|version| version.key == key)
             .ok_or("the version no longer exists")?;
-        let (until, round) = (turmoil::elapsed() + RACE_PATIENCE, self.sides.watch.lock().rounds[side]);
+        let (until, round) = (turmoil::elapsed() + RACE_TIMEOUT, self.sides.watch.lock().rounds[side]);
         let is_early = self.sides.mode == Mode::LastWriterWins && self.dice.below(2) == 0;
         while turmoil::elapsed() < until {
             if is_early && self.sides.watch.lock().rounds[side] != round {

@@ -28,7 +28,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const TWIN_DEADLINE: Duration = Duration::from_secs(3);
 
 /// How long a join is retried before the startup fails.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A join request.
 #[derive(Serialize, Deserialize)]
@@ -97,7 +97,7 @@ impl JoinClient<'_> {
                 reasons.push(format!("{seed}: {reason}"));
             }
             let reason = reasons.join("; ");
-            if wrong_doors == seeds.len() || begun + PATIENCE < env.clock.monotonic() {
+            if wrong_doors == seeds.len() || begun + TIMEOUT < env.clock.monotonic() {
                 return Err(Error::NotAdmitted { reason });
             }
             tracing::warn!(reason, "cannot join the cluster yet: retrying");

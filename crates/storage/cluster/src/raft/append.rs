@@ -18,17 +18,17 @@ use crate::rpc::Method;
 
 /// Bounds of the adaptive call timeout. It doubles after a failure, so that large entries get through a slow network.
 /// It halves after a success, so that a follower is reached again soon after a partition.
-const PATIENCE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
+const TIMEOUT: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
 
 /// The append in flight to one follower. At most one call runs at a time.
 pub(super) struct Appends {
     under_way: Option<UnderWay>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl Default for Appends {
     fn default() -> Self {
-        Self { under_way: None, patience: PATIENCE[0] }
+        Self { under_way: None, timeout: TIMEOUT[0] }
     }
 }
 
@@ -64,7 +64,7 @@ impl Appends {
         last: LogId<u64>,
     ) -> RpcResult<AppendEntriesResponse<u64>> {
         if !self.under_way.as_ref().is_some_and(|under_way| under_way.serves(&request)) {
-            self.under_way = Some(begin(link.clone(), request, last, self.patience));
+            self.under_way = Some(begin(link.clone(), request, last, self.timeout));
         }
         let under_way = self.under_way.as_mut().expect("an append is in progress or was started above");
         let response = match (&mut under_way.response).await {
@@ -74,8 +74,8 @@ impl Appends {
         };
         let sent = under_way.last;
         self.under_way = None;
-        let next = if response.is_ok() { self.patience / 2 } else { self.patience * 2 };
-        self.patience = next.clamp(PATIENCE[0], PATIENCE[1]);
+        let next = if response.is_ok() { self.timeout / 2 } else { self.timeout * 2 };
+        self.timeout = next.clamp(TIMEOUT[0], TIMEOUT[1]);
         Ok(match response? {
             AppendEntriesResponse::Success if sent < last => AppendEntriesResponse::PartialSuccess(Some(sent)),
             AppendEntriesResponse::PartialSuccess(Some(matching)) if last <= matching => AppendEntriesResponse::Success,
@@ -84,13 +84,13 @@ impl Appends {
     }
 }
 
-fn begin(link: Link, request: AppendEntriesRequest<Types>, last: LogId<u64>, patience: Duration) -> UnderWay {
+fn begin(link: Link, request: AppendEntriesRequest<Types>, last: LogId<u64>, timeout: Duration) -> UnderWay {
     let (vote, before) = (request.vote, request.prev_log_id);
     let (sender, response) = oneshot::channel();
     let sending = link.clone();
     let task = link.begin(async move {
         // The receiver is gone if the leader was deposed.
-        let _ = sender.send(sending.request(Method::RaftAppend, &request, patience).await);
+        let _ = sender.send(sending.request(Method::RaftAppend, &request, timeout).await);
     });
     UnderWay { vote, before, last, response, task }
 }

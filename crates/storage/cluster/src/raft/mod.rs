@@ -31,5 +31,5 @@ mod snapshot_tests;
 mod state_machine;
 mod transfer;
 
-pub use consensus::Patience;
+pub use consensus::QuorumWait;
 pub(crate) use consensus::RaftConsensus;

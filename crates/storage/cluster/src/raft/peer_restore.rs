@@ -11,7 +11,7 @@ use super::transfer::Source;
 use crate::rpc::{Call, Method, Peers};
 
 /// How long startup tries to get a snapshot from a peer. After that, the node continues with what it can read.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Backoff before all nodes are tried again.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -24,7 +24,7 @@ const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(5);
 /// A state that another node has applied is committed, so it can replace any state of this node. This node's votes and
 /// log entries are kept.
 pub(crate) async fn restore_from_peers(engine: &MetaEngine, peers: &Arc<Peers>, nodes: &[NodeId], clock: &dyn Clock) {
-    let ends = clock.monotonic() + PATIENCE;
+    let ends = clock.monotonic() + TIMEOUT;
     loop {
         for node in nodes {
             match restore_from(engine, peers, *node).await {

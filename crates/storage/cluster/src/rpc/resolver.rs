@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 /// Timeout of a DNS lookup, after which the cached result is used.
-const LOOKUP_PATIENCE: Duration = Duration::from_millis(500);
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Backoff after a failed lookup, because each hung lookup occupies a thread.
 const LOOKUP_PAUSE: Duration = Duration::from_secs(2);
 /// Maximum number of cached names, far more than a cluster has at a time.
@@ -62,7 +62,7 @@ impl Resolver {
         let found = tokio::select! {
             biased;
             found = lookup() => found.ok(),
-            () = env.clock.sleep(LOOKUP_PATIENCE) => None,
+            () = env.clock.sleep(LOOKUP_TIMEOUT) => None,
         };
         connect_any(env, &found.unwrap_or(addresses)).await
     }

@@ -32,7 +32,7 @@ const CONNECTIONS_MAX: usize = 4096;
 const IDLE_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// Timeout for a call to get a concurrency permit.
-const TURN_PATIENCE: Duration = Duration::from_secs(2);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Backoff after `accept` fails, most likely for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -211,7 +211,7 @@ impl Server {
         let _permit = tokio::select! {
             biased;
             permit = self.turns(method.class()).acquire() => permit.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?,
-            () = self.env.clock.sleep(TURN_PATIENCE) => return Err(StatusCode::SERVICE_UNAVAILABLE),
+            () = self.env.clock.sleep(PERMIT_TIMEOUT) => return Err(StatusCode::SERVICE_UNAVAILABLE),
         };
         let call = tokio::select! {
             biased;

@@ -26,7 +26,7 @@ const CALLS_PER_DISK: usize = 64;
 
 /// The percentage of the caller's timeout after which a slow disk fails the call. The caller then still gets a
 /// response, and sees that the node is alive.
-const PATIENCE_PERCENT: u32 = 90;
+const TIMEOUT_PERCENT: u32 = 90;
 
 /// Shards up to this size are verified on the reactor, which takes less than 50 µs.
 const INLINE_VERIFY_SIZE_MAX: usize = 256 << 10;
@@ -150,12 +150,12 @@ impl ShardService {
 
 impl Handler for ShardService {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
-        let patience: Duration = call.deadline * PATIENCE_PERCENT / 100;
+        let timeout: Duration = call.deadline * TIMEOUT_PERCENT / 100;
         async move {
             tokio::select! {
                 biased;
                 result = self.respond(call) => result,
-                () = self.env.clock.sleep(patience) => Some(reply_with(Err::<(), _>(unavailable("the disk timed out")))),
+                () = self.env.clock.sleep(timeout) => Some(reply_with(Err::<(), _>(unavailable("the disk timed out")))),
             }
         }
         .boxed()

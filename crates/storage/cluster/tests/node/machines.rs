@@ -17,7 +17,7 @@ use tempfile::TempDir;
 pub(crate) const MEMBER: Entry = Entry::Member { seeds: Vec::new() };
 
 /// Timeout after which a test is considered stuck.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The clock of one machine, which a test sets ahead.
 pub(crate) struct SetClock {
@@ -103,7 +103,7 @@ impl Machines {
     }
 
     pub(crate) async fn join(&self, door: &Cluster, machine: usize, highest: FeatureLevel) -> cluster::Result<Cluster> {
-        let token = door.create_join_token(PATIENCE).await.unwrap();
+        let token = door.create_join_token(TIMEOUT).await.unwrap();
         self.start(machine, highest, Entry::Join { seeds: vec![self.addresses[0].clone()], token }).await
     }
 
@@ -119,7 +119,7 @@ pub(crate) async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool)
             Env::real().clock.sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waited).await.unwrap_or_else(|_| panic!("waited in vain for {what}"));
+    tokio::time::timeout(TIMEOUT, waited).await.unwrap_or_else(|_| panic!("waited in vain for {what}"));
 }
 
 /// Waits until all nodes of the cluster are voters.

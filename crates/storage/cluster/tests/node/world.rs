@@ -16,7 +16,7 @@ use placement::{DiskId, Slot};
 use tokio::sync::Semaphore;
 
 /// Timeout after which a test is considered stuck.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PROBE: Duration = Duration::from_secs(2);
 
@@ -170,7 +170,7 @@ impl World {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, holds).await.expect("it never came true");
+        tokio::time::timeout(TIMEOUT, holds).await.expect("it never came true");
     }
 
     pub(crate) fn make_directory(&self, number: usize) {
@@ -217,7 +217,7 @@ pub(crate) async fn create_bucket(cluster: &Cluster, name: &str) -> meta::Result
     };
     let proposed = cluster.consensus();
     let outcome = proposed.propose(Command::CreateBucket(command));
-    tokio::time::timeout(PATIENCE, outcome).await.expect("a proposal is answered")
+    tokio::time::timeout(TIMEOUT, outcome).await.expect("a proposal is answered")
 }
 
 pub(crate) async fn has_bucket(cluster: &Cluster, name: &str) -> bool {

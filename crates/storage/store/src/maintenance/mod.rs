@@ -104,7 +104,7 @@ impl Maintenance {
     /// Creates the single instance for a store whose bodies in flight may use `memory_size` bytes.
     pub(crate) fn new(store: Store, memory_size: usize) -> Self {
         let (clock, repair_size) = (store.env().clock.clone(), memory_size / REPAIR_MEMORY_SHARE);
-        let budget = MemoryBudget::new(repair_size, repair_size, store.config().patience, clock);
+        let budget = MemoryBudget::new(repair_size, repair_size, store.config().timeout, clock);
         let (progress, stray_deletion) = (Arc::<WorkProgress>::default(), StrayDeletion::default());
         let intent_epochs = IntentEpochs::new(store.clone());
         let repairer = Repairer {

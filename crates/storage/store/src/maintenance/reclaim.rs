@@ -40,7 +40,7 @@ const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
 const SHORT_SHARE: u64 = 10;
 
 /// Timeout for a caller that waits for a requested scan.
-const ORDER_PATIENCE: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Writes retired in one command.
 const RETIRED_MAX: usize = 1000;
@@ -84,7 +84,7 @@ impl Reclaimer {
         });
         tokio::select! {
             Ok(done) = finished.wait_for(|(request, _)| number <= *request) => Some(done.1),
-            () = self.store.env().clock.sleep(ORDER_PATIENCE) => None,
+            () = self.store.env().clock.sleep(REQUEST_TIMEOUT) => None,
         }
     }
 

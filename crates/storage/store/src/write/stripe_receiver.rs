@@ -30,7 +30,7 @@ const STEPS: usize = 5;
 const SPILL_SIZE_MIN: usize = 64 * 1024;
 
 /// How long an upload with less than `SPILL_SIZE_MIN` buffered waits for memory before it spills anyway.
-const HOLD_PATIENCE: Duration = Duration::from_secs(1);
+const SPILL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The parameters for receiving one stripe.
 #[derive(Clone, Copy)]
@@ -214,7 +214,7 @@ impl<'a> StripeBuffer<'a> {
             held = tokio::select! {
                 biased;
                 held = budget.hold(size) => Some(held?),
-                () = self.store.env().clock.sleep(HOLD_PATIENCE) => None,
+                () = self.store.env().clock.sleep(SPILL_TIMEOUT) => None,
             };
         }
         let is_held = held.is_some();

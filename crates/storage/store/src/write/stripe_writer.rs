@@ -229,7 +229,7 @@ impl<'a> StripeWrite<'a> {
                 () = &mut deadline => return Err(self.failure()),
             }
         }
-        let mut straggling = self.shards.straggler_patience();
+        let mut straggling = self.shards.straggler_timeout();
         while self.settled.len() < self.framed.len() && self.stale.is_none() {
             tokio::select! {
                 biased;

@@ -245,8 +245,8 @@ async fn every_pair_of_disks_that_hangs_is_read_around() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn shards_for_disks_that_hang_go_to_others() {
-    let shard_patience = StoreConfig::default().shard_patience;
-    let config = StoreConfig { shard_patience, ..Node::config() };
+    let shard_timeout = StoreConfig::default().shard_timeout;
+    let config = StoreConfig { shard_timeout, ..Node::config() };
     let node = Node::open_with(SimFiles::new(1), 9, "4+2", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     hang(&node, &[2, 7]);
@@ -262,7 +262,7 @@ async fn shards_for_disks_that_hang_go_to_others() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_substitute_that_was_not_needed_takes_the_shard_of_a_disk_that_hangs() {
-    let config = StoreConfig { shard_patience: Duration::from_millis(5), ..Node::config() };
+    let config = StoreConfig { shard_timeout: Duration::from_millis(5), ..Node::config() };
     let node = Node::open_with(SimFiles::new(1), 7, "4+2", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     // All disks are late at first, so the only handoff disk of each stripe goes to its first shard.

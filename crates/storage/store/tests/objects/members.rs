@@ -18,7 +18,7 @@ use store::{GetRequest, Maintenance, PutRequest, Queues, Store, StoreConfig};
 use crate::node::held_by;
 
 /// Timeout for every wait. A test that exceeds it is stuck.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One node.
 pub struct Member {
@@ -147,7 +147,7 @@ impl World {
             let known = topologies.wait_for(|topology| {
                 topology.disks().values().all(|disk| disk.is_responsive() != absent.contains(&disk.path))
             });
-            let known = tokio::time::timeout(PATIENCE, known).await.map(|known| drop(known.unwrap()));
+            let known = tokio::time::timeout(TIMEOUT, known).await.map(|known| drop(known.unwrap()));
             assert!(known.is_ok(), "without {absent:?}: {}", member.store.health_status().sentence());
         }
     }
@@ -173,7 +173,7 @@ impl World {
                 let _nothing_new = tokio::time::timeout(Duration::from_millis(50), news.changed()).await;
             }
         };
-        let settled = tokio::time::timeout(PATIENCE, settling).await;
+        let settled = tokio::time::timeout(TIMEOUT, settling).await;
         assert!(settled.is_ok(), "{} slots stay open", open_slots(&self.members[0].cluster.topology()));
     }
 

@@ -38,10 +38,10 @@ impl Node {
     /// Returns the settings for tests. Stripes are small, so that little data gives many stripes. No disk counts as
     /// slow even on a busy machine, so that each shard is on its slot's disk.
     pub fn config() -> StoreConfig {
-        let shard_patience = Duration::from_secs(20);
+        let shard_timeout = Duration::from_secs(20);
         // Disable the cache, so that reads reflect the disks.
         let cache_size_max = 0;
-        StoreConfig { shard_unit: 64 << 10, cache_size_max, shard_patience, etag_threads: 1, ..StoreConfig::default() }
+        StoreConfig { shard_unit: 64 << 10, cache_size_max, shard_timeout, etag_threads: 1, ..StoreConfig::default() }
     }
 
     /// As [`Node::open`], with other settings of the store.

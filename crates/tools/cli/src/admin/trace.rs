@@ -23,7 +23,7 @@ use crate::terminal::{self, Tone, plain};
 const QUEUE_SIZE: usize = 16;
 
 /// Timeout for probing a guessed admin address.
-const GUESS_PATIENCE: Duration = Duration::from_secs(3);
+const GUESS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Prints requests as they complete, from every node with a known admin address. Returns only on an error.
 pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &TraceArguments) -> anyhow::Result<()> {
@@ -68,7 +68,7 @@ async fn begin(
         let session = first.beside(&url, arguments)?;
         let result = tokio::select! {
             result = session.request(Request::get("trace")) => result.ok(),
-            () = first.env.clock.sleep(GUESS_PATIENCE) => None,
+            () = first.env.clock.sleep(GUESS_TIMEOUT) => None,
         };
         match result.and_then(|response| read::<Trace>(&response).ok()).filter(|begun| begun.node == node.id) {
             Some(begun) => followed.push((session, begun)),

@@ -2,9 +2,9 @@
 
 mod failure;
 mod members;
-mod patience;
+mod quorum_wait;
 
-pub use patience::Patience;
+pub use quorum_wait::QuorumWait;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -69,8 +69,8 @@ pub(crate) struct RaftConsensus {
     /// Whether some metadata was damaged in every local copy at startup.
     began_damaged: bool,
     heartbeats: Arc<Heartbeats>,
-    /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::be_patient`].
-    patient: Arc<AtomicUsize>,
+    /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::suspend_timeouts`].
+    quorum_waits: Arc<AtomicUsize>,
     /// `None` once the node is stopping.
     queues: Mutex<Option<Queues>>,
     tasks: Mutex<Vec<Task>>,
@@ -169,7 +169,7 @@ impl RaftConsensus {
             condemned: AtomicBool::new(false),
             began_damaged,
             heartbeats,
-            patient: Arc::default(),
+            quorum_waits: Arc::default(),
             queues: Mutex::new(Some(Queues { proposals, reads })),
             tasks: Mutex::new(tasks),
         }))
@@ -414,13 +414,13 @@ impl RaftConsensus {
 
 impl Consensus for RaftConsensus {
     fn propose(&self, command: Command) -> ConsensusFuture<'_, Outcome> {
-        Box::pin(self.propose_patiently(command))
+        Box::pin(self.propose_with_retries(command))
     }
 
     fn read(&self) -> ConsensusFuture<'_, Reading> {
         metrics::counter!("stonecrop_metadata_reads_total").increment(1);
         Box::pin(async {
-            self.catch_up_patiently().await?;
+            self.catch_up_with_retries().await?;
             Ok(self.newest())
         })
     }

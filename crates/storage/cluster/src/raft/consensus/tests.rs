@@ -90,7 +90,7 @@ impl Node {
         let expected = if expected == 0 { DocumentState::Absent } else { DocumentState::Version(expected) };
         let set = SetDocument { name: "document".to_owned(), expected, value: Some(vec![value]) };
         // The timeout is short, so the proposal may be retried. A retry sees the version that the first attempt set.
-        let _patience = self.consensus.be_patient();
+        let _quorum_wait = self.consensus.suspend_timeouts();
         let outcome = self.consensus.propose(Command::SetDocument(set)).await.unwrap();
         assert!(matches!(outcome, Ok(_) | Err(meta::Refusal::VersionChanged { .. })), "{outcome:?}");
     }
@@ -281,7 +281,7 @@ async fn a_start_waits_for_a_majority_that_is_lost_meanwhile() {
     leader.set(0, 1).await;
     loses_entries.store(true, Ordering::SeqCst);
     let set = SetDocument { name: "document".to_owned(), expected: DocumentState::Version(1), value: Some(vec![2]) };
-    let patience = leader.consensus.be_patient();
+    let guard = leader.consensus.suspend_timeouts();
     let (outcome, ()) = tokio::join!(leader.consensus.propose(Command::SetDocument(set)), async {
         leader.consensus.env.clock.sleep(3 * leader.consensus.deadline).await;
         loses_entries.store(false, Ordering::SeqCst);
@@ -289,7 +289,7 @@ async fn a_start_waits_for_a_majority_that_is_lost_meanwhile() {
     // The document was set by the first proposal, which appeared to fail, or by a retry.
     assert!(matches!(outcome, Ok(Ok(_) | Err(meta::Refusal::VersionChanged { .. }))), "{outcome:?}");
     assert_eq!(leader.get().await.unwrap(), [2]);
-    drop(patience);
+    drop(guard);
     for node in [leader, follower] {
         node.kill().await;
     }

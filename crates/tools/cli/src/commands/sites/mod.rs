@@ -182,11 +182,11 @@ impl Replication<'_> {
         })
     }
 
-    /// Waits until no target is behind or failing, or until the timeout `patience` expires, and prints the status.
+    /// Waits until no target is behind or failing, or until `timeout` expires, and prints the status.
     /// Returns whether there are targets and all of them are up to date.
-    pub(crate) async fn status(&self, bucket: &str, patience: Duration) -> Result<bool> {
+    pub(crate) async fn status(&self, bucket: &str, timeout: Duration) -> Result<bool> {
         let (bucket, clock) = (self.0.snapshots().bucket_named(bucket)?, &self.0.env.clock);
-        let deadline = clock.monotonic().saturating_add(patience);
+        let deadline = clock.monotonic().saturating_add(timeout);
         loop {
             let status: ReplicationStatus = call_extension(&bucket, Method::GET, "replication", &[]).await?;
             let mut states = status.targets.iter().map(|target| target.state);

@@ -15,27 +15,27 @@ use super::RaftConsensus;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// A guard. While it exists, reads and proposals on this node wait for a quorum instead of timing out.
-pub struct Patience {
-    patient: Arc<AtomicUsize>,
+pub struct QuorumWait {
+    quorum_waits: Arc<AtomicUsize>,
 }
 
-impl Drop for Patience {
+impl Drop for QuorumWait {
     fn drop(&mut self) {
-        self.patient.fetch_sub(1, Ordering::AcqRel);
+        self.quorum_waits.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
 impl RaftConsensus {
     /// Makes reads and proposals wait for a quorum until the returned guard is dropped.
-    pub(crate) fn be_patient(&self) -> Patience {
-        self.patient.fetch_add(1, Ordering::AcqRel);
-        Patience { patient: self.patient.clone() }
+    pub(crate) fn suspend_timeouts(&self) -> QuorumWait {
+        self.quorum_waits.fetch_add(1, Ordering::AcqRel);
+        QuorumWait { quorum_waits: self.quorum_waits.clone() }
     }
 
     /// Returns whether to retry after `error`. If so, it first sleeps for the backoff.
     async fn waits_after(&self, error: &meta::Error) -> bool {
         let passes = matches!(error, meta::Error::NoQuorum | meta::Error::Overloaded | meta::Error::Undecided);
-        let waits = passes && 0 < self.patient.load(Ordering::Acquire);
+        let waits = passes && 0 < self.quorum_waits.load(Ordering::Acquire);
         if waits {
             tracing::warn!(%error, "startup is waiting for a quorum of voters");
             self.env.clock.sleep(PAUSE).await;
@@ -43,7 +43,7 @@ impl RaftConsensus {
         waits
     }
 
-    pub(super) async fn catch_up_patiently(&self) -> meta::Result<()> {
+    pub(super) async fn catch_up_with_retries(&self) -> meta::Result<()> {
         loop {
             match self.catch_up().await {
                 Err(error) if self.waits_after(&error).await => {}
@@ -52,9 +52,9 @@ impl RaftConsensus {
         }
     }
 
-    pub(super) async fn propose_patiently(&self, command: Command) -> meta::Result<Outcome> {
+    pub(super) async fn propose_with_retries(&self, command: Command) -> meta::Result<Outcome> {
         // This is the common case, and it avoids cloning the command.
-        if self.patient.load(Ordering::Acquire) == 0 {
+        if self.quorum_waits.load(Ordering::Acquire) == 0 {
             return self.enqueue(command).await;
         }
         // Setting a document is a compare-and-swap. A repeat fails with a version conflict, and the caller rereads it.
