@@ -40,8 +40,8 @@ const LIMITS: Limits = Limits { time: Duration::from_secs(60), size: 1024 * 1024
 const RETRIES: RetryPolicy = RetryPolicy::new().timeout(Duration::from_secs(300));
 
 /// The initial backoff. It quadruples after each failure, because Let's Encrypt allows five failures per hour.
-const PAUSE_MIN: Duration = Duration::from_secs(10);
-const PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
+const BACKOFF_MIN: Duration = Duration::from_secs(10);
+const BACKOFF_MAX: Duration = Duration::from_secs(6 * 3600);
 
 /// Maximum sleep before the renewal time is checked again, because the clock may be changed.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
@@ -75,7 +75,7 @@ impl AcmeCertificate {
             tracing::info!(directory = self.config.directory, "the ACME directory has changed: ordering a certificate");
             current = None;
         }
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF_MIN;
         loop {
             let due = current.as_ref().map_or(0, |certificate| certificate.renewal_due().0);
             let left = Duration::from_millis(due.saturating_sub(self.env.clock.now().0));
@@ -88,9 +88,9 @@ impl AcmeCertificate {
                     self.show(&fresh);
                     let left = fresh.renewal_due().0.saturating_sub(self.env.clock.now().0);
                     current = Some(fresh);
-                    if PAUSE_MIN < Duration::from_millis(left) {
+                    if BACKOFF_MIN < Duration::from_millis(left) {
                         tracing::info!(domains = self.config.domains.join(" "), "serving a new certificate");
-                        pause = PAUSE_MIN;
+                        backoff = BACKOFF_MIN;
                         continue;
                     }
                     tracing::error!(
@@ -98,7 +98,7 @@ impl AcmeCertificate {
                     );
                 }
                 Err(error) => {
-                    let (error, retry_seconds) = (format!("{error:#}"), pause.as_secs());
+                    let (error, retry_seconds) = (format!("{error:#}"), backoff.as_secs());
                     tracing::warn!(
                         error,
                         retry_seconds,
@@ -106,8 +106,8 @@ impl AcmeCertificate {
                     );
                 }
             }
-            self.env.clock.sleep(pause).await;
-            pause = (pause * 4).min(PAUSE_MAX);
+            self.env.clock.sleep(backoff).await;
+            backoff = (backoff * 4).min(BACKOFF_MAX);
         }
     }
 

@@ -36,7 +36,7 @@ pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
 
 /// `key create` waits about 30 seconds for others that write the same file.
 const LOCK_ATTEMPTS_MAX: u32 = 1500;
-const LOCK_PAUSE: Duration = Duration::from_millis(20);
+const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -164,7 +164,7 @@ fn lock(files: &dyn Files, path: &Path) -> anyhow::Result<Box<dyn FileLock>> {
         if let Some(lock) = files.try_lock(path)? {
             return Ok(lock);
         }
-        std::thread::sleep(LOCK_PAUSE);
+        std::thread::sleep(LOCK_INTERVAL);
     }
     bail!("another process has locked the file")
 }

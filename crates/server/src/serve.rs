@@ -323,7 +323,7 @@ async fn open<'a>(
 
 /// How long a start waits for the disks of other machines.
 const FORMING_MAX: Duration = Duration::from_secs(15);
-const FORMING_PAUSE: Duration = Duration::from_millis(100);
+const FORMING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Waits until new disks are in the placement table and, if all machines start together, until the others have joined.
 /// A cluster takes a short time to form, and should not be reported as unhealthy during it.
@@ -337,7 +337,7 @@ async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
         if !is_forming || begun + FORMING_MAX <= clock.monotonic() {
             return;
         }
-        clock.sleep(FORMING_PAUSE).await;
+        clock.sleep(FORMING_INTERVAL).await;
     }
 }
 

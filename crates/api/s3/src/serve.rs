@@ -102,7 +102,7 @@ async fn accept(
                 Err(error) => {
                     // The client has disconnected, or file descriptors are exhausted. Neither stops the server.
                     tracing::warn!(%error, "cannot accept a connection");
-                    env.clock.sleep(ACCEPT_PAUSE).await;
+                    env.clock.sleep(ACCEPT_BACKOFF).await;
                     continue;
                 }
             },
@@ -137,7 +137,7 @@ fn gets_no_continue(request: &Request<Incoming>) -> bool {
 }
 
 /// The delay after a failed accept, so that a persistent failure does not cause a busy loop.
-const ACCEPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
+const ACCEPT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(50);
 
 /// The state that all connections share.
 struct Server {

@@ -22,7 +22,7 @@ use crate::token::Token;
 const FRESH: Duration = Duration::from_secs(15 * 60);
 
 /// Minimum interval after a successful fetch before a token with an unknown key ID causes another one.
-const PAUSE: Duration = Duration::from_secs(10);
+const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
 /// Maximum number of cached issuers. `FETCHES_MAX` limits the number of concurrent fetches.
 const ISSUERS_MAX: usize = 256;
@@ -99,7 +99,7 @@ impl Issuers {
         let known = self.known.lock();
         let (asked, keys) = known.get(issuer)?;
         let age = self.env.clock.monotonic().saturating_sub(*asked);
-        let counts = age < PAUSE || age < FRESH && keys.knows_key_of(token);
+        let counts = age < FETCH_INTERVAL_MIN || age < FRESH && keys.knows_key_of(token);
         counts.then(|| keys.clone())
     }
 

@@ -16,7 +16,7 @@ const S3_PORT: u16 = 9000;
 
 /// Number of attempts to resolve host names. The name of a newly started machine may not resolve yet.
 const ATTEMPTS: u32 = 30;
-const PAUSE: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A cluster in MinIO's notation: `http://node{1...4}:9000/mnt/disk{1...4}`.
 #[derive(Debug, PartialEq, Eq)]
@@ -129,7 +129,7 @@ fn find_local<T>(machines: &[T], host: impl Fn(&T) -> Option<&String>) -> Result
             return Ok(local);
         }
         if attempt < ATTEMPTS {
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(INTERVAL);
         }
     }
     Err(UNCLEAR)

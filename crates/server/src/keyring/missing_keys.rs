@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 use store::Store;
 
 /// Minimum interval between two searches.
-const PAUSE_MIN: Duration = Duration::from_secs(5);
+const INTERVAL_MIN: Duration = Duration::from_secs(5);
 /// The interval after a search is this multiple of its duration.
-const PAUSE_FACTOR: u32 = 20;
+const INTERVAL_FACTOR: u32 = 20;
 
 /// The names of the missing keys that were found so far.
 #[derive(Clone, Default)]
@@ -35,7 +35,7 @@ impl MissingKeys {
                 Ok(()) => {}
                 Err(error) => tracing::warn!(%error, "the search for missing keys failed and will be retried"),
             }
-            clock.sleep(PAUSE_MIN.max((clock.monotonic() - begun) * PAUSE_FACTOR)).await;
+            clock.sleep(INTERVAL_MIN.max((clock.monotonic() - begun) * INTERVAL_FACTOR)).await;
         }
     }
 

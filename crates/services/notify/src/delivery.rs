@@ -15,7 +15,7 @@ const LOOK_PERIOD: Duration = Duration::from_millis(25);
 /// The backoff after failures.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(16) };
 /// The longest throttle time that a target can request.
-const REQUESTED_PAUSE_MAX: Duration = Duration::from_secs(300);
+const THROTTLE_TIME_MAX: Duration = Duration::from_secs(300);
 /// The timeout for connecting and sending one batch.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(30);
 /// The batch size doubles while batches take less than this, and halves otherwise. A slow target therefore gets small
@@ -49,7 +49,7 @@ impl<'a> Delivery<'a> {
         let clock = &self.dialer.env.clock;
         loop {
             self.sink.take_if(|(_, used)| *used + IDLE_TIME_MAX < clock.monotonic());
-            let pause = match self.events.leader_index() {
+            let delay = match self.events.leader_index() {
                 None => BACKOFF.first,
                 Some(index) if self.drained_at == Some(index) => LOOK_PERIOD,
                 Some(index) => self.step(index).await.unwrap_or_else(|error| {
@@ -57,7 +57,7 @@ impl<'a> Delivery<'a> {
                     self.back_off()
                 }),
             };
-            clock.sleep(pause).await;
+            clock.sleep(delay).await;
         }
     }
 
@@ -94,7 +94,8 @@ impl<'a> Delivery<'a> {
         if 0 < std::mem::take(&mut self.failures) {
             tracing::info!(name = id, "a notification target accepts events again");
         }
-        let requested = self.sink.as_ref().map_or(Duration::ZERO, |(sink, _)| sink.pause().min(REQUESTED_PAUSE_MAX));
+        let requested =
+            self.sink.as_ref().map_or(Duration::ZERO, |(sink, _)| sink.throttle_time().min(THROTTLE_TIME_MAX));
         Ok(requested.max(if is_full { Duration::ZERO } else { LOOK_PERIOD }))
     }
 

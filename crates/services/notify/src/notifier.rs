@@ -125,8 +125,8 @@ impl Notifier {
             let done = if self.store.events().leader_index().is_some() { step().await } else { Ok(false) };
             let done =
                 done.inspect_err(|error| tracing::warn!(%error, "event queue maintenance failed and will be retried"));
-            let pause = done.map_or(SWEEP_PERIOD, |has_more| if has_more { REST } else { period });
-            self.dialer.env.clock.sleep(pause).await;
+            let delay = done.map_or(SWEEP_PERIOD, |has_more| if has_more { REST } else { period });
+            self.dialer.env.clock.sleep(delay).await;
         }
     }
 

@@ -13,7 +13,7 @@ use crate::scheduler::BACKOFF_MAX;
 use crate::site::{Connection, Sites};
 
 /// The interval between two comparisons on a node that is not the leader.
-const COMPARISON_PAUSE: Duration = Duration::from_secs(15);
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(15);
 const OUTDATED: &str = "the identities at the site are out of date: run `stonecrop site list` to see the cause";
 
 impl Sites {
@@ -58,7 +58,7 @@ impl Sites {
         // For each site, its outdated hash and when that was first seen.
         let mut outdated = BTreeMap::<String, (String, Duration)>::new();
         loop {
-            self.env.clock.sleep(COMPARISON_PAUSE).await;
+            self.env.clock.sleep(COMPARISON_INTERVAL).await;
             let Ok(mut sites) = self.all().await else { continue };
             sites.retain(|_, site| site.options.identities);
             let mut seen = std::mem::take(&mut outdated);

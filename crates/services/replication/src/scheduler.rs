@@ -110,7 +110,7 @@ impl Sites {
     }
 
     async fn repeat(self: Arc<Self>, job: Job, turns: Arc<Semaphore>) {
-        let pause = Duration::from_secs(job.site().map_or(IDLE_SECONDS, |site| site.options.every_seconds));
+        let interval = Duration::from_secs(job.site().map_or(IDLE_SECONDS, |site| site.options.every_seconds));
         let mut backoff = 0;
         loop {
             let outcome = match &job {
@@ -131,7 +131,7 @@ impl Sites {
             let has_failed = !outcome.unwrap_or(false);
             metrics::counter!("stonecrop_replication_failed_rounds_total").increment(has_failed.into());
             backoff = if has_failed { BACKOFF_MAX.min(backoff + 1) } else { 0 };
-            self.env.clock.sleep(pause * backoff.max(1)).await;
+            self.env.clock.sleep(interval * backoff.max(1)).await;
         }
     }
 }

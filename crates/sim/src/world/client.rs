@@ -210,10 +210,10 @@ impl Client {
         if self.dice.below(6) != 0 {
             return Box::new(content);
         }
-        let (pause, mut rest) = (self.dice.millis(200, 4000), content);
+        let (delay, mut rest) = (self.dice.millis(200, 4000), content);
         let begin = rest.split_to(rest.len() / 2);
         let end = stream::once(async move {
-            sleep(pause).await;
+            sleep(delay).await;
             Ok(rest)
         });
         Box::new(StreamBody(stream::iter([Ok(begin)]).chain(end).boxed()))

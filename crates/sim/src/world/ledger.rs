@@ -17,9 +17,9 @@ use crate::oracle::Violation;
 
 const NAME: &str = "simulation/ledger";
 /// Maximum interval between two changes.
-const PAUSE_MILLIS: u64 = 20;
+const INTERVAL_MILLIS: u64 = 20;
 /// Interval between attempts to read the ledger.
-const LOOK_PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The only writer of the ledger.
 pub(super) struct Ledger {
@@ -50,7 +50,7 @@ impl Ledger {
         let mut known = None;
         let mut number = 0;
         while turmoil::elapsed() < until {
-            tokio::time::sleep(self.dice.millis(0, PAUSE_MILLIS)).await;
+            tokio::time::sleep(self.dice.millis(0, INTERVAL_MILLIS)).await;
             let Some((version, mut numbers)) = known.take() else {
                 known = self.read().await?;
                 continue;
@@ -82,7 +82,7 @@ impl Ledger {
             if deadline < turmoil::elapsed() {
                 return Err(Violation("the ledger is still unreadable after all faults have ended".to_owned()));
             }
-            tokio::time::sleep(LOOK_PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }

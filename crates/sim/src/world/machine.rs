@@ -40,7 +40,7 @@ const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
 /// The name of the worker that flushes the metadata into trees.
 const FLUSHER: &str = "meta-worker";
 /// Interval at which a machine polls for its role.
-const ROLE_PAUSE: Duration = Duration::from_millis(100);
+const ROLE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A simulated machine. A crash ends its process but keeps its files.
 pub(super) struct Machine {
@@ -60,7 +60,7 @@ pub(super) struct Machine {
     role: Mutex<Option<Role>>,
     files: Mutex<SimFiles>,
     dice: Arc<Dice>,
-    pauses: Arc<Pauses>,
+    delays: Arc<Delays>,
     node: Mutex<Option<Node>>,
     /// The time and reason of the last fatal error of its process.
     given_up: Mutex<Option<(Duration, String)>>,
@@ -94,7 +94,7 @@ impl Machine {
             profile,
             role: Mutex::new(None),
             files: Mutex::new(files),
-            pauses: Arc::new(Pauses { dice: dice.clone(), slow: Mutex::new(None) }),
+            delays: Arc::new(Delays { dice: dice.clone(), slow: Mutex::new(None) }),
             dice,
             node: Mutex::new(None),
             given_up: Mutex::new(None),
@@ -144,12 +144,12 @@ impl Machine {
 
     /// Makes every worker of the disk at `path` pause for `span` each time.
     pub(super) fn slow_down(&self, path: &Path, span: Duration) {
-        *self.pauses.slow.lock() = Some((path.display().to_string(), span));
+        *self.delays.slow.lock() = Some((path.display().to_string(), span));
     }
 
     /// Undoes [`Machine::slow_down`].
     pub(super) fn speed_up(&self) {
-        *self.pauses.slow.lock() = None;
+        *self.delays.slow.lock() = None;
     }
 
     /// Shrinks the first disk until only the metadata reserve is free. The node keeps running but accepts no new data.
@@ -251,7 +251,7 @@ impl Machine {
             if let Some(role) = self.role.lock().clone() {
                 break role;
             }
-            env.clock.sleep(ROLE_PAUSE).await;
+            env.clock.sleep(ROLE_INTERVAL).await;
         };
         let cluster = match Cluster::open(&env, self.config(role)).await {
             Ok(cluster) => Arc::new(cluster),
@@ -288,7 +288,7 @@ impl Machine {
             entropy: Arc::new(SeededEntropy::new(self.dice.below(u64::MAX))),
             files: Arc::new(self.files()),
             net: Arc::new(SimNet),
-            spawn: Arc::new(SimSpawn::new(self.clock.clone(), self.pauses.clone())),
+            spawn: Arc::new(SimSpawn::new(self.clock.clone(), self.delays.clone())),
             buffers: Buffers::default(),
         }
     }
@@ -345,13 +345,13 @@ fn disk_path(number: usize) -> PathBuf {
 
 /// Injects delays into workers: up to two milliseconds normally, and the configured time for a slow disk. Metadata
 /// flushes are sometimes delayed longer, so that many operations overlap them.
-struct Pauses {
+struct Delays {
     dice: Arc<Dice>,
     slow: Mutex<Option<(String, Duration)>>,
 }
 
-impl Pace for Pauses {
-    fn pause(&self, name: &str) -> Option<Duration> {
+impl Pace for Delays {
+    fn delay(&self, name: &str) -> Option<Duration> {
         if let Some((path, span)) = &*self.slow.lock()
             && name.contains(path)
         {

@@ -61,7 +61,7 @@ const CLIENTS: usize = 5;
 /// Tolerance of all guarantees about time.
 const ERROR_MILLIS: u64 = 60_000;
 /// Delay before a failed node is restarted.
-const RESTART_PAUSE: Duration = Duration::from_secs(1);
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for the cluster bootstrap, and for clients to finish their work.
 const TIMEOUT: Duration = Duration::from_secs(240);
 /// Timeout for complete recovery after all faults have ended.
@@ -290,7 +290,7 @@ fn step(sim: &mut turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> Result<bool, V
         if machine.node().is_some_and(|node| latest < node.cluster.confirmed_time().0) {
             return Err(Violation(format!("the confirmed time of {} is in the future", machine.name)));
         }
-        if machine.given_up().is_some_and(|(at, _)| at + RESTART_PAUSE < sim.elapsed()) {
+        if machine.given_up().is_some_and(|(at, _)| at + RESTART_DELAY < sim.elapsed()) {
             sim.crash(machine.name.as_str());
             machine.lose_process(true);
             if machine.release().is_late() {

@@ -15,7 +15,7 @@ use crate::oracle::Violation;
 /// Lifetime of a join token.
 const TOKEN_SPAN: Duration = Duration::from_secs(3600);
 /// Interval at which the operator polls a machine.
-const LOOK_PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Bootstraps the cluster on the first machine, and joins the others to it.
 pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
@@ -40,7 +40,7 @@ pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
 #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
 async fn wait_for(machine: &Machine) {
     while machine.node().is_none() {
-        tokio::time::sleep(LOOK_PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -62,7 +62,7 @@ impl Operator {
             while let Err(refused) = self.order(Some(disk.clone()), DiskCommand::Undrain).await
                 && !matches!(refused, Some(cluster::Error::NoSuchDisk { .. }))
             {
-                tokio::time::sleep(LOOK_PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())

@@ -38,7 +38,7 @@ const PAGE_SIZES: (usize, usize) = (12, 2);
 const WRITER: u64 = 99;
 /// The initial period in which the source fails intermittently.
 const FAILING_SPAN: Duration = Duration::from_secs(6);
-const PAUSE: Duration = Duration::from_millis(200);
+const INTERVAL: Duration = Duration::from_millis(200);
 
 /// A version and its bytes.
 type Stored = (SourceVersion, Bytes);
@@ -165,7 +165,7 @@ pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
         store.shadows().set(&bucket, &Source::default()).await
     };
     while !matches!(machines[0].door.visit(move |node| set(node.store)).await, Ok(Ok(()))) {
-        sleep(PAUSE).await;
+        sleep(INTERVAL).await;
     }
 }
 
@@ -179,7 +179,7 @@ pub(super) async fn end(machines: Arc<Vec<Arc<Machine>>>, deadline: Duration) ->
         if deadline < turmoil::elapsed() {
             return Err(Violation("the migration has not finished after all faults have ended".to_owned()));
         }
-        sleep(PAUSE).await;
+        sleep(INTERVAL).await;
     }
     Ok(())
 }

@@ -30,7 +30,7 @@ const KEPT_MAX: usize = 4;
 /// The request timeout.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval between retries.
-const PAUSE: Duration = Duration::from_millis(300);
+const INTERVAL: Duration = Duration::from_millis(300);
 
 /// The snapshot workload, with the expected content of each snapshot.
 pub(super) struct Historian {
@@ -93,7 +93,7 @@ impl Historian {
                 if deadline < turmoil::elapsed() {
                     return Err(late("a snapshot is still unreadable"));
                 }
-                sleep(PAUSE).await;
+                sleep(INTERVAL).await;
             }
             self.delete(0).await;
             if deadline < turmoil::elapsed() {
@@ -105,7 +105,7 @@ impl Historian {
             if deadline < turmoil::elapsed() {
                 return Err(late("unreferenced data remains"));
             }
-            sleep(PAUSE).await;
+            sleep(INTERVAL).await;
         }
         Ok(())
     }

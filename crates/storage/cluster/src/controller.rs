@@ -28,7 +28,7 @@ use crate::tables::TableKeeper;
 const VOTER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Interval between scans of all manifests for shards on the disks of a leaving node.
-const NEED_PAUSE: Duration = Duration::from_secs(15);
+const SCAN_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Maximum replication lag, in entries, at which a learner can become a voter.
 const LAG_MAX: u64 = 256;
@@ -240,7 +240,7 @@ impl Controller {
         let is_responsive = |entry: &Entry| fleet.state(node, entry, down).is_responsive();
         let there: BTreeSet<DiskId> = disks().filter(|(_, entry)| is_responsive(entry)).map(|(id, _)| *id).collect();
         let now = self.env.clock.monotonic();
-        let is_recent = |looked: &Duration| now.saturating_sub(*looked) < NEED_PAUSE;
+        let is_recent = |looked: &Duration| now.saturating_sub(*looked) < SCAN_INTERVAL;
         if there.is_empty() || self.needed_at.get(&node).is_some_and(is_recent) {
             return Ok(!there.is_empty());
         }

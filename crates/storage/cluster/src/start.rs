@@ -17,7 +17,7 @@ use crate::config::{ClusterConfig, Purpose};
 use crate::controller::Controller;
 use crate::disks::additions::Additions;
 use crate::disks::cluster_disk::ClusterDisk;
-use crate::disks::monitor::{Monitor, SCRUB_PAUSE_MIN};
+use crate::disks::monitor::{Monitor, SCRUB_INTERVAL_MIN};
 use crate::disks::opening::{OpenDisks, close_disks, open_disks, open_metadata};
 use crate::disks::probes::DiskProbes;
 use crate::disks::{
@@ -50,7 +50,7 @@ use crate::topology::Publisher;
 use crate::upgrade::Upgrader;
 
 /// Backoff between attempts to reach a quorum at startup.
-const WAIT_PAUSE: Duration = Duration::from_millis(500);
+const WAIT_BACKOFF: Duration = Duration::from_millis(500);
 
 /// See [`Cluster::open`].
 pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluster> {
@@ -247,10 +247,10 @@ impl Parts {
             disks,
             publisher,
             consensus: self.consensus.clone(),
-            scrub_at: self.env.clock.monotonic() + SCRUB_PAUSE_MIN,
+            scrub_at: self.env.clock.monotonic() + SCRUB_INTERVAL_MIN,
             reread_at: self.env.clock.monotonic() + self.config.log_reread_period,
             probes: DiskProbes::new(self.env.clone()),
-            pauses: BTreeMap::new(),
+            retries: BTreeMap::new(),
         };
         if let Some(clock) = clock {
             let keeping = clock.run(cluster.publisher.clone(), cluster.stopping.subscribe());
@@ -410,7 +410,7 @@ impl Parts {
                         tracing::warn!(%error, "waiting for a quorum of voters");
                     }
                     attempts += 1;
-                    self.env.clock.sleep(WAIT_PAUSE).await;
+                    self.env.clock.sleep(WAIT_BACKOFF).await;
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -469,7 +469,7 @@ impl Parts {
                     return Ok(Kept::unborn(Table::vacant(profile, disks.max(profile.shards()))));
                 }
                 // The bootstrap node was interrupted before it stored the first table.
-                None => self.env.clock.sleep(WAIT_PAUSE).await,
+                None => self.env.clock.sleep(WAIT_BACKOFF).await,
             }
         }
     }

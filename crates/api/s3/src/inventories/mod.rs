@@ -17,7 +17,7 @@ use crate::frontend::Frontend;
 use crate::settings::{self, kind};
 
 /// The maximum interval between two scans of all buckets.
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+const INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// The number of buckets per listing page.
 const PAGE_SIZE: usize = 256;
@@ -29,7 +29,7 @@ impl Frontend {
     /// Delivers inventory reports while this node is the leader. Never returns, and may be cancelled at any time.
     pub async fn deliver_inventories(&self) {
         loop {
-            self.env.clock.sleep((self.config.lifecycle_day / 10).min(PAUSE_MAX)).await;
+            self.env.clock.sleep((self.config.lifecycle_day / 10).min(INTERVAL_MAX)).await;
             if let Err(error) = visit_buckets(self).await {
                 tracing::debug!(%error, "cannot list buckets for inventory reports");
             }

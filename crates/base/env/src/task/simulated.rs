@@ -13,7 +13,7 @@ use crate::Clock;
 pub trait Pace: Send + Sync + 'static {
     /// Returns the delay before the woken worker `name` runs, or `None` for no delay. The delay represents the time of
     /// the I/O that follows.
-    fn pause(&self, name: &str) -> Option<Duration>;
+    fn delay(&self, name: &str) -> Option<Duration>;
 }
 
 /// Runs everything as tasks of the current runtime. With a single-threaded runtime and a simulated clock, a run is
@@ -39,7 +39,7 @@ impl Spawn for SimSpawn {
     }
 
     fn worker(&self, name: String, work: Work) -> Worker {
-        let paced = Paced { name, work, pause: None, clock: self.clock.clone(), pace: self.pace.clone() };
+        let paced = Paced { name, work, delay: None, clock: self.clock.clone(), pace: self.pace.clone() };
         Worker::of_task(tokio::spawn(paced))
     }
 
@@ -52,7 +52,7 @@ impl Spawn for SimSpawn {
 struct Paced {
     name: String,
     work: Work,
-    pause: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
+    delay: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
     clock: Arc<dyn Clock>,
     pace: Arc<dyn Pace>,
 }
@@ -62,13 +62,13 @@ impl Future for Paced {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         let this = &mut *self;
-        if this.pause.is_none() {
-            this.pause = this.pace.pause(&this.name).map(|span| this.clock.sleep(span));
+        if this.delay.is_none() {
+            this.delay = this.pace.delay(&this.name).map(|span| this.clock.sleep(span));
         }
-        if let Some(pause) = &mut this.pause {
+        if let Some(delay) = &mut this.delay {
             // Wakeups during the delay are coalesced. The single poll afterwards sees all pending work.
-            ready!(pause.as_mut().poll(context));
-            this.pause = None;
+            ready!(delay.as_mut().poll(context));
+            this.delay = None;
         }
         this.work.as_mut().poll(context)
     }
@@ -84,7 +84,7 @@ mod tests {
     struct Slow;
 
     impl Pace for Slow {
-        fn pause(&self, name: &str) -> Option<Duration> {
+        fn delay(&self, name: &str) -> Option<Duration> {
             (name == "slow").then_some(Duration::from_millis(10))
         }
     }

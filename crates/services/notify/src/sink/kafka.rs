@@ -37,7 +37,7 @@ const RESPONSE_SIZE_MAX: usize = 16 << 20;
 const BOOTSTRAP_TIME_MAX: Duration = Duration::from_secs(5);
 /// The metadata request is retried, because a new topic briefly has no leaders.
 const METADATA_ATTEMPTS_MAX: u32 = 12;
-const METADATA_PAUSE: Duration = Duration::from_millis(250);
+const METADATA_INTERVAL: Duration = Duration::from_millis(250);
 /// The leader's timeout for its replicas, in milliseconds. It is below the timeout of a delivery.
 const REPLICATION_MILLIS_MAX: i32 = 25_000;
 
@@ -131,7 +131,7 @@ async fn describe_topic(dialer: &Dialer, target: &Target, broker: &Broker) -> At
             }
             None => return Ok(metadata),
         };
-        dialer.env.clock.sleep(METADATA_PAUSE).await;
+        dialer.env.clock.sleep(METADATA_INTERVAL).await;
     }
     Err(format!("the topic is unavailable: {reason}").into())
 }
@@ -146,7 +146,7 @@ impl Sink for Kafka {
         })
     }
 
-    fn pause(&self) -> Duration {
+    fn throttle_time(&self) -> Duration {
         self.throttle_time
     }
 }

@@ -36,7 +36,7 @@ pub(crate) trait Sink: Send {
     fn send<'a>(&'a mut self, messages: &'a [Message]) -> Pending<'a, ()>;
 
     /// Returns the throttle time that the target requested after the last batch.
-    fn pause(&self) -> Duration {
+    fn throttle_time(&self) -> Duration {
         Duration::ZERO
     }
 }

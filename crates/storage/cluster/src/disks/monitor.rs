@@ -28,13 +28,13 @@ use crate::raft::RaftConsensus;
 use crate::topology::Publisher;
 
 /// Maximum backoff between attempts to return a disk or a mirror to service.
-const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
+const BACKOFF_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// Period in which all metadata packs are scrubbed, unless the minimum interval between packs prevents it.
 const SCRUB_PERIOD: Duration = Duration::from_secs(14 * 24 * 3600);
 /// Minimum and maximum interval between the scrubs of two packs.
-pub(crate) const SCRUB_PAUSE_MIN: Duration = Duration::from_secs(60);
-const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(6 * 3600);
+pub(crate) const SCRUB_INTERVAL_MIN: Duration = Duration::from_secs(60);
+const SCRUB_INTERVAL_MAX: Duration = Duration::from_secs(6 * 3600);
 
 /// Timeout for a disk to respond to a check or to close. A slower disk is considered hung.
 const DISK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -65,12 +65,12 @@ pub(crate) struct Monitor {
     /// Runs probes on directories whose disks may hang.
     pub(crate) probes: DiskProbes,
     /// The backoff of each directory with a failed attempt.
-    pub(crate) pauses: BTreeMap<PathBuf, Pause>,
+    pub(crate) retries: BTreeMap<PathBuf, Retry>,
 }
 
 /// The backoff before the next attempt.
 #[derive(Clone, Copy)]
-pub(crate) struct Pause {
+pub(crate) struct Retry {
     until: Duration,
     /// The number of consecutive failures before the last one.
     earlier_failures: u32,
@@ -135,8 +135,8 @@ impl Monitor {
                 1
             }
         };
-        let pause = (SCRUB_PERIOD / pack_count.max(1)).clamp(SCRUB_PAUSE_MIN, SCRUB_PAUSE_MAX);
-        self.scrub_at = now + pause;
+        let interval = (SCRUB_PERIOD / pack_count.max(1)).clamp(SCRUB_INTERVAL_MIN, SCRUB_INTERVAL_MAX);
+        self.scrub_at = now + interval;
     }
 
     /// Scrubs the metadata log if it is due, so that a corrupt copy is repaired before another copy is lost.
@@ -197,7 +197,7 @@ impl Monitor {
     async fn take_out(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Disk, reason: String) {
         tracing::error!(disk = %id, path = %cluster_disk.path.display(), reason, "disk is out of service");
         Moment::DiskTakenOut.note();
-        self.pause(&cluster_disk.path);
+        self.back_off(&cluster_disk.path);
         self.publisher.change_disks(|cluster_disks| {
             if let Some(cluster_disk) = cluster_disks.get_mut(&id) {
                 cluster_disk.take_out(reason);
@@ -264,13 +264,13 @@ impl Monitor {
                 Step::Admit { path, .. } => path.clone(),
                 Step::Miss { disk, reason } => {
                     let path = self.disks.roster().disks.get(disk).map(|entry| &entry.path);
-                    if path.is_none_or(|path| !self.is_paused(path)) {
+                    if path.is_none_or(|path| !self.is_backing_off(path)) {
                         self.miss(*disk, reason);
                     }
                     continue;
                 }
             };
-            if self.is_paused(&path) {
+            if self.is_backing_off(&path) {
                 continue;
             }
             // A disk that was declared lost while this node was partitioned is still open. It rejoins without being
@@ -287,7 +287,7 @@ impl Monitor {
                 Ok((id, cluster_disk)) => drop(self.take_in(id, cluster_disk).await),
                 Err(Error::Disk(error)) => {
                     tracing::warn!(path = %path.display(), %error, "cannot put the disk into service");
-                    self.pause(&path);
+                    self.back_off(&path);
                 }
                 Err(error) => return Err(error),
             }
@@ -303,12 +303,12 @@ impl Monitor {
             return Site { path, found: Found::Disk(identity), is_mount_point: false };
         }
         let (env, at, start) = (self.env.clone(), path.clone(), self.disks.start());
-        let looked = match self.is_paused(&path) {
+        let looked = match self.is_backing_off(&path) {
             true => None,
             false => {
                 let looked = self.probes.run(&path, move || look(&env, &at, start)).await;
                 if looked.is_none() {
-                    self.pause(&path);
+                    self.back_off(&path);
                 }
                 looked
             }
@@ -391,29 +391,29 @@ impl Monitor {
         let spare: Vec<PathBuf> = directories.filter(|directory| !serving.contains(directory)).collect();
         let wanted = self.config.meta.mirror_count.saturating_sub(serving.len());
         let ready: Vec<PathBuf> =
-            spare.into_iter().filter(|directory| !self.is_paused(directory)).take(wanted).collect();
+            spare.into_iter().filter(|directory| !self.is_backing_off(directory)).take(wanted).collect();
         for directory in ready {
             match self.consensus.engine().replace_mirror(&directory).await {
                 Ok(()) => tracing::info!(directory = %directory.display(), "metadata mirror added"),
                 Err(error) => {
                     tracing::warn!(directory = %directory.display(), %error, "cannot create a metadata mirror");
-                    self.pause(&directory);
+                    self.back_off(&directory);
                 }
             }
         }
     }
 
-    fn is_paused(&self, path: &PathBuf) -> bool {
-        self.pauses.get(path).is_some_and(|pause| self.env.clock.monotonic() < pause.until)
+    fn is_backing_off(&self, path: &PathBuf) -> bool {
+        self.retries.get(path).is_some_and(|retry| self.env.clock.monotonic() < retry.until)
     }
 
     /// Doubles the backoff of `path`. The backoff is reset if the directory has not failed for a long time.
-    fn pause(&mut self, path: &PathBuf) {
+    fn back_off(&mut self, path: &PathBuf) {
         let now = self.env.clock.monotonic();
-        let recent = self.pauses.get(path).filter(|pause| now < pause.until + PAUSE_MAX);
-        let earlier_failures = recent.map_or(0, |pause| pause.earlier_failures.saturating_add(1));
-        let backoff = Backoff { first: self.config.probe_interval, max: PAUSE_MAX };
-        self.pauses.insert(path.clone(), Pause { until: now + backoff.delay(earlier_failures), earlier_failures });
+        let recent = self.retries.get(path).filter(|retry| now < retry.until + BACKOFF_MAX);
+        let earlier_failures = recent.map_or(0, |retry| retry.earlier_failures.saturating_add(1));
+        let backoff = Backoff { first: self.config.probe_interval, max: BACKOFF_MAX };
+        self.retries.insert(path.clone(), Retry { until: now + backoff.delay(earlier_failures), earlier_failures });
     }
 }
 

@@ -17,7 +17,7 @@ use crate::rpc::Peers;
 use crate::topology::{Publisher, Topology};
 
 /// Interval between queries for the disks' file systems, while some are unknown.
-const ASK_PAUSE: Duration = Duration::from_secs(10);
+const QUERY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A shared tracker of the availability of nodes and disks.
 #[derive(Clone, Default)]
@@ -135,7 +135,7 @@ impl Watcher {
             }
             let capacities = DiskCapacities::query(&self.env, self.node, &self.publisher, peers).await;
             self.availability_tracker.see_file_systems(&capacities);
-            self.env.clock.sleep(ASK_PAUSE).await;
+            self.env.clock.sleep(QUERY_INTERVAL).await;
         }
     }
 }

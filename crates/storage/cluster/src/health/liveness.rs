@@ -171,7 +171,7 @@ impl Liveness {
                 }
             }
             let due = self.timers.keys().next().map_or(announce_at, |(due, _)| (*due).min(announce_at));
-            let pause = self.env.clock.sleep(due.saturating_sub(now).max(Duration::from_millis(1)));
+            let delay = self.env.clock.sleep(due.saturating_sub(now).max(Duration::from_millis(1)));
             tokio::select! {
                 biased;
                 () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => return,
@@ -179,7 +179,7 @@ impl Liveness {
                 Some(data) = self.received.recv() => self.receive(&data).await,
                 // The result is ignored, because the protocol detects failures by itself.
                 Some(_) = sending.next() => {}
-                () = pause => {}
+                () = delay => {}
             }
         }
     }

@@ -35,7 +35,7 @@ const DEADLINE: Duration = Duration::from_secs(3);
 
 /// The short and the long interval between rounds. The short one applies at first, while all nodes may be starting.
 /// Later, a starting node announces itself to this one.
-const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(15)];
+const INTERVALS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(15)];
 
 /// The number of rounds with the short interval.
 const EAGER_ROUNDS: u32 = 60;
@@ -150,7 +150,7 @@ pub(crate) async fn announce(
         let announcements = directory.announcements();
         let begun = directory.env.clock.monotonic();
         // An address with no news is skipped until the long interval has passed, to save the TLS handshake.
-        announced_at.retain(|_, (known, at)| *known == announcements && begun < *at + PAUSES[1]);
+        announced_at.retain(|_, (known, at)| *known == announcements && begun < *at + INTERVALS[1]);
         let tell = |address: String| {
             let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &announcements, DEADLINE));
             async move { (tls.call_member(&directory.env, directory.peers.levels(), &address, call).await, address) }
@@ -183,11 +183,11 @@ pub(crate) async fn announce(
                 Err(DoorFault::NotUnderstood) => drop(deaf.insert(address, round + DEAF_ROUNDS)),
             }
         }
-        let pause = PAUSES[usize::from(EAGER_ROUNDS <= round)];
+        let interval = INTERVALS[usize::from(EAGER_ROUNDS <= round)];
         tokio::select! {
             biased;
             _ = stopping.wait_for(|stopping| *stopping) => return,
-            () = directory.env.clock.sleep(pause) => {}
+            () = directory.env.clock.sleep(interval) => {}
         }
     }
 }

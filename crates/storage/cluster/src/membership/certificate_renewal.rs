@@ -19,7 +19,7 @@ use crate::raft::RaftConsensus;
 use crate::security::{LIFETIME, NodeCredentials, NodeFile, NodeKey};
 
 /// Backoff after a failed renewal.
-const RETRY_PAUSE: Duration = Duration::from_secs(3600);
+const RETRY_BACKOFF: Duration = Duration::from_secs(3600);
 
 /// Renews the certificate of a cluster node.
 pub(crate) struct Renewal {
@@ -66,21 +66,21 @@ impl Renewal {
 
     /// Renews the certificate after each third of its lifetime, until `stopping` is set.
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
-        let mut pause = LIFETIME / 3;
+        let mut delay = LIFETIME / 3;
         loop {
             tokio::select! {
                 biased;
                 _ = stopping.wait_for(|stopping| *stopping) => return,
-                () = self.env.clock.sleep(pause) => {}
+                () = self.env.clock.sleep(delay) => {}
             }
-            pause = match self.renew().await {
+            delay = match self.renew().await {
                 Ok(()) => {
                     tracing::info!("this node's certificate was renewed");
                     LIFETIME / 3
                 }
                 Err(error) => {
                     tracing::error!(%error, "cannot renew this node's certificate: retrying in an hour");
-                    RETRY_PAUSE
+                    RETRY_BACKOFF
                 }
             };
         }

@@ -36,7 +36,7 @@ use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCreden
 const DEADLINE: Duration = Duration::from_secs(3);
 
 /// Interval between discovery rounds.
-const PAUSE: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The number of rounds between warnings that list the missing machines.
 const ROUNDS_OF_SILENCE: u32 = 10;
@@ -233,7 +233,7 @@ async fn agree(
             );
         }
         before = met;
-        env.clock.sleep(PAUSE).await;
+        env.clock.sleep(INTERVAL).await;
     }
     unreachable!("the discovery loop has no last round")
 }

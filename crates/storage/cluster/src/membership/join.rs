@@ -22,7 +22,7 @@ use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCreden
 const DEADLINE: Duration = Duration::from_secs(15);
 
 /// Backoff before all seed addresses are tried again.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Timeout for probing the member that is registered at the joining node's address.
 const TWIN_DEADLINE: Duration = Duration::from_secs(3);
@@ -101,7 +101,7 @@ impl JoinClient<'_> {
                 return Err(Error::NotAdmitted { reason });
             }
             tracing::warn!(reason, "cannot join the cluster yet: retrying");
-            env.clock.sleep(RETRY_PAUSE).await;
+            env.clock.sleep(RETRY_BACKOFF).await;
         }
     }
 

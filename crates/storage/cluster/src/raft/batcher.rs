@@ -105,7 +105,7 @@ impl Batcher {
                     }
                 }
             }
-            self.leaders.pause().await;
+            self.leaders.back_off().await;
         }
     }
 

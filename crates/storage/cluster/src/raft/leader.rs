@@ -10,7 +10,7 @@ use placement::NodeId;
 use tokio::sync::watch;
 
 /// Backoff before the leader is tried again after a failed attempt.
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Watches which node is the leader, as far as this node knows. Clones watch independently.
 #[derive(Clone)]
@@ -50,8 +50,8 @@ impl LeaderWatch {
     }
 
     /// Sleeps for the retry backoff.
-    pub(super) async fn pause(&self) {
-        self.clock.sleep(RETRY_PAUSE).await;
+    pub(super) async fn back_off(&self) {
+        self.clock.sleep(RETRY_BACKOFF).await;
     }
 
     /// Resolves after `span`.

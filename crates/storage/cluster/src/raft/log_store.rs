@@ -26,7 +26,7 @@ use super::heartbeats::Heartbeats;
 const INSTALL_WAIT: Duration = Duration::from_secs(60);
 
 /// Interval between checks whether an entry can be appended.
-const PLACE_PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Maximum payload of the entries in one call. A larger entry is sent alone.
 const CALL_BYTES_MAX: usize = 4 << 20;
@@ -114,7 +114,7 @@ impl LogStore {
             tokio::select! {
                 biased;
                 () = &mut expired => return Err(failure(ErrorSubject::Logs, ErrorVerb::Write, meta::Error::Unavailable)),
-                () = self.env.clock.sleep(PLACE_PAUSE) => {}
+                () = self.env.clock.sleep(POLL_INTERVAL) => {}
             }
         }
         Ok(())

@@ -25,7 +25,7 @@ use crate::rpc::{Call, CallError, Method, Peers};
 pub(super) type RpcResult<T> = Result<T, RPCError<u64, BasicNode, RaftError<u64>>>;
 
 /// Backoff before an unreachable node is tried again.
-const UNREACHABLE_PAUSE: Duration = Duration::from_millis(200);
+const UNREACHABLE_BACKOFF: Duration = Duration::from_millis(200);
 
 /// Timeout of one snapshot call. The leader repeats the call while the node is still fetching.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
@@ -152,6 +152,6 @@ impl RaftNetwork<Types> for Connection {
     }
 
     fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(UNREACHABLE_PAUSE))
+        Backoff::new(std::iter::repeat(UNREACHABLE_BACKOFF))
     }
 }

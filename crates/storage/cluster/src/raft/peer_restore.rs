@@ -14,7 +14,7 @@ use crate::rpc::{Call, Method, Peers};
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Backoff before all nodes are tried again.
-const PAUSE: Duration = Duration::from_millis(500);
+const BACKOFF: Duration = Duration::from_millis(500);
 
 /// Timeout for a peer to flush its state and return the snapshot header.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(5);
@@ -39,7 +39,7 @@ pub(crate) async fn restore_from_peers(engine: &MetaEngine, peers: &Arc<Peers>, 
             tracing::error!("cannot restore the corrupt metadata from any node: continuing with the readable part");
             return;
         }
-        clock.sleep(PAUSE).await;
+        clock.sleep(BACKOFF).await;
     }
 }
 

@@ -98,7 +98,7 @@ impl Reader {
             }
             tokio::select! {
                 biased;
-                () = leaders.pause() => {}
+                () = leaders.back_off() => {}
                 () = &mut expired => return Err(NoIndex::NoQuorum),
             }
         }

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 /// Timeout of a DNS lookup, after which the cached result is used.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Backoff after a failed lookup, because each hung lookup occupies a thread.
-const LOOKUP_PAUSE: Duration = Duration::from_secs(2);
+const LOOKUP_BACKOFF: Duration = Duration::from_secs(2);
 /// Maximum number of cached names, far more than a cluster has at a time.
 const NAMES_MAX: usize = 4096;
 
@@ -58,7 +58,7 @@ impl Resolver {
             return connect_any(env, &addresses).await;
         }
         // The backoff is set before the lookup, because the caller may be cancelled during it.
-        self.remember(name, Known { addresses: addresses.clone(), next_lookup: now + LOOKUP_PAUSE });
+        self.remember(name, Known { addresses: addresses.clone(), next_lookup: now + LOOKUP_BACKOFF });
         let found = tokio::select! {
             biased;
             found = lookup() => found.ok(),

@@ -35,7 +35,7 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(300);
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Backoff after `accept` fails, most likely for lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Counts the calls that have started and ended on one connection.
 #[derive(Clone, Default)]
@@ -127,7 +127,7 @@ impl Server {
                 Ok((stream, _)) => stream,
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept connections from other nodes");
-                    self.env.clock.sleep(ACCEPT_PAUSE).await;
+                    self.env.clock.sleep(ACCEPT_BACKOFF).await;
                     continue;
                 }
             };

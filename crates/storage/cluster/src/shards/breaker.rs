@@ -171,9 +171,9 @@ mod tests {
         for _ in 0..3 {
             fail(&mut breaker, now);
         }
-        for pause in [100, 200, 400, 800, 1600, 3200, 5000, 5000] {
-            assert!(!breaker.begin(now + at(pause - 1)));
-            now += at(pause);
+        for delay in [100, 200, 400, 800, 1600, 3200, 5000, 5000] {
+            assert!(!breaker.begin(now + at(delay - 1)));
+            now += at(delay);
             fail(&mut breaker, now);
         }
     }

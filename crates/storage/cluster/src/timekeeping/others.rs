@@ -28,7 +28,7 @@ const REMINDER: Duration = Duration::from_secs(24 * 3600);
 
 /// Minimum interval between leadership handovers by a node with a wrong clock. Each handover leaves the cluster without
 /// a leader for a second or two, and the node's entries carry the correct time anyway.
-const HANDOVER_PAUSE: Duration = Duration::from_secs(3600);
+const HANDOVER_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The response to a clock query: the node's clock and its machine's boot ID.
 #[derive(Serialize, Deserialize)]
@@ -174,7 +174,7 @@ fn seconds(millis: i64) -> f64 {
 
 /// Returns whether enough time has passed since the previous handover, `before`.
 fn may_hand_over(before: Option<Duration>, now: Duration) -> bool {
-    before.is_none_or(|before| before + HANDOVER_PAUSE <= now)
+    before.is_none_or(|before| before + HANDOVER_INTERVAL <= now)
 }
 
 #[cfg(test)]

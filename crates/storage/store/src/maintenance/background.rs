@@ -251,11 +251,11 @@ async fn lifecycle(maintenance: Maintenance) {
 
 async fn snapshots(maintenance: Maintenance) {
     let scheduler = SnapshotScheduler { store: maintenance.shared.store.clone() };
-    let mut pause = scheduler.period();
+    let mut delay = scheduler.period();
     loop {
-        scheduler.store.env().clock.sleep(std::mem::replace(&mut pause, scheduler.period())).await;
+        scheduler.store.env().clock.sleep(std::mem::replace(&mut delay, scheduler.period())).await;
         if scheduler.store.cluster().is_leader() {
-            log_failure("snapshots", scheduler.run().await.map(|next| pause = next));
+            log_failure("snapshots", scheduler.run().await.map(|next| delay = next));
         }
     }
 }

@@ -31,8 +31,8 @@ const REST_FACTOR: u32 = 3;
 
 /// Ratio of the interval between scans to the duration of a scan. Scans use 1% of the time, unless the interval reaches
 /// its maximum.
-const PAUSE_FACTOR: u32 = 100;
-const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
+const INTERVAL_FACTOR: u32 = 100;
+const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum interval between the leader's checks whether a scan is due.
 const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ pub struct Reclaimer {
 impl Reclaimer {
     pub(crate) fn new(store: Store) -> Self {
         Self {
-            due: Arc::new(Mutex::new(store.env().clock.monotonic() + pause_min(&store))),
+            due: Arc::new(Mutex::new(store.env().clock.monotonic() + interval_min(&store))),
             store,
             requests: Arc::default(),
             finished: Arc::default(),
@@ -101,7 +101,7 @@ impl Reclaimer {
 
     /// Returns the interval between calls of [`Reclaimer::run_if_due`].
     pub(crate) fn period(&self) -> Duration {
-        pause_min(&self.store).min(LOOK_PERIOD_MAX)
+        interval_min(&self.store).min(LOOK_PERIOD_MAX)
     }
 
     /// Returns whether scans are disabled, because one on this node reported a referenced write as unreferenced.
@@ -154,8 +154,8 @@ impl Reclaimer {
             self.store.metadata().propose(Command::EndWalk(EndWalk { seen })).await?;
         }
         let ended = self.store.env().clock.monotonic();
-        let pause = (ended.saturating_sub(begun) * PAUSE_FACTOR).min(PAUSE_MAX).max(pause_min(&self.store));
-        *self.due.lock() = ended + pause;
+        let interval = (ended.saturating_sub(begun) * INTERVAL_FACTOR).min(INTERVAL_MAX).max(interval_min(&self.store));
+        *self.due.lock() = ended + interval;
         metrics::counter!("stonecrop_unnamed_writes_retired_total").increment(retired);
         tracing::info!(retired, "garbage collection finished");
         Ok(retired)
@@ -217,6 +217,6 @@ impl Reclaimer {
 }
 
 /// Returns the minimum interval between scans while space is not short.
-fn pause_min(store: &Store) -> Duration {
+fn interval_min(store: &Store) -> Duration {
     store.config().epoch_period / 10
 }

@@ -29,8 +29,8 @@ const REPORTS_AT_ONCE: usize = 64;
 
 /// Minimum interval before an audit is repeated without a known change: an absolute time, and a multiple of the
 /// duration of the last audit.
-const RECOUNT_PAUSE_MIN: Duration = Duration::from_secs(60);
-const RECOUNT_PAUSE_FACTOR: u32 = 10;
+const RECOUNT_INTERVAL_MIN: Duration = Duration::from_secs(60);
+const RECOUNT_INTERVAL_FACTOR: u32 = 10;
 
 /// A paginated scan of all manifests, in write id order.
 pub(crate) struct SegmentScan<'a> {
@@ -203,7 +203,7 @@ impl ShardAuditor {
             return true;
         }
         let age = self.store.env().clock.monotonic().saturating_sub(last.ended);
-        let is_old = RECOUNT_PAUSE_MIN.max(last.took * RECOUNT_PAUSE_FACTOR) <= age;
+        let is_old = RECOUNT_INTERVAL_MIN.max(last.took * RECOUNT_INTERVAL_FACTOR) <= age;
         // Objects with lost shards may have been deleted, and misplaced shards may have left their disks.
         let may_differ = basis != last.basis || is_old;
         let is_recounted = 0 < last.audit.lost && self.progress.waiting_stripes() == 0;

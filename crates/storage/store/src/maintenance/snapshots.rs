@@ -38,7 +38,7 @@ struct Round {
     /// The commands to propose, each with the name of its bucket.
     commands: Vec<(String, Command)>,
     /// The time from `now` until the next schedule period starts.
-    pause: Duration,
+    delay: Duration,
     /// The bucket after which the next page starts.
     next: Option<String>,
 }
@@ -62,14 +62,14 @@ impl SnapshotScheduler {
             let (begun, now, confirmed) = (clock.monotonic(), cluster.clock().now(), cluster.confirmed_time());
             let default = self.store.config().snapshots.clone();
             let round =
-                Round { now, confirmed, default, left_out: 0, commands: Vec::new(), pause: PERIOD_MAX, next: None };
+                Round { now, confirmed, default, left_out: 0, commands: Vec::new(), delay: PERIOD_MAX, next: None };
             let round = self
                 .store
                 .metadata()
                 .query_on(cluster.consensus().newest(), move |view| round.plan(view, &after))
                 .await?;
             rest += clock.monotonic().saturating_sub(begun) * REST_FACTOR;
-            (wake, next) = (wake.min(begun + round.pause), round.next);
+            (wake, next) = (wake.min(begun + round.delay), round.next);
             if 0 < round.left_out {
                 tracing::warn!(buckets = round.left_out, "too many snapshots: the default schedule skips some buckets");
             }
@@ -109,7 +109,7 @@ impl Round {
             }
         }
         let Some(schedule) = Schedule::of(view, bucket.id, self.default.as_ref())? else { return Ok(()) };
-        self.pause = self.pause.min(schedule.pause(self.now));
+        self.delay = self.delay.min(schedule.delay(self.now));
         snapshots.retain(|snapshot| snapshot.record.kind == SnapshotKind::Scheduled);
         let taken: Vec<UnixMillis> = snapshots.iter().map(|snapshot| snapshot.bucket.record.created.millis()).collect();
         for (snapshot, _) in snapshots.iter().zip(schedule.keeps(&taken)).filter(|(_, is_kept)| !is_kept) {

@@ -24,7 +24,7 @@ const PROBLEMS_MAX: usize = 20;
 /// Interval for checking for new work, checking whether the current work is still wanted, and saving progress.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 /// Backoff after a failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
 /// The progress of a migration's background copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,22 +82,22 @@ impl Shadows<'_> {
     /// Runs the background copy of all migrations while this node is the leader. Never returns; cancel safe.
     pub async fn sweep(self) {
         loop {
-            let pause = if self.store.cluster().is_leader() { self.step_all().await } else { Ok(LOOK_PERIOD) };
-            let pause = pause.inspect_err(
+            let delay = if self.store.cluster().is_leader() { self.step_all().await } else { Ok(LOOK_PERIOD) };
+            let delay = delay.inspect_err(
                 |error| tracing::warn!(%error, "copying from the migration source failed and will be retried"),
             );
-            self.store.env().clock.sleep(pause.unwrap_or(RETRY_PAUSE)).await;
+            self.store.env().clock.sleep(delay.unwrap_or(RETRY_BACKOFF)).await;
         }
     }
 
     /// Advances every migration by one page. Returns the time to wait before the next step.
     async fn step_all(self) -> Result<Duration> {
         let metadata = self.store.metadata();
-        let mut pauses = Vec::new();
+        let mut delays = Vec::new();
         for (bucket, shadow) in metadata.query_on(metadata.read_since(0).await?, query::shadows).await? {
-            pauses.push(self.step(bucket, shadow).await?);
+            delays.push(self.step(bucket, shadow).await?);
         }
-        Ok(pauses.into_iter().min().unwrap_or(LOOK_PERIOD))
+        Ok(delays.into_iter().min().unwrap_or(LOOK_PERIOD))
     }
 
     async fn step(self, id: BucketId, shadow: Hlc) -> Result<Duration> {
@@ -122,7 +122,7 @@ impl Shadows<'_> {
             self.propose(&bucket, None, Some(&progress)).await?;
         }
         let has_failed = progress.after.is_empty() && progress.previous.is_some_and(|pass| 0 < pass.failed);
-        Ok(if has_failed || progress.error.is_some() { RETRY_PAUSE } else { Duration::ZERO })
+        Ok(if has_failed || progress.error.is_some() { RETRY_BACKOFF } else { Duration::ZERO })
     }
 
     /// Waits until the operator changes the migration's settings, or this node loses leadership.

@@ -136,7 +136,7 @@ impl Schedule {
     }
 
     /// Returns a lower bound of the time from `now` until the next period starts.
-    pub(crate) fn pause(&self, now: UnixMillis) -> Duration {
+    pub(crate) fn delay(&self, now: UnixMillis) -> Duration {
         let steps =
             self.rules.iter().map(|(period, _)| if let Period::Millis(length) = period { *length } else { DAY });
         Duration::from_millis(steps.map(|step| step - now.0 % step).min().unwrap_or(DAY))

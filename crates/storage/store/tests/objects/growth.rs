@@ -14,7 +14,7 @@ use crate::members::{Inventory, Settings, World, get, put};
 use crate::node::{Node, bytes, held_by};
 
 /// Delay between a client's objects, which leaves the CPU to rebalancing.
-const PAUSE: Duration = Duration::from_millis(10);
+const INTERVAL: Duration = Duration::from_millis(10);
 
 /// Stores and reads objects until it is stopped. No operation may fail.
 struct Client {
@@ -38,7 +38,7 @@ impl Client {
                 if ends.load(Ordering::SeqCst) {
                     break;
                 }
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(INTERVAL).await;
             }
             objects
         });

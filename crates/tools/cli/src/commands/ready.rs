@@ -13,7 +13,7 @@ use crate::{Error, Result, Shell};
 /// The default alias of `mc`.
 const LOCAL: (&str, &str) = ("local", "http://localhost:9000");
 
-const PAUSE: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Shell {
@@ -44,7 +44,7 @@ impl Shell {
             if failure.is_none() {
                 return Ok(());
             }
-            self.env.clock.sleep(PAUSE).await;
+            self.env.clock.sleep(INTERVAL).await;
         }
     }
 }

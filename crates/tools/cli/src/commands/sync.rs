@@ -66,7 +66,7 @@ impl Shell {
         let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
         needs_service(&source, &target)?;
         refuse_nested(&source, &target, options).await?;
-        let Some(pause) = options.watch else { return self.sync_once(&source, &target, options).await };
+        let Some(interval) = options.watch else { return self.sync_once(&source, &target, options).await };
         loop {
             let begun = self.env.clock.monotonic();
             match self.sync_once(&source, &target, options).await {
@@ -75,7 +75,7 @@ impl Shell {
                 done => done?,
             }
             let taken = self.env.clock.monotonic() - begun;
-            self.env.clock.sleep(pause.max(taken * WATCH_SHARE)).await;
+            self.env.clock.sleep(interval.max(taken * WATCH_SHARE)).await;
         }
     }
 

@@ -12,7 +12,7 @@ use meta::{Command, Outcome};
 use super::RaftConsensus;
 
 /// Backoff between attempts.
-const PAUSE: Duration = Duration::from_millis(500);
+const BACKOFF: Duration = Duration::from_millis(500);
 
 /// A guard. While it exists, reads and proposals on this node wait for a quorum instead of timing out.
 pub struct QuorumWait {
@@ -38,7 +38,7 @@ impl RaftConsensus {
         let waits = passes && 0 < self.quorum_waits.load(Ordering::Acquire);
         if waits {
             tracing::warn!(%error, "startup is waiting for a quorum of voters");
-            self.env.clock.sleep(PAUSE).await;
+            self.env.clock.sleep(BACKOFF).await;
         }
         waits
     }

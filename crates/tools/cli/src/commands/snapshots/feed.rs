@@ -12,7 +12,7 @@ use crate::{Error, Result};
 
 /// The polling interval when following the feed. The next constant is the retry interval during an outage.
 const LOOK_PERIOD: Duration = Duration::from_millis(250);
-const RETRY_PAUSE: Duration = Duration::from_secs(2);
+const RETRY_BACKOFF: Duration = Duration::from_secs(2);
 
 impl Snapshots {
     /// Prints the changes after a cursor, or all changes in the feed.
@@ -44,7 +44,7 @@ impl Snapshots {
             match self.report_page(&keys, Some(page.cursor.clone())).await {
                 Err(Error::Service { source, .. }) if is_outage(&source) => {
                     self.output.notice("the service is unavailable: retrying");
-                    self.env.clock.sleep(RETRY_PAUSE).await;
+                    self.env.clock.sleep(RETRY_BACKOFF).await;
                 }
                 next => page = next?,
             }
