@@ -39,24 +39,24 @@ async fn recover(node: &StoppedNode, take_over: bool) -> cluster::Result<LogStat
 }
 
 fn json_of(log_state: &LogState, took_over: bool) -> Value {
-    let LogState { node, cluster_id, newest: (term, index), decided, voters, members } = log_state;
+    let LogState { node, cluster_id, newest: (term, index), committed, voters, members } = log_state;
     let member =
         |(id, address): (&u64, &String)| json!({ "node": id, "address": address, "votes": voters.contains(id) });
     json!({
         "node": node.0,
         "cluster": format!("{cluster_id:032x}"),
         "newest": { "term": term, "index": index },
-        "decided": decided,
+        "decided": committed,
         "members": members.iter().map(member).collect::<Vec<_>>(),
         "took_over": took_over,
     })
 }
 
 fn text_of(log_state: &LogState, took_over: bool) -> Result<String, std::fmt::Error> {
-    let LogState { node, cluster_id, newest: (term, index), decided, voters, members } = log_state;
+    let LogState { node, cluster_id, newest: (term, index), committed, voters, members } = log_state;
     let mut text = String::new();
     writeln!(text, "node {} of cluster {cluster_id:032x}", node.0)?;
-    writeln!(text, "last Raft log entry: term {term}, index {index}; last known committed index: {decided}")?;
+    writeln!(text, "last Raft log entry: term {term}, index {index}; last known committed index: {committed}")?;
     for (id, address) in members {
         let votes = if voters.contains(id) { "voter" } else { "non-voter" };
         let itself = if *id == node.0 { ", this node" } else { "" };

@@ -250,7 +250,7 @@ mod tests {
         comparison.run(stopping.subscribe()).await;
         let refused = create_bucket(&consensus, "after").await;
         assert!(matches!(refused, Err(meta::Error::Inconsistent(_))), "{refused:?}");
-        assert!(consensus.read().await.is_err() && !consensus.is_deciding());
+        assert!(consensus.read().await.is_err() && !consensus.can_commit());
         // After a restart, the node would serve wrong data.
         assert!(consensus.failed().now_or_never().is_none(), "it is to stay as it is, for inspection");
         // Commands sent to the former leader have an unknown outcome. A new leader is elected soon.

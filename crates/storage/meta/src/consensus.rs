@@ -33,8 +33,9 @@ pub trait Consensus: Send + Sync + 'static {
     /// # Errors
     ///
     /// [`Error::Overloaded`](crate::Error::Overloaded), [`Error::Full`](crate::Error::Full) and
-    /// [`Error::Stopping`](crate::Error::Stopping): nothing was changed. [`Error::Undecided`](crate::Error::Undecided)
-    /// and [`Error::Unavailable`](crate::Error::Unavailable): the command may still take effect.
+    /// [`Error::Stopping`](crate::Error::Stopping): nothing was changed.
+    /// [`Error::OutcomeUnknown`](crate::Error::OutcomeUnknown) and [`Error::Unavailable`](crate::Error::Unavailable):
+    /// the command may still take effect.
     fn propose(&self, command: Command) -> ConsensusFuture<'_, Outcome>;
 
     /// Returns a state that includes every command that completed before the call (a linearizable read).

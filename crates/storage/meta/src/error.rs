@@ -28,7 +28,7 @@ pub enum Error {
     NoQuorum,
     /// The commit timed out and its outcome is unknown. The command may take effect at any later time, or never.
     #[error("the metadata commit timed out: the change may still take effect")]
-    Undecided,
+    OutcomeUnknown,
     /// The node is shutting down. Nothing was changed; retry on another node, or on this one after its restart.
     #[error("the node is stopping: nothing was changed")]
     Stopping,

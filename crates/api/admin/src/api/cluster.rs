@@ -18,7 +18,7 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
     let mut overview = state.cluster.overview().await?;
     let metadata = async {
         // Without a quorum, these queries would only time out.
-        if !state.cluster.health().deciding {
+        if !state.cluster.health().can_commit {
             return (None, Vec::new());
         }
         let (heal, warnings) = tokio::join!(state.maintenance.heal_report(), (state.warnings)());

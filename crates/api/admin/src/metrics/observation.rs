@@ -130,7 +130,7 @@ impl Observer {
         let is_fresh =
             |latest: &Option<Arc<Holdings>>| latest.as_ref().is_some_and(|latest| now < latest.at + HOLDINGS_AGE_MAX);
         let mut latest = self.latest.subscribe();
-        if is_fresh(&latest.borrow()) || !self.state.cluster.health().deciding {
+        if is_fresh(&latest.borrow()) || !self.state.cluster.health().can_commit {
             return latest.borrow().clone();
         }
         if !self.is_counting.swap(true, Ordering::AcqRel) {

@@ -94,7 +94,7 @@ impl Cluster {
     ///
     /// [`Error::Meta`](crate::Error::Meta) when the metadata cannot be read.
     pub async fn overview(&self) -> Result<Overview> {
-        let newest = if self.consensus.is_deciding() { self.consensus.read().await.ok() } else { None };
+        let newest = if self.consensus.can_commit() { self.consensus.read().await.ok() } else { None };
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
         let fleet = Fleet::read(view.as_ref())?;
         let capacity = self.capacity().await;

@@ -227,9 +227,9 @@ mod tests {
     }
 
     /// A consensus that commits every command immediately.
-    struct Decided(Mutex<MemoryView>);
+    struct LocalConsensus(Mutex<MemoryView>);
 
-    impl Consensus for Decided {
+    impl Consensus for LocalConsensus {
         fn propose(&self, command: Command) -> ConsensusFuture<'_, Outcome> {
             let stamp = LogStamp { index: 1, time: UnixMillis(0), confirmed: None };
             Box::pin(async move { self.0.lock().apply(&command, stamp) })
@@ -246,16 +246,16 @@ mod tests {
 
     #[tokio::test]
     async fn a_view_that_lacks_the_own_change_does_not_undo_it() {
-        let decided = Arc::new(Decided(Mutex::default()));
-        let mut keeper = RosterKeeper::load(decided.clone(), NodeId(2)).await.unwrap();
-        let before = decided.newest().view;
+        let consensus = Arc::new(LocalConsensus(Mutex::default()));
+        let mut keeper = RosterKeeper::load(consensus.clone(), NodeId(2)).await.unwrap();
+        let before = consensus.newest().view;
         let added = Entry { path: "/added".into(), is_added: true, ..Entry::default() };
         keeper.change(|roster| drop(roster.disks.insert(DiskId(7), added.clone()))).await.unwrap();
         keeper.refresh(before.as_ref()).unwrap();
         assert_eq!(keeper.roster().disks.get(&DiskId(7)), Some(&added));
-        let mut other = RosterKeeper::load(decided.clone(), NodeId(2)).await.unwrap();
+        let mut other = RosterKeeper::load(consensus.clone(), NodeId(2)).await.unwrap();
         other.change(|roster| roster.disks.clear()).await.unwrap();
-        keeper.refresh(decided.newest().view.as_ref()).unwrap();
+        keeper.refresh(consensus.newest().view.as_ref()).unwrap();
         assert_eq!(keeper.roster(), &Roster::default());
     }
 }

@@ -50,7 +50,7 @@ pub struct Health {
     /// The target number of metadata mirrors.
     pub mirrors_wanted: usize,
     /// Whether metadata changes can be committed.
-    pub deciding: bool,
+    pub can_commit: bool,
 }
 
 impl Health {
@@ -75,7 +75,7 @@ impl Health {
             mirrors: consensus.engine().mirrors(),
             mirrors_wanted,
             log_reread_at: consensus.engine().log_reread_at(),
-            deciding: consensus.is_deciding(),
+            can_commit: consensus.can_commit(),
         }
     }
 
@@ -90,6 +90,6 @@ impl Health {
         self.disks.iter().all(|disk| disk.state.is_in_service() && !disk.state.is_full())
             && self.vacant_slots + self.slots_in_flight == 0
             && self.is_mirrored()
-            && self.deciding
+            && self.can_commit
     }
 }

@@ -38,7 +38,7 @@ pub struct LogState {
     /// The term and index of the last log entry. The node with the highest pair has the most up-to-date log.
     pub newest: (u64, u64),
     /// The index of the last entry that it knows to be committed.
-    pub decided: u64,
+    pub committed: u64,
     /// The voters, according to its log.
     pub voters: BTreeSet<u64>,
     /// The address of each member.
@@ -101,7 +101,7 @@ impl StoppedNode {
             node: self.node,
             cluster_id: self.cluster_id,
             newest: newest.map_or((0, 0), |id| (id.term, id.index)),
-            decided: self.opened.log.committed().map_or(0, |id| id.index),
+            committed: self.opened.log.committed().map_or(0, |id| id.index),
             voters: membership.voter_ids().collect(),
             members: membership.nodes().map(|(id, node)| (*id, node.addr.clone())).collect(),
         })

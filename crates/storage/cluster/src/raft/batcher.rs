@@ -41,7 +41,7 @@ pub(crate) struct Proposal {
 }
 
 /// The outcome of one attempt to commit a batch.
-enum Decided {
+enum Attempt {
     /// The result of each command, in order.
     Results(Vec<meta::Result<Outcome>>),
     /// The batch had no effect and never will. It can be retried at the current leader.
@@ -82,8 +82,8 @@ impl Batcher {
             if proposals.is_empty() {
                 return;
             }
-            match self.decide(&proposals).await {
-                Decided::Results(responses) => {
+            match self.commit(&proposals).await {
+                Attempt::Results(responses) => {
                     assert_eq!(responses.len(), proposals.len(), "every command in a batch has an outcome");
                     for (proposal, response) in proposals.into_iter().zip(responses) {
                         // The caller may have stopped waiting.
@@ -91,12 +91,12 @@ impl Batcher {
                     }
                     return;
                 }
-                Decided::Nothing => {}
-                Decided::Unknown => {
+                Attempt::Nothing => {}
+                Attempt::Unknown => {
                     let (again, unknown): (Vec<_>, Vec<_>) =
                         proposals.into_iter().partition(|proposal| proposal.command.is_replayable());
                     for proposal in unknown {
-                        let _ = proposal.responder.send(Err(meta::Error::Undecided));
+                        let _ = proposal.responder.send(Err(meta::Error::OutcomeUnknown));
                     }
                     proposals = again;
                     proposals.iter_mut().for_each(|proposal| proposal.attempted = true);
@@ -115,46 +115,46 @@ impl Batcher {
         let (expired, waiting): (Vec<_>, Vec<_>) =
             proposals.into_iter().partition(|proposal| proposal.expires <= now || proposal.responder.is_closed());
         for proposal in expired {
-            let error = if proposal.attempted { meta::Error::Undecided } else { meta::Error::NoQuorum };
+            let error = if proposal.attempted { meta::Error::OutcomeUnknown } else { meta::Error::NoQuorum };
             let _ = proposal.responder.send(Err(error));
         }
         waiting
     }
 
-    async fn decide(&mut self, proposals: &[Proposal]) -> Decided {
+    async fn commit(&mut self, proposals: &[Proposal]) -> Attempt {
         let now = self.clock.monotonic();
         let latest = proposals.iter().map(|proposal| proposal.expires).max().unwrap_or(now);
         let mut expired = self.leaders.expiry(latest.saturating_sub(now));
         let leader = tokio::select! {
             biased;
             leader = self.leaders.known() => leader,
-            () = &mut expired => return Decided::Nothing,
+            () = &mut expired => return Attempt::Nothing,
         };
         let Some(leader) = leader else {
-            return Decided::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect());
+            return Attempt::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect());
         };
         if leader == self.node { self.write(proposals, expired).await } else { self.forward(leader, proposals).await }
     }
 
-    async fn write(&self, proposals: &[Proposal], expired: impl Future<Output = ()>) -> Decided {
+    async fn write(&self, proposals: &[Proposal], expired: impl Future<Output = ()>) -> Attempt {
         let copy = |proposal: &Proposal| (proposal.command.clone(), proposal.encoded.clone());
         let commands = proposals.iter().map(copy).collect();
         let outcome = tokio::select! {
             biased;
-            outcome = self.proposer.decide(commands) => outcome,
+            outcome = self.proposer.commit(commands) => outcome,
             // A leader without a quorum never gets a result. The next leader commits or discards the entry.
-            () = expired => return Decided::Unknown,
+            () = expired => return Attempt::Unknown,
         };
         match outcome {
-            ProposalOutcome::Decided(outcomes) if Bug::AnswersSwapped.is_planted() => {
-                Decided::Results(outcomes.into_iter().rev().map(Ok).collect())
+            ProposalOutcome::Committed(outcomes) if Bug::AnswersSwapped.is_planted() => {
+                Attempt::Results(outcomes.into_iter().rev().map(Ok).collect())
             }
-            ProposalOutcome::Decided(outcomes) => Decided::Results(outcomes.into_iter().map(Ok).collect()),
-            ProposalOutcome::Nothing => Decided::Nothing,
-            ProposalOutcome::Unknown => Decided::Unknown,
+            ProposalOutcome::Committed(outcomes) => Attempt::Results(outcomes.into_iter().map(Ok).collect()),
+            ProposalOutcome::Nothing => Attempt::Nothing,
+            ProposalOutcome::Unknown => Attempt::Unknown,
             ProposalOutcome::Failed(reason) => {
                 tracing::error!(reason, commands = proposals.len(), "Raft rejected a batch of commands");
-                Decided::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
+                Attempt::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
             }
         }
     }
@@ -168,24 +168,24 @@ impl Batcher {
         if may_repeat { left / 2 } else { left }.min(FORWARD_DEADLINE)
     }
 
-    async fn forward(&mut self, leader: NodeId, proposals: &[Proposal]) -> Decided {
+    async fn forward(&mut self, leader: NodeId, proposals: &[Proposal]) -> Attempt {
         let commands = proposals.iter().map(|proposal| proposal.encoded.clone()).collect();
         let call = Call::new(Method::Propose, &Forwarded { commands }, self.forward_deadline(proposals));
         let result = tokio::select! {
             biased;
             result = self.peers.call(leader, call) => result,
-            () = self.leaders.deposed(leader) => return Decided::Unknown,
+            () = self.leaders.deposed(leader) => return Attempt::Unknown,
         };
         match result.and_then(|response| response.parse::<ForwardedReply>(leader)) {
             Ok(ForwardedReply::Decided(responses)) if responses.len() == proposals.len() => {
-                Decided::Results(responses.into_iter().map(|response| response.map_err(Refused::into)).collect())
+                Attempt::Results(responses.into_iter().map(|response| response.map_err(Refused::into)).collect())
             }
-            Ok(ForwardedReply::Decided(_) | ForwardedReply::NotLeader | ForwardedReply::Unknown) => Decided::Unknown,
+            Ok(ForwardedReply::Decided(_) | ForwardedReply::NotLeader | ForwardedReply::Unknown) => Attempt::Unknown,
             Err(error) if error.may_have_effect() => {
                 tracing::debug!(%error, "outcome of a forwarded batch is unknown");
-                Decided::Unknown
+                Attempt::Unknown
             }
-            Err(_) => Decided::Nothing,
+            Err(_) => Attempt::Nothing,
         }
     }
 }

@@ -99,8 +99,8 @@ impl ConsensusHandler {
             let refused = refusals.into_iter().flatten().map(Err).collect();
             return Some(Response::new(&ForwardedReply::Decided(refused)));
         }
-        let mut outcomes = match self.proposer.decide(accepted).await {
-            ProposalOutcome::Decided(outcomes) => outcomes.into_iter(),
+        let mut outcomes = match self.proposer.commit(accepted).await {
+            ProposalOutcome::Committed(outcomes) => outcomes.into_iter(),
             ProposalOutcome::Nothing => return Some(Response::refusal()),
             ProposalOutcome::Unknown | ProposalOutcome::Failed(_) => {
                 return Some(Response::new(&ForwardedReply::Unknown));

@@ -10,7 +10,7 @@
 //! 6. Two results of a later attempt are final: success, which the state records, and a refusal that no later state can
 //!    lift.
 //! 7. Any other result, including 'full' and 'no quorum', applies only to its own attempt. The proposer gets
-//!    `Undecided`.
+//!    `OutcomeUnknown`.
 //! 8. The shards of a write are deleted immediately only after a final refusal. Otherwise they are kept until the
 //!    write's intent epoch has passed, after which it cannot be committed.
 
@@ -26,7 +26,7 @@ use super::entry::{Batch, Types};
 /// The outcome of a batch that was proposed to the local Raft instance.
 pub(super) enum ProposalOutcome {
     /// The batch was committed, with these results in order.
-    Decided(Vec<Outcome>),
+    Committed(Vec<Outcome>),
     /// The batch had no effect and never will, because this node is not the leader or is stepping down.
     Nothing,
     /// The batch may take effect, now or later.
@@ -36,9 +36,9 @@ pub(super) enum ProposalOutcome {
 }
 
 /// Proposes `batch` to the local Raft instance, and waits for the outcome.
-pub(super) async fn decide(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome {
+pub(super) async fn commit(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome {
     match raft.client_write(batch.clone()).await {
-        Ok(response) => ProposalOutcome::Decided(response.data.0),
+        Ok(response) => ProposalOutcome::Committed(response.data.0),
         Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
             if !batch.was_logged() {
                 return ProposalOutcome::Nothing;
@@ -51,7 +51,7 @@ pub(super) async fn decide(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome 
 }
 
 /// Returns the result to report to the proposer. If an earlier attempt may take effect (`attempted`), results that are
-/// not final become `Undecided`.
+/// not final become `OutcomeUnknown`.
 pub(super) fn settled(result: meta::Result<Outcome>, attempted: bool) -> meta::Result<Outcome> {
     if !attempted || Bug::RefusalsFinal.is_planted() {
         return result;
@@ -60,7 +60,7 @@ pub(super) fn settled(result: meta::Result<Outcome>, attempted: bool) -> meta::R
         Ok(Ok(reply)) => Ok(Ok(reply)),
         // A used write ID most likely means that the earlier attempt was applied.
         Ok(Err(refusal)) if !refusal.may_be_lifted() && refusal != Refusal::WriteIdUsed => Ok(Err(refusal)),
-        Ok(Err(_)) | Err(_) => Err(meta::Error::Undecided),
+        Ok(Err(_)) | Err(_) => Err(meta::Error::OutcomeUnknown),
     }
 }
 
@@ -144,7 +144,7 @@ mod tests {
                     assert!(taken, "round {round}: told success, and it is not there");
                     0
                 }
-                Err(meta::Error::Undecided) => 1,
+                Err(meta::Error::OutcomeUnknown) => 1,
                 told => {
                     assert!(!taken, "round {round}: told {told:?}, and it was taken");
                     2
@@ -159,8 +159,8 @@ mod tests {
     fn a_first_attempt_is_told_what_it_was_answered() {
         assert!(matches!(settled(Ok(Err(Refusal::PreconditionFailed)), false), Ok(Err(Refusal::PreconditionFailed))));
         assert!(matches!(settled(Err(meta::Error::Full), false), Err(meta::Error::Full)));
-        assert!(matches!(settled(Err(meta::Error::Full), true), Err(meta::Error::Undecided)));
-        assert!(matches!(settled(Ok(Err(Refusal::WriteIdUsed)), true), Err(meta::Error::Undecided)));
+        assert!(matches!(settled(Err(meta::Error::Full), true), Err(meta::Error::OutcomeUnknown)));
+        assert!(matches!(settled(Ok(Err(Refusal::WriteIdUsed)), true), Err(meta::Error::OutcomeUnknown)));
         assert!(matches!(settled(Ok(Err(Refusal::NoSuchBucket)), true), Ok(Err(Refusal::NoSuchBucket))));
     }
 }

@@ -28,25 +28,25 @@ pub(super) struct Proposer {
 
 impl Proposer {
     /// Proposes `commands`, each paired with its encoding, as one entry.
-    pub(super) async fn decide(&self, commands: Vec<(Command, Vec<u8>)>) -> ProposalOutcome {
+    pub(super) async fn commit(&self, commands: Vec<(Command, Vec<u8>)>) -> ProposalOutcome {
         if self.heartbeats.step_aside() {
             return ProposalOutcome::Nothing;
         }
         let Times { confirmed, date } = self.times();
         if CONFIRMED_FROM <= self.engine.view().level() {
-            return outcome::decide(&self.raft, Batch::confirmed(date, confirmed, commands)).await;
+            return outcome::commit(&self.raft, Batch::confirmed(date, confirmed, commands)).await;
         }
         let (commands, held) = match self.hold_back(commands, date, confirmed).await {
             Ok(sorted) => sorted,
             Err(error) => return ProposalOutcome::Failed(error.to_string()),
         };
         if commands.is_empty() && !held.is_empty() {
-            return ProposalOutcome::Decided(held.into_iter().map(|(_, refused)| refused).collect());
+            return ProposalOutcome::Committed(held.into_iter().map(|(_, refused)| refused).collect());
         }
-        match outcome::decide(&self.raft, Batch::new(date, commands)).await {
-            ProposalOutcome::Decided(mut outcomes) => {
+        match outcome::commit(&self.raft, Batch::new(date, commands)).await {
+            ProposalOutcome::Committed(mut outcomes) => {
                 held.into_iter().for_each(|(position, refused)| outcomes.insert(position, refused));
-                ProposalOutcome::Decided(outcomes)
+                ProposalOutcome::Committed(outcomes)
             }
             outcome => outcome,
         }

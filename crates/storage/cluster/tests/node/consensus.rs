@@ -62,7 +62,7 @@ async fn failed_log_refuses_changes_and_still_reads() {
     }
     let error = create_bucket(&node, "lost").await.unwrap_err();
     assert!(matches!(error, Error::Unavailable), "{error:?}");
-    assert!(!node.health().deciding);
+    assert!(!node.health().can_commit);
     assert!(has_bucket(&node, "photos").await);
     assert!(!has_bucket(&node, "lost").await);
     assert!(node.close().await.is_err());

@@ -73,10 +73,10 @@ pub struct FaultTolerance {
 impl FaultTolerance {
     /// Computes the fault tolerance of `table`, given the reachable `disks` and `voters`.
     pub fn of(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, voters: &Voters) -> Self {
-        let Some(decided) = losses_of_voters(voters) else { return Self { reads: None, writes: None } };
+        let Some(quorum) = losses_of_voters(voters) else { return Self { reads: None, writes: None } };
         Self {
-            reads: losses_of_readers(table, disks).map(|losses| losses.and(decided)),
-            writes: losses_of_writers(table, disks).map(|losses| losses.and(decided)),
+            reads: losses_of_readers(table, disks).map(|losses| losses.and(quorum)),
+            writes: losses_of_writers(table, disks).map(|losses| losses.and(quorum)),
         }
     }
 }

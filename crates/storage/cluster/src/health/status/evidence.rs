@@ -21,7 +21,7 @@ pub(crate) struct Evidence {
     /// The Raft voters.
     pub(super) voters: BTreeSet<NodeId>,
     /// Whether there is a leader with a quorum.
-    pub(super) is_deciding: bool,
+    pub(super) can_commit: bool,
     /// The target number of metadata mirrors on each node.
     pub(super) mirror_count: usize,
     /// Nodes that are assumed to be down, for a what-if check.
@@ -91,7 +91,7 @@ impl Evidence {
             let mirrors = fewest_with(devices.collect(), self.mirror_count);
             LiveVoter { rack: self.rack(*node), mirrors }
         };
-        let live = self.voters.iter().filter(|node| self.is_deciding && !self.is_down(**node)).map(voter);
+        let live = self.voters.iter().filter(|node| self.can_commit && !self.is_down(**node)).map(voter);
         // A node without a working disk exits.
         Voters { count: self.voters.len(), live: live.filter(|voter| 0 < voter.mirrors).collect() }
     }
@@ -244,7 +244,7 @@ impl Cluster {
             availability: self.availability_tracker.current(),
             now,
             voters,
-            is_deciding: self.consensus.is_deciding(),
+            can_commit: self.consensus.can_commit(),
             mirror_count: self.mirror_count,
             without_nodes: BTreeSet::new(),
             without_disks: BTreeSet::new(),

@@ -62,7 +62,7 @@ impl Scene {
             availability,
             now: NOW,
             voters: nodes.iter().copied().take(if nodes.len() < 3 { 1 } else { 3 }).collect(),
-            is_deciding: true,
+            can_commit: true,
             mirror_count: 3,
             without_nodes: BTreeSet::new(),
             without_disks: BTreeSet::new(),

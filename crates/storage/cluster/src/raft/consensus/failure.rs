@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use openraft::{BasicNode, RaftMetrics};
 
-use super::{Queues, RaftConsensus, decides_alone};
+use super::{Queues, RaftConsensus, leads_alone};
 
 /// Interval between checks of the metadata mirrors.
 const MIRRORS_PERIOD: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ impl RaftConsensus {
     /// diverged (condemned) node stays up for inspection, because it would serve wrong data after a restart.
     pub(crate) async fn failed(&self) -> String {
         let mut metrics = self.raft.metrics();
-        let is_over = |metrics: &RaftMetrics<u64, BasicNode>| metrics.running_state.is_err() && !decides_alone(metrics);
+        let is_over = |metrics: &RaftMetrics<u64, BasicNode>| metrics.running_state.is_err() && !leads_alone(metrics);
         let reason = tokio::select! {
             biased;
             over = metrics.wait_for(is_over) => match over {
@@ -54,7 +54,7 @@ impl RaftConsensus {
         if self.began_damaged {
             return std::future::pending().await;
         }
-        while !self.engine.is_damaged() || decides_alone(&self.raft.metrics().borrow()) {
+        while !self.engine.is_damaged() || leads_alone(&self.raft.metrics().borrow()) {
             self.env.clock.sleep(MIRRORS_PERIOD).await;
         }
     }
@@ -65,7 +65,7 @@ impl RaftConsensus {
     /// would never see an error, and the node would stay leader forever.
     async fn mirrors_or_task_lost(&self) -> &'static str {
         let has_mirror = || self.engine.mirrors().iter().any(|mirror| mirror.in_service);
-        while has_mirror() || decides_alone(&self.raft.metrics().borrow()) {
+        while has_mirror() || leads_alone(&self.raft.metrics().borrow()) {
             if self.has_panicked() {
                 return PANICKED;
             }
@@ -82,7 +82,7 @@ impl RaftConsensus {
                 let metrics = self.raft.metrics();
                 let metrics = metrics.borrow();
                 let has_mirror = self.engine.mirrors().iter().any(|mirror| mirror.in_service);
-                decides_alone(&metrics) && !(has_mirror && metrics.running_state.is_ok())
+                leads_alone(&metrics) && !(has_mirror && metrics.running_state.is_ok())
             };
             if !has_stopped || self.condemned.load(Ordering::Acquire) {
                 continue;

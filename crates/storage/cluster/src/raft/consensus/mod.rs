@@ -300,7 +300,7 @@ impl RaftConsensus {
     }
 
     /// Returns whether commands can be committed: Raft is running, and there is a leader with a quorum.
-    pub(crate) fn is_deciding(&self) -> bool {
+    pub(crate) fn can_commit(&self) -> bool {
         if self.has_panicked() {
             return false;
         }
@@ -383,14 +383,14 @@ impl RaftConsensus {
         tokio::select! {
             biased;
             response = pending => response.unwrap_or(Err(meta::Error::Unavailable)),
-            () = &mut expired => Err(meta::Error::Undecided),
+            () = &mut expired => Err(meta::Error::OutcomeUnknown),
         }
     }
 
     /// Waits until this node has applied every change that was acknowledged before the call.
     async fn catch_up(&self) -> meta::Result<()> {
         let queues = self.queues()?;
-        if decides_alone(&self.raft.metrics().borrow()) || Bug::ReadsWithoutRound.is_planted() {
+        if leads_alone(&self.raft.metrics().borrow()) || Bug::ReadsWithoutRound.is_planted() {
             return Ok(());
         }
         let (sender, receiver) = oneshot::channel();
@@ -437,7 +437,7 @@ impl Consensus for RaftConsensus {
 ///
 /// The check uses the latest membership in the log, not the last applied one. A restarted node may become leader before
 /// it has applied the entries that added other voters, or the entries acknowledged after those.
-fn decides_alone(metrics: &RaftMetrics<u64, BasicNode>) -> bool {
+fn leads_alone(metrics: &RaftMetrics<u64, BasicNode>) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.membership_config.voter_ids().eq([metrics.id])
 }
 

@@ -34,7 +34,7 @@ impl RaftConsensus {
 
     /// Returns whether to retry after `error`. If so, it first sleeps for the backoff.
     async fn waits_after(&self, error: &meta::Error) -> bool {
-        let passes = matches!(error, meta::Error::NoQuorum | meta::Error::Overloaded | meta::Error::Undecided);
+        let passes = matches!(error, meta::Error::NoQuorum | meta::Error::Overloaded | meta::Error::OutcomeUnknown);
         let waits = passes && 0 < self.quorum_waits.load(Ordering::Acquire);
         if waits {
             tracing::warn!(%error, "startup is waiting for a quorum of voters");
@@ -61,7 +61,7 @@ impl RaftConsensus {
         let is_repeatable = command.is_replayable() || command.sets_document();
         loop {
             match self.enqueue(command.clone()).await {
-                Err(meta::Error::Undecided) if !is_repeatable => return Err(meta::Error::Undecided),
+                Err(meta::Error::OutcomeUnknown) if !is_repeatable => return Err(meta::Error::OutcomeUnknown),
                 Err(error) if self.waits_after(&error).await => {}
                 result => return result,
             }

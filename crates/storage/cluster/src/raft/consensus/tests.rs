@@ -27,7 +27,7 @@ fn metrics(voters: &[&[u64]], leader: Option<u64>) -> RaftMetrics<u64, BasicNode
 
 #[test]
 fn only_a_leader_without_other_voters_reads_without_a_round() {
-    assert!(decides_alone(&metrics(&[&[1]], Some(1))));
+    assert!(leads_alone(&metrics(&[&[1]], Some(1))));
     for (voters, leader) in [
         (&[&[1][..]][..], None),
         (&[&[1]], Some(2)),
@@ -36,7 +36,7 @@ fn only_a_leader_without_other_voters_reads_without_a_round() {
         (&[&[2]], Some(1)),
         (&[], Some(1)),
     ] {
-        assert!(!decides_alone(&metrics(voters, leader)), "{voters:?} {leader:?}");
+        assert!(!leads_alone(&metrics(voters, leader)), "{voters:?} {leader:?}");
     }
 }
 
@@ -252,7 +252,7 @@ async fn a_node_whose_disks_take_no_metadata_says_that_it_has_failed() {
     let (reason, ()) = tokio::join!(failed, async {
         let set = SetDocument { name: "document".to_owned(), expected: DocumentState::Absent, value: Some(vec![1]) };
         let alone = leader.consensus.propose(Command::SetDocument(set)).await;
-        assert!(matches!(alone, Err(meta::Error::Undecided)), "one of two is no majority: {alone:?}");
+        assert!(matches!(alone, Err(meta::Error::OutcomeUnknown)), "one of two is no majority: {alone:?}");
     });
     assert!(reason.contains("all metadata mirrors have failed"), "{reason}");
     leader.kill().await;
@@ -268,7 +268,7 @@ async fn a_node_whose_raft_task_has_panicked_does_not_decide_and_says_that_it_ha
     while follower.consensus.metrics().has_changed().is_ok() {
         tokio::task::yield_now().await;
     }
-    assert!(!follower.consensus.is_deciding());
+    assert!(!follower.consensus.can_commit());
     let reason = follower.consensus.failed().now_or_never();
     assert!(reason.as_ref().is_some_and(|reason| reason.contains("panicked")), "{reason:?}");
     leader.kill().await;
@@ -298,11 +298,11 @@ async fn a_start_waits_for_a_majority_that_is_lost_meanwhile() {
 #[tokio::test]
 async fn a_leader_that_nobody_follows_any_more_does_not_say_that_it_decides() {
     let Two { leader, follower, .. } = Two::start().await;
-    assert!(leader.consensus.is_deciding());
+    assert!(leader.consensus.can_commit());
     follower.kill().await;
     let clock = leader.consensus.env.clock.clone();
     let until = clock.monotonic() + Duration::from_secs(60);
-    while leader.consensus.is_deciding() {
+    while leader.consensus.can_commit() {
         assert!(clock.monotonic() < until, "{:?}", leader.consensus.metrics().borrow());
         clock.sleep(Duration::from_millis(100)).await;
     }
