@@ -152,7 +152,7 @@ fn print(arguments: &Arguments, report: &Report) -> bool {
     report.trace.iter().for_each(|line| println!("{line}"));
     let Report { trace_hash, operations, unanswered, elapsed, .. } = report;
     #[cfg(feature = "probes")]
-    println!("{REACHED}{}", names_of(env::Moment::ALL.into_iter().filter(|moment| moment.has_come())));
+    println!("{REACHED}{}", names_of(env::CoveragePoint::ALL.into_iter().filter(|point| point.was_reached())));
     println!(
         "seed {seed}: {operations} operations, {unanswered} without a response, {elapsed:.0?}, trace {trace_hash}"
     );

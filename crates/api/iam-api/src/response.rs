@@ -23,8 +23,8 @@ pub(crate) fn finish(mut document: Writer, request_id: &str) -> String {
 }
 
 /// Writes a timestamp in whole seconds, as IAM does.
-pub(crate) fn write_time(document: &mut Writer, name: &'static str, moment: UnixMillis) {
-    document.value(name, timestamp::iso_8601_seconds(moment));
+pub(crate) fn write_time(document: &mut Writer, name: &'static str, time: UnixMillis) {
+    document.value(name, timestamp::iso_8601_seconds(time));
 }
 
 /// Writes a policy document, percent-encoded as in IAM.

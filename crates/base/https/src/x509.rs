@@ -25,7 +25,7 @@ pub(crate) fn read(certificate: &[u8]) -> Option<Fields> {
     let version = usize::from(fields.first()?.tag() != Tag::Integer);
     let [begins, expires] = parts(*fields.get(version + 3)?)?[..] else { return None };
     let common_name = common_name(*fields.get(version + 4)?);
-    Some(Fields { begins: moment(begins)?, expires: moment(expires)?, common_name })
+    Some(Fields { begins: parse_time(begins)?, expires: parse_time(expires)?, common_name })
 }
 
 fn parts(outer: AnyRef<'_>) -> Option<Vec<AnyRef<'_>>> {
@@ -36,7 +36,7 @@ fn parts(outer: AnyRef<'_>) -> Option<Vec<AnyRef<'_>>> {
     Some(parts)
 }
 
-fn moment(time: AnyRef<'_>) -> Option<UnixMillis> {
+fn parse_time(time: AnyRef<'_>) -> Option<UnixMillis> {
     let since_1970: Duration = match time.tag() {
         Tag::UtcTime => time.decode_as::<UtcTime>().ok()?.to_unix_duration(),
         _ => time.decode_as::<GeneralizedTime>().ok()?.to_unix_duration(),

@@ -5,7 +5,7 @@ use http::Method;
 use s3_wire::uri::{decode, encode};
 use s3_wire::xml::Element;
 
-use crate::service::{bucket_path, document, moment, text};
+use crate::service::{bucket_path, child_time, document, text};
 use crate::sign::Call;
 use crate::{Error, Result, Service};
 
@@ -175,7 +175,7 @@ fn object(entry: &Element, keys: &Keys) -> Result<Object> {
     Ok(Object {
         key: keys.read(&text(entry, "Key"))?,
         size: text(entry, "Size").parse().unwrap_or_default(),
-        modified: moment(entry, "LastModified"),
+        modified: child_time(entry, "LastModified"),
         etag: text(entry, "ETag").trim_matches('"').to_owned(),
         storage_class: text(entry, "StorageClass"),
         version: None,

@@ -95,7 +95,7 @@ impl Service {
         let document = document(response.body(), "ListAllMyBucketsResult", "ListBuckets")?;
         let lists = document.children("Buckets").flat_map(|list| list.children("Bucket"));
         Ok(lists
-            .map(|entry| BucketEntry { name: text(entry, "Name"), created: moment(entry, "CreationDate") })
+            .map(|entry| BucketEntry { name: text(entry, "Name"), created: child_time(entry, "CreationDate") })
             .collect())
     }
 
@@ -239,7 +239,7 @@ pub(crate) fn text(element: &Element, name: &str) -> String {
 }
 
 /// Returns the timestamp in a child, or the epoch if it cannot be parsed.
-pub(crate) fn moment(element: &Element, name: &str) -> UnixMillis {
+pub(crate) fn child_time(element: &Element, name: &str) -> UnixMillis {
     element.child_text(name).ok().flatten().and_then(timestamp::parse_any).unwrap_or_default()
 }
 

@@ -30,32 +30,32 @@ const LOG_DATE: &[BorrowedFormatItem<'_>] =
 const LOG_KEY: &[BorrowedFormatItem<'_>] = format_description!("[year]-[month]-[day]-[hour]-[minute]-[second]");
 const LOG_KEY_DAY: &[BorrowedFormatItem<'_>] = format_description!("[year]/[month]/[day]");
 
-/// Formats `moment` for a line of an access log.
-pub fn log_date(moment: UnixMillis) -> String {
-    format(moment, LOG_DATE)
+/// Formats `time` for a line of an access log.
+pub fn log_date(time: UnixMillis) -> String {
+    format(time, LOG_DATE)
 }
 
-/// Formats `moment` for the key of an access log.
-pub fn log_key(moment: UnixMillis) -> String {
-    format(moment, LOG_KEY)
+/// Formats `time` for the key of an access log.
+pub fn log_key(time: UnixMillis) -> String {
+    format(time, LOG_KEY)
 }
 
-/// Formats the day of `moment` for the key of an access log.
-pub fn log_key_day(moment: UnixMillis) -> String {
-    format(moment, LOG_KEY_DAY)
+/// Formats the day of `time` for the key of an access log.
+pub fn log_key_day(time: UnixMillis) -> String {
+    format(time, LOG_KEY_DAY)
 }
 
-/// Formats `moment` for an HTTP header, without fractional seconds. Times after the year 9999 become the epoch.
-pub fn http_date(moment: UnixMillis) -> String {
-    let seconds = Some(moment.0 / 1000).filter(|seconds| *seconds < SECONDS_END).unwrap_or_default();
+/// Formats `time` for an HTTP header, without fractional seconds. Times after the year 9999 become the epoch.
+pub fn http_date(time: UnixMillis) -> String {
+    let seconds = Some(time.0 / 1000).filter(|seconds| *seconds < SECONDS_END).unwrap_or_default();
     httpdate::fmt_http_date(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds))
 }
 
-/// Formats `moment` for an XML body. The code is handwritten for speed, because a listing has a thousand timestamps.
-pub fn iso_8601(moment: UnixMillis) -> String {
-    let moment = date_time(moment);
-    let (year, month, day) = moment.to_calendar_date();
-    let (hour, minute, second, millisecond) = moment.to_hms_milli();
+/// Formats `time` for an XML body. The code is handwritten for speed, because a listing has a thousand timestamps.
+pub fn iso_8601(time: UnixMillis) -> String {
+    let time = date_time(time);
+    let (year, month, day) = time.to_calendar_date();
+    let (hour, minute, second, millisecond) = time.to_hms_milli();
     let mut text = *b"0000-00-00T00:00:00.000Z";
     let fields = [
         (0, 4, year.unsigned_abs()),
@@ -75,14 +75,14 @@ pub fn iso_8601(moment: UnixMillis) -> String {
     str::from_utf8(&text).expect("digits and separators are ASCII").to_owned()
 }
 
-/// Formats `moment` for an XML body, without fractional seconds.
-pub fn iso_8601_seconds(moment: UnixMillis) -> String {
-    format(moment, ISO_8601_SECONDS)
+/// Formats `time` for an XML body, without fractional seconds.
+pub fn iso_8601_seconds(time: UnixMillis) -> String {
+    format(time, ISO_8601_SECONDS)
 }
 
-/// Formats `moment` for a string to sign.
-pub fn iso_8601_basic(moment: UnixMillis) -> String {
-    format(moment, ISO_8601_BASIC)
+/// Formats `time` for a string to sign.
+pub fn iso_8601_basic(time: UnixMillis) -> String {
+    format(time, ISO_8601_BASIC)
 }
 
 /// Parses an HTTP date in any of its three formats. Like AWS, it also accepts a wrong weekday, and a zero offset
@@ -90,8 +90,8 @@ pub fn iso_8601_basic(moment: UnixMillis) -> String {
 pub fn parse_http_date(text: &str) -> Option<UnixMillis> {
     let with_offset = ["+0000", "-0000"].iter().find_map(|zone| text.strip_suffix(zone));
     let text = with_offset.map_or(Cow::Borrowed(text), |rest| Cow::Owned(format!("{rest}GMT")));
-    let moment = httpdate::parse_http_date(&text).ok().or_else(|| parse_on_any_weekday(&text))?;
-    Some(UnixMillis(moment.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() * 1000))
+    let time = httpdate::parse_http_date(&text).ok().or_else(|| parse_on_any_weekday(&text))?;
+    Some(UnixMillis(time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() * 1000))
 }
 
 /// Tries each weekday in turn, because `httpdate` rejects a wrong one.
@@ -119,50 +119,50 @@ pub fn parse_any(text: &str) -> Option<UnixMillis> {
 
 /// Parses an RFC 3339 timestamp with any offset and any number of fractional digits.
 pub fn parse_rfc_3339(text: &str) -> Option<UnixMillis> {
-    let moment = OffsetDateTime::parse(text, &time::format_description::well_known::Rfc3339).ok()?;
-    u64::try_from(moment.unix_timestamp_nanos() / 1_000_000).ok().map(UnixMillis)
+    let time = OffsetDateTime::parse(text, &time::format_description::well_known::Rfc3339).ok()?;
+    u64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok().map(UnixMillis)
 }
 
-fn format(moment: UnixMillis, form: &[BorrowedFormatItem<'_>]) -> String {
-    date_time(moment).format(&form).unwrap_or_default()
+fn format(time: UnixMillis, form: &[BorrowedFormatItem<'_>]) -> String {
+    date_time(time).format(&form).unwrap_or_default()
 }
 
-/// Converts `moment` to a calendar time. Times after the year 9999, which no format can represent, become the epoch.
-fn date_time(moment: UnixMillis) -> OffsetDateTime {
-    let nanoseconds = i128::from(moment.0) * 1_000_000;
+/// Converts `time` to a calendar time. Times after the year 9999, which no format can represent, become the epoch.
+fn date_time(time: UnixMillis) -> OffsetDateTime {
+    let nanoseconds = i128::from(time.0) * 1_000_000;
     OffsetDateTime::from_unix_timestamp_nanos(nanoseconds).unwrap_or(OffsetDateTime::UNIX_EPOCH)
 }
 
 fn parse(text: &str, form: &[BorrowedFormatItem<'_>]) -> Option<UnixMillis> {
-    let moment = PrimitiveDateTime::parse(text, &form).ok()?.assume_utc();
-    u64::try_from(moment.unix_timestamp_nanos() / 1_000_000).ok().map(UnixMillis)
+    let time = PrimitiveDateTime::parse(text, &form).ok()?.assume_utc();
+    u64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok().map(UnixMillis)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const MOMENT: UnixMillis = UnixMillis(1_369_353_600_000);
+    const TIME: UnixMillis = UnixMillis(1_369_353_600_000);
 
     #[test]
     fn forms_are_those_of_the_documentation() {
-        assert_eq!(http_date(MOMENT), "Fri, 24 May 2013 00:00:00 GMT");
+        assert_eq!(http_date(TIME), "Fri, 24 May 2013 00:00:00 GMT");
         assert_eq!(http_date(UnixMillis(u64::MAX)), "Thu, 01 Jan 1970 00:00:00 GMT");
-        assert_eq!(iso_8601(UnixMillis(MOMENT.0 + 7)), "2013-05-24T00:00:00.007Z");
-        assert_eq!(iso_8601_basic(MOMENT), "20130524T000000Z");
+        assert_eq!(iso_8601(UnixMillis(TIME.0 + 7)), "2013-05-24T00:00:00.007Z");
+        assert_eq!(iso_8601_basic(TIME), "20130524T000000Z");
     }
 
     #[test]
     fn all_three_http_dates_are_read() {
-        let moment = Some(UnixMillis(784_111_777_000));
-        assert_eq!(parse_http_date("Sun, 06 Nov 1994 08:49:37 GMT"), moment);
-        assert_eq!(parse_http_date("Sun Nov  6 08:49:37 1994"), moment);
-        assert_eq!(parse_http_date("Sunday, 06-Nov-94 08:49:37 GMT"), moment);
-        assert_eq!(parse_http_date("Sun, 06 Nov 1994 08:49:37 -0000"), moment);
-        assert_eq!(parse_http_date("Sun, 06 Nov 1994 08:49:37 +0000"), moment);
+        let time = Some(UnixMillis(784_111_777_000));
+        assert_eq!(parse_http_date("Sun, 06 Nov 1994 08:49:37 GMT"), time);
+        assert_eq!(parse_http_date("Sun Nov  6 08:49:37 1994"), time);
+        assert_eq!(parse_http_date("Sunday, 06-Nov-94 08:49:37 GMT"), time);
+        assert_eq!(parse_http_date("Sun, 06 Nov 1994 08:49:37 -0000"), time);
+        assert_eq!(parse_http_date("Sun, 06 Nov 1994 08:49:37 +0000"), time);
         assert_eq!(parse_http_date("Sun, 06 Nov 1994 08:49:37 +0100"), None);
         for wrong in ["Mon, 06 Nov 1994 08:49:37 GMT", "Mon Nov  6 08:49:37 1994", "Monday, 06-Nov-94 08:49:37 GMT"] {
-            assert_eq!(parse_http_date(wrong), moment, "{wrong}");
+            assert_eq!(parse_http_date(wrong), time, "{wrong}");
         }
         assert_eq!(parse_http_date("Any, 06 Nov 1994 08:49:37 GMT"), None);
     }
@@ -184,7 +184,7 @@ mod tests {
             "2013-05-24T00:00:00.000999Z",
             "Fri, 24 May 2013 00:00:00 GMT",
         ] {
-            assert_eq!(parse_any(text), Some(MOMENT), "{text:?}");
+            assert_eq!(parse_any(text), Some(TIME), "{text:?}");
         }
     }
 }

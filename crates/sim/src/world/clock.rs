@@ -28,10 +28,10 @@ impl SimClock {
 
     /// Converts the wall clock time `time` to simulation time, using the current skew. Returns `None` if the result is
     /// before the start or in the future.
-    pub(super) fn moment_of(&self, time: UnixMillis) -> Option<Duration> {
+    pub(super) fn simulation_time(&self, time: UnixMillis) -> Option<Duration> {
         let shown = time.0.saturating_add_signed(-self.skew_millis.load(Ordering::Relaxed));
-        let moment = shown.checked_sub(EPOCH_MILLIS).map(Duration::from_millis);
-        moment.filter(|moment| *moment <= self.monotonic())
+        let timestamp = shown.checked_sub(EPOCH_MILLIS).map(Duration::from_millis);
+        timestamp.filter(|timestamp| *timestamp <= self.monotonic())
     }
 
     /// Sets how far the wall clock is ahead.

@@ -208,22 +208,22 @@ impl Machine {
         self.node().is_some_and(|node| node.cluster.health().is_mirrored())
     }
 
-    /// Returns whether the node has verified its log since simulation time `moment`. Always true with a single disk,
+    /// Returns whether the node has verified its log since simulation time `time`. Always true with a single disk,
     /// whose log has no mirror to compare with and is never corrupted.
-    pub(super) fn has_reread_since(&self, moment: Duration) -> bool {
+    pub(super) fn has_reread_since(&self, time: Duration) -> bool {
         let reread_at = self.node().and_then(|node| node.cluster.health().log_reread_at);
-        !self.has_other_disks() || reread_at.and_then(|at| self.clock.moment_of(at)).is_some_and(|at| moment < at)
+        !self.has_other_disks() || reread_at.and_then(|at| self.clock.simulation_time(at)).is_some_and(|at| time < at)
     }
 
-    /// Returns whether the node is running, has no damage, and has passed a shard audit since simulation time `moment`.
-    pub(super) fn is_whole_since(&self, moment: Duration) -> bool {
+    /// Returns whether the node is running, has no damage, and has passed a shard audit since simulation time `time`.
+    pub(super) fn is_whole_since(&self, time: Duration) -> bool {
         let Some(status) = self.status() else { return false };
         let has_all = status.damaged_shards == 0
             && status.waiting_stripes == 0
             && status.open_slots == 0
             && status.disks_out_of_service == 0;
         let counted = status.audit.is_some_and(|(at, audit)| {
-            self.clock.moment_of(at).is_some_and(|at| moment < at) && audit.lost == 0 && audit.unknown == 0
+            self.clock.simulation_time(at).is_some_and(|at| time < at) && audit.lost == 0 && audit.unknown == 0
         });
         has_all && counted
     }

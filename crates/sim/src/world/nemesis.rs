@@ -111,17 +111,17 @@ impl Nemesis {
         self.note(now, "all faults have ended");
     }
 
-    /// Returns whether another disk fault is tolerable. All machines must be repaired since `moment` and have mirrored
+    /// Returns whether another disk fault is tolerable. All machines must be repaired since `time` and have mirrored
     /// metadata. The machine `rotten` must also have reread its log since then.
-    fn bears_harm_since(&self, moment: Duration, rotten: Option<usize>) -> bool {
-        self.is_whole_since(moment)
+    fn bears_harm_since(&self, time: Duration, rotten: Option<usize>) -> bool {
+        self.is_whole_since(time)
             && self.machines.iter().all(|machine| machine.is_mirrored())
-            && rotten.is_none_or(|number| self.machines[number].has_reread_since(moment))
+            && rotten.is_none_or(|number| self.machines[number].has_reread_since(time))
     }
 
-    /// Returns whether every machine has verified since `moment` that it has no damage.
-    pub(super) fn is_whole_since(&self, moment: Duration) -> bool {
-        self.machines.iter().all(|machine| machine.is_whole_since(moment))
+    /// Returns whether every machine has verified since `time` that it has no damage.
+    pub(super) fn is_whole_since(&self, time: Duration) -> bool {
+        self.machines.iter().all(|machine| machine.is_whole_since(time))
     }
 
     fn harm_disk(&mut self, now: Duration) {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Bug, Env, Moment};
+use env::{Bug, CoveragePoint, Env};
 use futures_util::future::join_all;
 use meta::command::RaiseLevel;
 use meta::level::FeatureLevel;
@@ -152,7 +152,7 @@ impl Upgrader {
     async fn raise(&self, to: FeatureLevel) -> Result<()> {
         let raised = self.consensus.propose(Command::RaiseLevel(RaiseLevel { to })).await?;
         raised.map_err(|refusal| Error::Refused { what: "feature level", refusal })?;
-        Moment::LevelRaised.note();
+        CoveragePoint::LevelRaised.note();
         tracing::info!(
             level = to,
             "feature level raised: a downgrade to a release that does not support it is no longer possible"

@@ -4,7 +4,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use env::Moment;
+use env::CoveragePoint;
 use tokio::sync::oneshot;
 
 use crate::batch::{Job, Task};
@@ -156,7 +156,7 @@ impl Compactor {
             }
         }
         device.indexed(device.index.release(&gone))?;
-        Moment::ExtentCompacted.note();
+        CoveragePoint::ExtentCompacted.note();
         device.extents.remove(extent.id)
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::{Cluster, Destination, DiskHandle, NoGroup, ShardError, Topology};
 use disk::Shard;
-use env::{Env, Moment};
+use env::{CoveragePoint, Env};
 use erasure::{Codec, FramedShard, Geometry, ShardIdentity};
 use meta::record::{Hlc, IntentEpoch, Segment, StripeException, WriteId};
 use parking_lot::Mutex;
@@ -398,7 +398,7 @@ impl Shards {
         let topology = self.cluster.topology();
         for disk in topology.disks().values().filter_map(|cluster_disk| cluster_disk.disk()) {
             if let Ok(payload) = disk.read(&stripe.identity(index), 0..size as u64).await {
-                Moment::FoundElsewhere.note();
+                CoveragePoint::FoundElsewhere.note();
                 return Some(payload);
             }
         }

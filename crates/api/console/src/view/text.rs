@@ -32,7 +32,7 @@ pub(crate) fn lines(text: &str) -> String {
 }
 
 /// Renders a timestamp, given in milliseconds since 1970, in UTC. The script converts it to the browser's time zone.
-pub(crate) fn moment(millis: u64) -> Markup {
+pub(crate) fn time_tag(millis: u64) -> Markup {
     let text = timestamp::iso_8601_seconds(UnixMillis(millis));
     html! { time datetime=(text) { (format!("{:.16}", text.replace('T', " "))) " UTC" } }
 }
@@ -40,7 +40,7 @@ pub(crate) fn moment(millis: u64) -> Markup {
 /// Renders a timestamp from an S3 or IAM response, or a dash if it cannot be parsed.
 pub(crate) fn date(text: &str) -> Markup {
     let parsed = timestamp::parse_any(text).or_else(|| timestamp::parse_http_date(text));
-    parsed.map_or_else(|| html! { "–" }, |parsed| moment(parsed.0))
+    parsed.map_or_else(|| html! { "–" }, |parsed| time_tag(parsed.0))
 }
 
 /// Formats an approximate duration in a single unit.

@@ -52,8 +52,8 @@ impl IfRange {
     /// `InvalidArgument` when it is repeated.
     pub(crate) fn requested(headers: &HeaderMap) -> Result<Option<Self>> {
         let Some(text) = single(headers, "if-range")? else { return Ok(None) };
-        if let Some(moment) = timestamp::parse_http_date(text) {
-            return Ok(Some(Self::ModifiedAt(moment.0 / 1000)));
+        if let Some(time) = timestamp::parse_http_date(text) {
+            return Ok(Some(Self::ModifiedAt(time.0 / 1000)));
         }
         let is_strong = !text.starts_with("W/") && text != "*";
         Ok(Some(Self::Etag(Etag::parse(unquote_etag(text)).filter(|_| is_strong))))

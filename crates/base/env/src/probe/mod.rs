@@ -3,7 +3,7 @@
 //! Both are active only with the `probes` feature, which only `sim` enables. Without it, they compile to nothing.
 
 mod bug;
-mod moment;
+mod coverage;
 
 pub use bug::Bug;
-pub use moment::Moment;
+pub use coverage::CoveragePoint;

@@ -7,7 +7,7 @@ use time::{Date, Duration, Month, OffsetDateTime, UtcOffset};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timestamp {
-    pub(super) moment: OffsetDateTime,
+    pub(super) date_time: OffsetDateTime,
     /// The least significant part that is printed.
     precision: DatePart,
     fraction_digits: u8,
@@ -28,8 +28,8 @@ pub(crate) enum DatePart {
 impl Timestamp {
     /// Returns the timestamp `count` units after the Unix epoch. A unit is one second divided by 10^`fraction_digits`.
     pub(crate) fn from_unix(count: i128, fraction_digits: u8) -> Option<Self> {
-        let moment = OffsetDateTime::from_unix_timestamp_nanos(count * 10_i128.pow((9 - fraction_digits).into()));
-        Self { moment: moment.ok()?, precision: DatePart::Second, fraction_digits }.checked()
+        let date_time = OffsetDateTime::from_unix_timestamp_nanos(count * 10_i128.pow((9 - fraction_digits).into()));
+        Self { date_time: date_time.ok()?, precision: DatePart::Second, fraction_digits }.checked()
     }
 
     pub(crate) fn from_unix_days(days: i64) -> Option<Self> {
@@ -56,28 +56,28 @@ impl Timestamp {
         let fraction = fraction.map_or(Some(""), digits)?;
         let nanosecond = format!("{fraction:0<9.9}").parse().ok()?;
         let date = Date::from_calendar_date(digits(year)?.parse().ok()?, month.try_into().ok()?, day).ok()?;
-        let moment = date.with_hms_nano(hour, minute, second, nanosecond).ok()?.assume_offset(offset(zone)?);
-        Self { moment, precision, fraction_digits: fraction.len().min(9).try_into().ok()? }.checked()
+        let date_time = date.with_hms_nano(hour, minute, second, nanosecond).ok()?.assume_offset(offset(zone)?);
+        Self { date_time, precision, fraction_digits: fraction.len().min(9).try_into().ok()? }.checked()
     }
 
     fn checked(self) -> Option<Self> {
-        (1..=9999).contains(&self.moment.year()).then_some(self)
+        (1..=9999).contains(&self.date_time.year()).then_some(self)
     }
 
     pub(crate) fn compare(self, other: Self) -> Ordering {
-        self.moment.cmp(&other.moment)
+        self.date_time.cmp(&other.date_time)
     }
 
     pub(crate) fn extract(self, part: DatePart) -> i32 {
         match part {
-            DatePart::Year => self.moment.year(),
-            DatePart::Month => u8::from(self.moment.month()).into(),
-            DatePart::Day => self.moment.day().into(),
-            DatePart::Hour => self.moment.hour().into(),
-            DatePart::Minute => self.moment.minute().into(),
-            DatePart::Second => self.moment.second().into(),
-            DatePart::TimezoneHour => self.moment.offset().whole_hours().into(),
-            DatePart::TimezoneMinute => self.moment.offset().minutes_past_hour().into(),
+            DatePart::Year => self.date_time.year(),
+            DatePart::Month => u8::from(self.date_time.month()).into(),
+            DatePart::Day => self.date_time.day().into(),
+            DatePart::Hour => self.date_time.hour().into(),
+            DatePart::Minute => self.date_time.minute().into(),
+            DatePart::Second => self.date_time.second().into(),
+            DatePart::TimezoneHour => self.date_time.offset().whole_hours().into(),
+            DatePart::TimezoneMinute => self.date_time.offset().minutes_past_hour().into(),
         }
     }
 
@@ -85,24 +85,24 @@ impl Timestamp {
     /// years 1 to 9999.
     pub(crate) fn plus(self, part: DatePart, count: i64) -> Option<Self> {
         let units = count.checked_mul(part.length())?;
-        let moment = if part <= DatePart::Month {
-            let months = months(self.moment).checked_add(units)?;
+        let date_time = if part <= DatePart::Month {
+            let months = months(self.date_time).checked_add(units)?;
             let year = i32::try_from(months / 12).ok()?;
             let month = Month::January.nth_next((months % 12).try_into().ok()?);
-            let day = self.moment.day().min(month.length(year));
-            self.moment.replace_date(Date::from_calendar_date(year, month, day).ok()?)
+            let day = self.date_time.day().min(month.length(year));
+            self.date_time.replace_date(Date::from_calendar_date(year, month, day).ok()?)
         } else {
-            self.moment.checked_add(Duration::seconds(units))?
+            self.date_time.checked_add(Duration::seconds(units))?
         };
-        Self { moment, precision: self.precision.max(part), ..self }.checked()
+        Self { date_time, precision: self.precision.max(part), ..self }.checked()
     }
 
     /// Returns the number of whole units of `part` between `self` and `end`.
     pub(crate) fn until(self, part: DatePart, end: Self) -> Option<i64> {
         if DatePart::Month < part {
-            return Some((end.moment - self.moment).whole_seconds() / part.length());
+            return Some((end.date_time - self.date_time).whole_seconds() / part.length());
         }
-        let (start, end) = (self.moment, end.moment.checked_to_offset(self.moment.offset())?);
+        let (start, end) = (self.date_time, end.date_time.checked_to_offset(self.date_time.offset())?);
         let count = months(end) - months(start);
         let is_last_partial = (start.day(), start.time()).cmp(&(end.day(), end.time())) == count.cmp(&0);
         Some((count - if is_last_partial { count.signum() } else { 0 }) / part.length())
@@ -136,8 +136,8 @@ impl fmt::Display for Timestamp {
     }
 }
 
-fn months(moment: OffsetDateTime) -> i64 {
-    i64::from(moment.year()) * 12 + i64::from(u8::from(moment.month())) - 1
+fn months(date_time: OffsetDateTime) -> i64 {
+    i64::from(date_time.year()) * 12 + i64::from(u8::from(date_time.month())) - 1
 }
 
 fn digits(text: &str) -> Option<&str> {

@@ -24,24 +24,24 @@ impl Timestamp {
     }
 
     fn field(self, letter: char, count: usize) -> Option<String> {
-        let (moment, padded) = (self.moment, |number: u8| format!("{number:0count$}"));
+        let (date_time, padded) = (self.date_time, |number: u8| format!("{number:0count$}"));
         Some(match (letter, count) {
-            ('y', 2) => format!("{:02}", moment.year() % 100),
-            ('y', ..=4) => format!("{:0count$}", moment.year()),
-            ('M', ..=2) => padded(moment.month().into()),
-            ('M', 3) => moment.month().to_string()[..3].to_owned(),
-            ('M', 4) => moment.month().to_string(),
-            ('M', 5) => moment.month().to_string()[..1].to_owned(),
-            ('d', ..=2) => padded(moment.day()),
-            ('a', 1) => if moment.hour() < 12 { "AM" } else { "PM" }.to_owned(),
-            ('h', ..=2) => padded((moment.hour() + 11) % 12 + 1),
-            ('H', ..=2) => padded(moment.hour()),
-            ('m', ..=2) => padded(moment.minute()),
-            ('s', ..=2) => padded(moment.second()),
-            ('S', ..=9) => format!("{:09}", moment.nanosecond())[..count].to_owned(),
-            ('n', 1) => moment.nanosecond().to_string(),
-            ('X', ..=5) if moment.offset().is_utc() => "Z".to_owned(),
-            ('X' | 'x', ..=5) => offset(moment.offset(), count),
+            ('y', 2) => format!("{:02}", date_time.year() % 100),
+            ('y', ..=4) => format!("{:0count$}", date_time.year()),
+            ('M', ..=2) => padded(date_time.month().into()),
+            ('M', 3) => date_time.month().to_string()[..3].to_owned(),
+            ('M', 4) => date_time.month().to_string(),
+            ('M', 5) => date_time.month().to_string()[..1].to_owned(),
+            ('d', ..=2) => padded(date_time.day()),
+            ('a', 1) => if date_time.hour() < 12 { "AM" } else { "PM" }.to_owned(),
+            ('h', ..=2) => padded((date_time.hour() + 11) % 12 + 1),
+            ('H', ..=2) => padded(date_time.hour()),
+            ('m', ..=2) => padded(date_time.minute()),
+            ('s', ..=2) => padded(date_time.second()),
+            ('S', ..=9) => format!("{:09}", date_time.nanosecond())[..count].to_owned(),
+            ('n', 1) => date_time.nanosecond().to_string(),
+            ('X', ..=5) if date_time.offset().is_utc() => "Z".to_owned(),
+            ('X' | 'x', ..=5) => offset(date_time.offset(), count),
             _ => return None,
         })
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::{Disk, DiskIdentity};
-use env::{Backoff, Env, Moment};
+use env::{Backoff, CoveragePoint, Env};
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
 use tokio::sync::{mpsc, watch};
@@ -196,7 +196,7 @@ impl Monitor {
 
     async fn take_out(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Disk, reason: String) {
         tracing::error!(disk = %id, path = %cluster_disk.path.display(), reason, "disk is out of service");
-        Moment::DiskTakenOut.note();
+        CoveragePoint::DiskTakenOut.note();
         self.back_off(&cluster_disk.path);
         self.publisher.change_disks(|cluster_disks| {
             if let Some(cluster_disk) = cluster_disks.get_mut(&id) {

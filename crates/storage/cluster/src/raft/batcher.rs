@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Bug, Clock, Moment};
+use env::{Bug, Clock, CoveragePoint};
 use meta::{Command, Outcome};
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot};
@@ -101,7 +101,7 @@ impl Batcher {
                     proposals = again;
                     proposals.iter_mut().for_each(|proposal| proposal.attempted = true);
                     if !proposals.is_empty() {
-                        Moment::ProposedAgain.note();
+                        CoveragePoint::ProposedAgain.note();
                     }
                 }
             }

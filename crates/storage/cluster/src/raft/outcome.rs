@@ -14,7 +14,7 @@
 //! 8. The shards of a write are deleted immediately only after a final refusal. Otherwise they are kept until the
 //!    write's intent epoch has passed, after which it cannot be committed.
 
-use env::{Bug, Moment};
+use env::{Bug, CoveragePoint};
 #[cfg(doc)]
 use meta::Command;
 use meta::{Outcome, Refusal};
@@ -43,7 +43,7 @@ pub(super) async fn commit(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome 
             if !batch.was_logged() {
                 return ProposalOutcome::Nothing;
             }
-            Moment::EntryLost.note();
+            CoveragePoint::EntryLost.note();
             if Bug::LostEntriesForgotten.is_planted() { ProposalOutcome::Nothing } else { ProposalOutcome::Unknown }
         }
         Err(error) => ProposalOutcome::Failed(error.to_string()),

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Moment;
+use env::CoveragePoint;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use meta_engine::MetaLog;
@@ -123,7 +123,7 @@ impl Reader {
         let knows = committed.is_some_and(|id| id.leader_id.term == vote.leader_id().term);
         let decided = if knows { committed } else { self.log.state().last.map(entry::raft_log_id) };
         if decided < self.inherited {
-            Moment::LeaderResumed.note();
+            CoveragePoint::LeaderResumed.note();
         }
         // Log IDs are compared by term first, because a later term may have overwritten the inherited entries.
         let index = decided.max(self.inherited).map_or(0, |id| id.index);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::Moment;
+use env::CoveragePoint;
 use meta_engine::{MetaEngine, PageRequest, PageSource, PagesFuture, SnapshotHeader};
 use openraft::raft::SnapshotResponse;
 use openraft::{Raft, Vote};
@@ -58,7 +58,7 @@ impl TransferHandler {
                 return None;
             }
         };
-        Moment::StateTakenOver.note();
+        CoveragePoint::StateTakenOver.note();
         self.raft.install_full_snapshot(transfer.vote, snapshot).await.ok()
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use env::{Bug, Clock, Moment};
+use env::{Bug, Clock, CoveragePoint};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 
@@ -133,7 +133,7 @@ impl Core {
             if !self.applier.lock().must_wait(&self.config) {
                 return;
             }
-            Moment::FlushAwaited.note();
+            CoveragePoint::FlushAwaited.note();
             freed.await;
         }
     }

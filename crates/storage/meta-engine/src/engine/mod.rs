@@ -53,7 +53,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{Env, Moment, UnixMillis, Worker};
+use env::{CoveragePoint, Env, UnixMillis, Worker};
 use meta::level::{self, FeatureLevel};
 use meta::{Command, Edits, LogStamp, Outcome, View, apply};
 use parking_lot::Mutex;
@@ -412,7 +412,7 @@ impl MetaEngine {
         let (env, directory) = (self.env.clone(), directory.to_path_buf());
         let mirror = self.env.blocking(move || Mirror::vacant(&env, directory)).await?;
         self.core.log.join(&mirror).await?;
-        Moment::MirrorReplaced.note();
+        CoveragePoint::MirrorReplaced.note();
         self.core.mirrors.replace(mirror.clone());
         let (sender, receiver) = oneshot::channel();
         self.jobs.send(Job::Fill(mirror, sender)).await.map_err(|_| Error::Unavailable)?;

@@ -16,7 +16,7 @@
 
 use std::collections::BTreeSet;
 
-use env::{Bug, Moment, UnixMillis};
+use env::{Bug, CoveragePoint, UnixMillis};
 
 use super::draft::{Decision, Draft};
 use crate::error::{Error, Result};
@@ -35,7 +35,7 @@ pub(super) fn check_intent_epoch(draft: &Draft<'_>, write_id: WriteId, epoch: In
     let minimum = draft.state.intent_epoch_min;
     let passed = epoch < minimum && !Bug::IntentEpochIgnored.is_planted();
     if passed && draft.read::<PinnedWrite>(TreeId::Internal, &keys::pinned(write_id))?.is_none() {
-        Moment::PassedEpochRefused.note();
+        CoveragePoint::PassedEpochRefused.note();
         return Err(Refusal::IntentEpochPassed { minimum }.into());
     }
     Ok(())
@@ -56,7 +56,7 @@ pub(super) fn check_segment(draft: &Draft<'_>, segment: &Segment) -> Decision<()
         let fence: Option<FenceRecord> = draft.read(TreeId::Internal, &keys::fence(group))?;
         let accepted = fence.is_some_and(|fence| fence.accepted_from <= epoch && epoch <= fence.epoch);
         if !accepted {
-            Moment::StaleGroupRefused.note();
+            CoveragePoint::StaleGroupRefused.note();
             return Err(Refusal::StaleGroup { group, epoch }.into());
         }
     }

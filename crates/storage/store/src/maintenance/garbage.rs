@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use disk::{Disk, InventoryEntry};
-use env::{Bug, Moment};
+use env::{Bug, CoveragePoint};
 use erasure::ShardIdentity;
 use futures_util::future::join_all;
 use meta::command::{DrainUploads, FreeRetired, UnpinWrite};
@@ -123,7 +123,7 @@ impl GarbageCollector {
             }
             let ids: Vec<RetiredId> = retired.into_iter().map(|(id, _)| id).collect();
             self.delete_writes(&ids.iter().map(|id| id.write_id).collect::<Vec<_>>()).await;
-            Moment::RetiredFreed.note();
+            CoveragePoint::RetiredFreed.note();
             freed += ids.len() as u64;
             metrics::counter!("stonecrop_retired_segments_freed_total").increment(ids.len() as u64);
             self.store.metadata().propose(Command::FreeRetired(FreeRetired { retired: ids })).await?;
@@ -155,7 +155,7 @@ impl GarbageCollector {
                 let orphans: Vec<ShardIdentity> =
                     page.iter().map(|shard| shard.identity).filter(|shard| orphans.contains(&shard.write_id)).collect();
                 if !orphans.is_empty() {
-                    Moment::OrphanDeleted.note();
+                    CoveragePoint::OrphanDeleted.note();
                 }
                 deleted += delete_shards(&disk, orphans).await;
                 deleted += self.delete_strays(&disk, &page).await?;
@@ -224,7 +224,7 @@ impl GarbageCollector {
         let strays = astray.iter().zip(there).filter(|((stripe, _), there)| *there && is_unchanged(stripe));
         let strays: Vec<ShardIdentity> = strays.map(|((stripe, index), _)| stripe.identity(*index)).collect();
         if !strays.is_empty() {
-            Moment::StrayDeleted.note();
+            CoveragePoint::StrayDeleted.note();
         }
         Ok(delete_shards(disk, strays).await)
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster::{PausedWork, SlotSeen};
-use env::{Moment, Throttle};
+use env::{CoveragePoint, Throttle};
 use futures_util::FutureExt;
 use meta::record::Segment;
 use placement::{GroupId, Slot};
@@ -64,7 +64,7 @@ impl Rebuilder {
         let complete: Vec<SlotSeen> = complete.into_values().flat_map(BTreeMap::into_values).collect();
         tracing::info!(slots = complete.len(), shards = progress.repaired_shards, "rebuild or rebalance pass finished");
         if !complete.is_empty() {
-            Moment::SlotSettled.note();
+            CoveragePoint::SlotSettled.note();
         }
         self.store.cluster().settle(&complete).await.map_err(|error| Error::metadata(&error))?;
         Ok(progress)

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{Buffers, Bug, Moment, Throttle};
+use env::{Buffers, Bug, CoveragePoint, Throttle};
 use erasure::{Codec, FramedShard};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -358,7 +358,7 @@ impl Repairer {
         if !placed.iter().any(|index| stripe.is_missing(*index) || stripe.is_elsewhere(*index)) {
             return Ok(());
         }
-        Moment::StripeRepaired.note();
+        CoveragePoint::StripeRepaired.note();
         let repaired = RepairedStripe { at_slot: placed.clone(), elsewhere: BTreeMap::new() };
         let stripes = BTreeMap::from([(stripe.number, repaired)]);
         match self

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use encryption::Method;
-use env::Moment;
+use env::CoveragePoint;
 use meta::record::{Body, ObjectPart, ObjectRecord, PartRecord, UploadRecord, VersionRecord};
 use meta::{View, query};
 
@@ -116,7 +116,7 @@ impl Uploads<'_> {
                     if current.record.body == part.record.body || RESTARTS_MAX <= restarts {
                         return Err(error);
                     }
-                    Moment::ReadRestarted.note();
+                    CoveragePoint::ReadRestarted.note();
                     restarts += 1;
                 }
             }

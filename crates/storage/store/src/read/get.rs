@@ -5,7 +5,7 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use encryption::CustomerKey;
-use env::Moment;
+use env::CoveragePoint;
 use futures_util::Stream;
 use meta::record::ObjectRecord;
 
@@ -102,7 +102,7 @@ impl Store {
                     if current.record.body == found.record.body || RESTARTS_MAX <= restarts {
                         return Err(error);
                     }
-                    Moment::ReadRestarted.note();
+                    CoveragePoint::ReadRestarted.note();
                     restarts += 1;
                 }
             }

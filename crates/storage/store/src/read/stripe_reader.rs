@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
-use env::{Buffer, Buffers, Bug, Moment};
+use env::{Buffer, Buffers, Bug, CoveragePoint};
 use erasure::{BLOCK_SIZE, Codec};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -130,7 +130,7 @@ impl<'a> StripeRead<'a> {
         let slow_before = std::mem::replace(&mut self.slow, self.running.keys().copied().collect());
         let paid = self.shards.read_hedges().spend(self.lacking());
         if paid {
-            Moment::ReadHedged.note();
+            CoveragePoint::ReadHedged.note();
             metrics::counter!("stonecrop_hedged_reads_total").increment(1);
         } else {
             metrics::counter!("stonecrop_hedges_denied_total").increment(1);
@@ -276,7 +276,7 @@ pub(crate) fn reconstruct(
     let mut computed: Vec<(u8, Buffer)> = missing.iter().map(|&index| (index, buffers.take(size))).collect();
     let present: Vec<(u8, &[u8])> = present.iter().map(|(index, bytes)| (*index, bytes.as_ref())).collect();
     let mut wanted: Vec<(u8, &mut [u8])> = computed.iter_mut().map(|(index, bytes)| (*index, bytes.as_mut())).collect();
-    Moment::Reconstructed.note();
+    CoveragePoint::Reconstructed.note();
     if !Bug::ReconstructsNothing.is_planted() {
         codec.reconstruct(&present, &mut wanted).map_err(|error| Error::Unavailable { reason: error.to_string() })?;
     }

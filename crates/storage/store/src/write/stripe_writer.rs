@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use cluster::Destination;
 use disk::Shard;
-use env::{Buffers, Bug, Moment};
+use env::{Buffers, Bug, CoveragePoint};
 use erasure::{Codec, FramedShard, ShardIdentity};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -300,7 +300,7 @@ impl<'a> StripeWrite<'a> {
             metrics::counter!("stonecrop_write_hedges_denied_total").increment(1);
             return;
         }
-        Moment::WriteHedged.note();
+        CoveragePoint::WriteHedged.note();
         metrics::counter!("stonecrop_hedged_writes_total").increment(1);
         for (index, disk) in late {
             self.slow.insert(disk);
@@ -311,7 +311,7 @@ impl<'a> StripeWrite<'a> {
     /// Sends a shard to a handoff disk in place of `failed`. If there is none, the shard stays missing.
     fn substitute(&mut self, index: u8, failed: Option<DiskId>, fault: AppendFault) {
         if self.start_elsewhere(index, failed) {
-            Moment::Substituted.note();
+            CoveragePoint::Substituted.note();
         } else {
             self.settled.insert(index, ShardOutcome::Failed(fault));
         }

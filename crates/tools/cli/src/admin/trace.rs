@@ -130,8 +130,8 @@ fn query(TraceArguments { errors, bucket, slower, .. }: &TraceArguments) -> Stri
 
 /// Formats one request: time, node, status, duration, size, operation and path.
 fn line(node: u64, request: &TracedRequest) -> String {
-    let moment = OffsetDateTime::from_unix_timestamp_nanos(i128::from(request.ended) * 1_000_000);
-    let (hour, minute, second, milli) = moment.map_or((0, 0, 0, 0), |moment| moment.time().as_hms_milli());
+    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(request.ended) * 1_000_000);
+    let (hour, minute, second, milli) = time.map_or((0, 0, 0, 0), |time| time.time().as_hms_milli());
     let tone = match request.status {
         Some(..400) if request.error_code.is_none() => Tone::Good,
         Some(400..500) => Tone::Fair,

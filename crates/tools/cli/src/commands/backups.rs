@@ -19,7 +19,7 @@ use crate::commands::public::closing::is_public;
 use crate::commands::sites::contents;
 use crate::commands::snapshots::read_time;
 use crate::services::place::{Place, Remote};
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 use crate::{Error, Result, Shell};
 
 /// The maximum number of identities that an error message lists.
@@ -141,7 +141,8 @@ impl Backups<'_> {
                     found += 1;
                     let taken = UnixMillis(point.taken);
                     let event = json!({ "point": point.number, "taken": iso_8601(taken), "versions": versions });
-                    let text = || format!("point {}  {}  {}", point.number, moment(taken), count(versions, "version"));
+                    let text =
+                        || format!("point {}  {}  {}", point.number, format_time(taken), count(versions, "version"));
                     self.shell.output.report(&event, text)?;
                 }
                 Err(error) => self.fail(&format!("point {}", point.number), &error.to_string()),
@@ -207,7 +208,7 @@ impl Backups<'_> {
         if options.buckets.is_empty() && options.identities == IdentityChoice::IfSafe {
             refuse_revival(&repository.revived_identities(&point, &service).await.map_err(self.failed())?)?;
         }
-        let (number, taken) = (point.number, moment(UnixMillis(point.taken)));
+        let (number, taken) = (point.number, format_time(UnixMillis(point.taken)));
         self.shell.output.notice(&format!("restoring point {number}, taken {taken}, to {}", service.endpoint()));
         if 0 < point.failed {
             self.fail(self.place, "the backup run that created this restore point could not read all data");
@@ -410,12 +411,12 @@ fn point_json(point: &Point) -> Value {
 }
 
 fn point_text(point: &Point) -> String {
-    let mut text = format!("point {}  {}", point.number, moment(UnixMillis(point.taken)));
+    let mut text = format!("point {}  {}", point.number, format_time(UnixMillis(point.taken)));
     text.push_str(if point.has_identities() { "  all buckets and identities" } else { "" });
     text.extend((0 < point.failed).then(|| format!("  INCOMPLETE: {}", count(point.failed, "failure"))));
     for (name, SavedBucket { taken, digest, .. }) in &point.buckets {
         text.push_str(&format!("\n  {:.16}  {}  {}", digest.digest, printable(name), contents(digest)));
-        text.extend((*taken != point.taken).then(|| format!(", as of {}", moment(UnixMillis(*taken)))));
+        text.extend((*taken != point.taken).then(|| format!(", as of {}", format_time(UnixMillis(*taken)))));
     }
     text
 }

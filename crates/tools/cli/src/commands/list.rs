@@ -4,7 +4,7 @@ use s3_client::{Object, Scope, Version, printable, size};
 use serde::Serialize;
 
 use crate::services::place::Remote;
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 use crate::{Error, Result, Shell};
 
 /// The options of a listing.
@@ -104,7 +104,7 @@ impl Shell {
             let last_modified = Some(s3_wire::timestamp::iso_8601(bucket.created));
             let entry =
                 Entry { status: "success", kind: "bucket", key: &bucket.name, last_modified, ..Entry::default() };
-            let text = || format!("{} {:>10}  {}", moment(bucket.created), "bucket", printable(&bucket.name));
+            let text = || format!("{} {:>10}  {}", format_time(bucket.created), "bucket", printable(&bucket.name));
             self.output.report(&entry, text)?;
         }
         Ok(())
@@ -113,7 +113,7 @@ impl Shell {
 
 /// Formats the modification time, size and name of an object or version.
 fn line(object: &Object, name: &str) -> String {
-    let (when, name) = (moment(object.modified), printable(name));
+    let (when, name) = (format_time(object.modified), printable(name));
     match &object.version {
         None => format!("{when} {:>10}  {name}", size(object.size)),
         Some(Version { id, is_latest, is_marker }) => {

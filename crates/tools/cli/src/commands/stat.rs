@@ -7,7 +7,7 @@ use s3_wire::xml::Element;
 use serde::Serialize;
 
 use crate::services::place::Remote;
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 use crate::{Result, Shell};
 
 #[derive(Serialize)]
@@ -85,8 +85,11 @@ impl Shell {
         };
         self.output.report(&facts, || {
             let size = format!("{} ({} bytes)", size(found.size), found.size);
-            let head =
-                [("size", size), ("modified", format!("{} UTC", moment(found.modified))), ("etag", found.etag.clone())];
+            let head = [
+                ("size", size),
+                ("modified", format!("{} UTC", format_time(found.modified))),
+                ("etag", found.etag.clone()),
+            ];
             let rest = metadata.iter().map(|(name, value)| (name.as_str(), value.clone()));
             let lines = head.into_iter().chain(rest);
             let lines = lines.map(|(name, value)| format!("\n  {:<28} {}", printable(name), printable(&value)));

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
 use crate::terminal::progress::Progress;
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 use crate::transfer::Mover;
 use crate::{Error, Result, Shell};
 
@@ -120,7 +120,7 @@ impl Shell {
             Remedy::Copy(object) => (
                 "restore",
                 Some(version(object).0),
-                format!("restored to the version from {}", moment(object.modified)),
+                format!("restored to the version from {}", format_time(object.modified)),
             ),
         };
         let status = if options.mode == Mode::Act { "success" } else { "would" };

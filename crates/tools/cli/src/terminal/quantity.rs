@@ -19,7 +19,7 @@ pub(crate) fn bytes(count: u64) -> String {
 /// Formats a timestamp in milliseconds since 1970 as a UTC date, such as `2026-12-23`. Empty if it is out of range.
 pub(crate) fn day(millis: u64) -> String {
     let seconds = i64::try_from(millis / 1000).unwrap_or(i64::MAX);
-    OffsetDateTime::from_unix_timestamp(seconds).map_or_else(|_| String::new(), |moment| moment.date().to_string())
+    OffsetDateTime::from_unix_timestamp(seconds).map_or_else(|_| String::new(), |time| time.date().to_string())
 }
 
 /// Formats a duration in its two largest units, such as `3 h 20 min`.

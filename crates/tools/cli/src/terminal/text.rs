@@ -4,8 +4,8 @@ use env::UnixMillis;
 use s3_wire::timestamp;
 
 /// Formats a timestamp as date and time in UTC, to the second.
-pub(crate) fn moment(moment: UnixMillis) -> String {
-    let text = timestamp::iso_8601(moment);
+pub(crate) fn format_time(time: UnixMillis) -> String {
+    let text = timestamp::iso_8601(time);
     format!("{} {}", &text[..10], &text[11..19])
 }
 
@@ -15,6 +15,6 @@ mod tests {
 
     #[test]
     fn a_timestamp_has_whole_seconds() {
-        assert_eq!(moment(UnixMillis(1_369_353_600_000)), "2013-05-24 00:00:00");
+        assert_eq!(format_time(UnixMillis(1_369_353_600_000)), "2013-05-24 00:00:00");
     }
 }

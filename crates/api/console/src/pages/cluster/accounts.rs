@@ -10,7 +10,7 @@ use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::pages::connect;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
-use crate::view::text::{moment, name};
+use crate::view::text::{name, time_tag};
 use crate::view::{Page, form};
 
 const COLUMNS: [Column; 4] =
@@ -23,7 +23,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
         html! {
             td { (name(&account.name)) small { (name(account.email.as_deref().unwrap_or_default())) } }
             td { code { (account.account_id) } }
-            td.extra { (moment(account.created)) }
+            td.extra { (time_tag(account.created)) }
             td { (form::action(request, "delete", "Remove", &[("name", &account.name)])) }
         }
     };

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
-use crate::view::text::{moment, short, span};
+use crate::view::text::{short, span, time_tag};
 use crate::view::{Page, Tone, card, hint, snippet};
 
 const COLUMNS: [Column; 4] =
@@ -38,9 +38,9 @@ fn row(Certificate { names, renewal_due, expires, acme }: &Certificate, now: u64
             @if now < *expires { (tone.badge(&format!("{} left", span((expires - now) / 1000)))) }
             @else { (Tone::Bad.badge("Expired")) }
         }
-        td.extra { (moment(*expires)) }
+        td.extra { (time_tag(*expires)) }
         td.extra {
-            @if *acme { "By ACME, from " (moment(*renewal_due)) } @else { "Replace the files (no restart needed)" }
+            @if *acme { "By ACME, from " (time_tag(*renewal_due)) } @else { "Replace the files (no restart needed)" }
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
-use crate::view::text::{moment, short};
+use crate::view::text::{short, time_tag};
 use crate::view::{Page, Tone, card, form, hint};
 
 /// The admin API path of each command, and the notice shown when it succeeds.
@@ -120,12 +120,12 @@ fn scrub(request: &PageRequest, status: &ScrubStatus) -> Markup {
         html! {
             td { a href=(disk::link(&scrub.disk)) { (short(&scrub.path, 60)) } small { "Node " (node) } }
             td.extra {
-                @if let Some((ended, found)) = scrub.last { (moment(ended)) ", " (count(found.findings, "finding")) }
+                @if let Some((ended, found)) = scrub.last { (time_tag(ended)) ", " (count(found.findings, "finding")) }
                 @else { "–" }
             }
             td {
                 @if let Some((_, done)) = scrub.under_way { "Running: " (size(done.bytes)) " of " (size(scrub.size)) }
-                @if let Some(due) = scrub.due { (moment(due)) }
+                @if let Some(due) = scrub.due { (time_tag(due)) }
             }
             td.number { (number(scrub.damaged)) }
         }

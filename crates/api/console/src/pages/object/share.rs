@@ -10,7 +10,7 @@ use s3_client::Service;
 use crate::api::endpoint;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
-use crate::view::text::{moment, short};
+use crate::view::text::{short, time_tag};
 use crate::view::{Page, form, hint, snippet};
 
 /// Maximum lifetime of a presigned URL in Signature Version 4.
@@ -46,7 +46,7 @@ pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
     Ok(Page::new(request, "Presigned URL").tools(html! { a.button href=(request.here()) { "Done" } }).render(html! {
         p {
             "Anyone with this URL can download " strong { (short(key, 200)) }
-            " until " (moment(env.clock.now().0 + 1000 * seconds)) "."
+            " until " (time_tag(env.clock.now().0 + 1000 * seconds)) "."
         }
         (snippet("URL", &presigned_url))
         (hint(end))

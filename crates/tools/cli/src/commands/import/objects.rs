@@ -10,7 +10,7 @@ use super::plan::Plan;
 use super::report::Kind;
 use crate::bulk::task_pool::TaskPool;
 use crate::services::place::Remote;
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 use crate::{Error, Result};
 
 /// A bucket in both stores.
@@ -144,8 +144,11 @@ impl Import {
         self.report.same.fetch_add(plan.same.len() as u64, Relaxed);
         for (kind, versions) in [(Kind::Missing, &plan.missing.iter().collect()), (Kind::Extra, &plan.extra)] {
             let Some(newest) = Vec::as_slice(versions).last() else { continue };
-            let text =
-                format!("{}, the newest from {}", count(versions.len() as u64, "version"), moment(newest.modified));
+            let text = format!(
+                "{}, the newest from {}",
+                count(versions.len() as u64, "version"),
+                format_time(newest.modified)
+            );
             self.report.row(kind, subject, &text)?;
         }
         Ok(())

@@ -12,7 +12,7 @@ use super::report::Kind;
 use crate::Result;
 use crate::bulk::content::read_object;
 use crate::services::place::Remote;
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 
 impl Import {
     /// Compares the versions that both stores list. An exact import sets the tags and locks that differ.
@@ -39,7 +39,7 @@ impl Import {
                 }
             }
             if !differing.is_empty() {
-                let text = format!("{} of the version from {}", differing.join(", "), moment(there.modified));
+                let text = format!("{} of the version from {}", differing.join(", "), format_time(there.modified));
                 self.report.row(Kind::Differs, &target.shown(), &text)?;
             }
         }

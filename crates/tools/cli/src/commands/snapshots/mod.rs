@@ -25,7 +25,7 @@ pub(crate) use self::restore::read_time;
 use crate::services::Services;
 use crate::services::place::{Place, Remote};
 use crate::terminal::output::Output;
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 use crate::{Error, Result, Shell};
 
 /// The query parameters of a request.
@@ -110,5 +110,5 @@ async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
 
 /// Formats a timestamp from a response for display.
 pub(crate) fn shown_time(time: &str) -> String {
-    timestamp::parse_any(time).map(moment).unwrap_or_default()
+    timestamp::parse_any(time).map(format_time).unwrap_or_default()
 }

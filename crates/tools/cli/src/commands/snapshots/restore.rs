@@ -14,7 +14,7 @@ use super::{Parameters, Snapshots, call_extension, decode, shown_time, snapshots
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
-use crate::terminal::text::moment;
+use crate::terminal::text::format_time;
 use crate::{Error, Result};
 
 /// The time limit for counting changes for the confirmation prompt.
@@ -195,7 +195,7 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
             // Listings show whole seconds.
             let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;
             let found = snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(is_earlier));
-            (found, format!("from {} UTC or earlier", moment(time)))
+            (found, format!("from {} UTC or earlier", format_time(time)))
         }
     };
     found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.at("").shown(), wanted })

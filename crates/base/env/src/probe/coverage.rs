@@ -1,8 +1,8 @@
-//! Coverage points ("moments"): rare events that simulation runs must reach in order to test them.
+//! Coverage points: rare events that simulation runs must reach in order to test them.
 
 /// A coverage point: a rare event that the product must handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Moment {
+pub enum CoveragePoint {
     /// A restarted leader continues to lead in the same term.
     LeaderResumed,
     /// A lagging node has installed a snapshot.
@@ -49,7 +49,7 @@ pub enum Moment {
     LevelRaised,
 }
 
-impl Moment {
+impl CoveragePoint {
     /// All coverage points.
     pub const ALL: [Self; 22] = [
         Self::LeaderResumed,
@@ -79,7 +79,7 @@ impl Moment {
     /// Records that this coverage point was reached.
     #[cfg(feature = "probes")]
     pub fn note(self) {
-        CAME[self as usize].store(true, std::sync::atomic::Ordering::Relaxed);
+        REACHED[self as usize].store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Does nothing, because coverage is recorded only with the `probes` feature.
@@ -89,11 +89,11 @@ impl Moment {
 
     /// Returns whether this coverage point was reached in this process.
     #[cfg(feature = "probes")]
-    pub fn has_come(self) -> bool {
-        CAME[self as usize].load(std::sync::atomic::Ordering::Relaxed)
+    pub fn was_reached(self) -> bool {
+        REACHED[self as usize].load(std::sync::atomic::Ordering::Relaxed)
     }
 }
 
 #[cfg(feature = "probes")]
-static CAME: [std::sync::atomic::AtomicBool; Moment::ALL.len()] =
-    [const { std::sync::atomic::AtomicBool::new(false) }; Moment::ALL.len()];
+static REACHED: [std::sync::atomic::AtomicBool; CoveragePoint::ALL.len()] =
+    [const { std::sync::atomic::AtomicBool::new(false) }; CoveragePoint::ALL.len()];
