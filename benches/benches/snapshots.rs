@@ -89,9 +89,9 @@ impl Node {
     async fn measure(&self, what: &str, work: impl AsyncFn(usize)) {
         let (mut times, cpu) = (Vec::new(), cpu_time());
         for round in 0..ROUNDS {
-            let begun = self.env.clock.monotonic();
+            let started = self.env.clock.monotonic();
             work(round).await;
-            times.push(self.env.clock.monotonic() - begun);
+            times.push(self.env.clock.monotonic() - started);
         }
         times.sort_unstable();
         let cpu = (cpu_time() - cpu).div_f64(ROUNDS as f64);

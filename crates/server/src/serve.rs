@@ -329,12 +329,12 @@ const FORMING_INTERVAL: Duration = Duration::from_millis(100);
 /// A cluster takes a short time to form, and should not be reported as unhealthy during it.
 async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
     let Some(node) = config.cluster.node.as_ref().filter(|_| cluster.has_new_disks()) else { return };
-    let begun = clock.monotonic();
+    let started = clock.monotonic();
     loop {
         let health_status = cluster.health_status();
         let is_wanting = HealthState::AtRisk <= health_status.state && !health_status.missing.is_empty();
         let is_forming = is_wanting && (node.discovery.is_some() || !health_status.is_incomplete);
-        if !is_forming || begun + FORMING_MAX <= clock.monotonic() {
+        if !is_forming || started + FORMING_MAX <= clock.monotonic() {
             return;
         }
         clock.sleep(FORMING_INTERVAL).await;

@@ -99,13 +99,13 @@ impl RequestTrace {
     /// Returns the requests from sequence number `next` on that match `wanted`, waiting briefly for the first one.
     /// Without `next`, returns only the current position.
     pub async fn read(&self, next: Option<u64>, wanted: impl Fn(&TracedRequest) -> bool + Send) -> TracePage {
-        let begun = self.clock.monotonic();
-        self.watched_until.store(micros(begun + WATCH), Ordering::Relaxed);
+        let started = self.clock.monotonic();
+        self.watched_until.store(micros(started + WATCH), Ordering::Relaxed);
         let Some(next) = next else { return TracePage { next: self.remembered.lock().end(), ..TracePage::default() } };
         let mut page = TracePage { next, ..TracePage::default() };
         loop {
             self.remembered.lock().fill_page(&mut page, &wanted);
-            if !page.requests.is_empty() || begun + TIMEOUT <= self.clock.monotonic() {
+            if !page.requests.is_empty() || started + TIMEOUT <= self.clock.monotonic() {
                 return page;
             }
             self.clock.sleep(PERIOD).await;

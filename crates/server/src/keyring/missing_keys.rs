@@ -29,13 +29,13 @@ impl MissingKeys {
     /// Repeats the search until it finds no missing key.
     pub(crate) async fn watch(&self, clock: &dyn Clock, store: &Store) {
         loop {
-            let begun = clock.monotonic();
+            let started = clock.monotonic();
             match self.search(store).await {
                 Ok(()) if self.0.lock().is_empty() => return,
                 Ok(()) => {}
                 Err(error) => tracing::warn!(%error, "the search for missing keys failed and will be retried"),
             }
-            clock.sleep(INTERVAL_MIN.max((clock.monotonic() - begun) * INTERVAL_FACTOR)).await;
+            clock.sleep(INTERVAL_MIN.max((clock.monotonic() - started) * INTERVAL_FACTOR)).await;
         }
     }
 

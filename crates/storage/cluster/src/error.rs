@@ -310,7 +310,7 @@ pub enum Error {
     },
     /// `--init` was given, but the directories already belong to a cluster.
     #[error("{path:?} already belongs to a cluster: start without --init")]
-    AlreadyBegun {
+    AlreadyStarted {
         /// A directory.
         path: PathBuf,
     },

@@ -325,10 +325,10 @@ impl Shards {
         effort: Effort,
     ) -> Result<(), AppendFault> {
         let disk = effort.handle(&self.cluster.topology(), disk).ok_or(AppendFault::Unavailable)?.into_owned();
-        let begun = self.env.clock.monotonic();
+        let started = self.env.clock.monotonic();
         match disk.append(shard, destination).await {
             Ok(()) => {
-                self.appends.record(self.env.clock.monotonic().saturating_sub(begun));
+                self.appends.record(self.env.clock.monotonic().saturating_sub(started));
                 Ok(())
             }
             Err(ShardError::Full) => Err(AppendFault::Full),
@@ -378,10 +378,10 @@ impl Shards {
         let mut fault = ShardFault::Unreachable;
         for disk in stripe.locations(topology.table(), index) {
             let Some(disk) = effort.handle(topology, disk) else { continue };
-            let begun = self.env.clock.monotonic();
+            let started = self.env.clock.monotonic();
             match disk.read(&stripe.identity(index), bytes.start as u64..bytes.end as u64).await {
                 Ok(payload) => {
-                    self.reads.record(self.env.clock.monotonic().saturating_sub(begun));
+                    self.reads.record(self.env.clock.monotonic().saturating_sub(started));
                     return Ok(payload);
                 }
                 Err(ShardError::NotFound) if fault == ShardFault::Unreachable => fault = ShardFault::Absent,

@@ -56,12 +56,12 @@ impl Bodies {
     pub(crate) async fn for_repair(repository: &Repository, pages: &[PageLink]) -> Result<Self> {
         let packs = repository.storage.list(PackId::FOLDER).await?;
         let files = repository.storage.list(Self::FOLDER).await?.into_keys().collect();
-        let mut bodies = Self::load(repository, files, |chunk| chunk.lies_in(&packs)).await?;
+        let mut bodies = Self::load(repository, files, |chunk| chunk.is_stored_in(&packs)).await?;
         for page in pages {
             let entries = unless_damaged(repository.read::<Vec<Entry>>(&page.blob).await)?.unwrap_or_default();
             for Entry { record, mut pieces } in entries {
                 let Some((id, blob)) = record.local.body_id.zip(pieces.remove(&Piece::Body)) else { continue };
-                if bodies.known.len() < COUNT_MAX && blob.iter().all(|chunk| chunk.lies_in(&packs)) {
+                if bodies.known.len() < COUNT_MAX && blob.iter().all(|chunk| chunk.is_stored_in(&packs)) {
                     bodies.known.insert(id, blob);
                 }
             }

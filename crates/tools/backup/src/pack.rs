@@ -65,7 +65,7 @@ impl PackId {
 
 impl Chunk {
     /// Returns whether the chunk's pack is among `files` (names and sizes), and is long enough to contain it.
-    pub(crate) fn lies_in(self, files: &BTreeMap<String, u64>) -> bool {
+    pub(crate) fn is_stored_in(self, files: &BTreeMap<String, u64>) -> bool {
         files.get(&self.pack.name()).is_some_and(|size| self.offset + self.size <= *size)
     }
 }

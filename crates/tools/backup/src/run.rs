@@ -133,7 +133,7 @@ impl<'a> Output<'a> {
             let mut damaged: BTreeSet<PackId> = kept.iter().copied().filter(is_lost).collect();
             let usable = |chunk: Chunk| {
                 let is_kept = chunk.pack.generation == generation || kept.contains(&chunk.pack);
-                if is_kept && !chunk.lies_in(&present) {
+                if is_kept && !chunk.is_stored_in(&present) {
                     damaged.insert(chunk.pack);
                 }
                 is_kept && !damaged.contains(&chunk.pack)

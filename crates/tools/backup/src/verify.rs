@@ -108,7 +108,7 @@ impl Verifier<'_> {
                 return Err(Error::damaged(&record.name.key));
             }
             for chunk in pieces.values().flatten() {
-                if !chunk.lies_in(&self.packs) || !page.packs.contains(&chunk.pack) {
+                if !chunk.is_stored_in(&self.packs) || !page.packs.contains(&chunk.pack) {
                     return Err(Error::damaged(chunk.pack.name()));
                 }
                 let is_chosen =

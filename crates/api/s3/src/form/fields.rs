@@ -10,7 +10,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use multer::{Field, Multipart};
 use store::BodyError;
 
-use super::limited_body::{self, FileBegun, LimitedBody};
+use super::limited_body::{self, FileStarted, LimitedBody};
 use crate::error::{Error, ErrorCode, Result};
 use crate::target::{KEY_SIZE_MAX, check_key_size};
 
@@ -41,7 +41,7 @@ const OF_SIGNATURE: [&str; 5] =
 /// A form that has not been read yet.
 pub(super) struct Form {
     parts: Multipart<'static>,
-    file_begun: FileBegun,
+    file_started: FileStarted,
 }
 
 /// The fields before the file, by lower-case name. The bucket is included as a field.
@@ -55,13 +55,13 @@ impl Fields {
     ///
     /// `MaxPostPreDataLengthExceeded`, `MalformedPOSTRequest`, `InvalidArgument` without a file.
     pub(super) async fn read(form: Form, bucket: &str) -> Result<(Self, Field<'static>)> {
-        let Form { mut parts, file_begun } = form;
+        let Form { mut parts, file_started } = form;
         let mut fields = BTreeMap::from([("bucket".to_owned(), bucket.to_owned())]);
         let mut size = 0;
         while let Some(mut field) = parts.next_field().await.map_err(failed)? {
             let name = field.name().unwrap_or_default().to_lowercase();
             if name == FILE {
-                file_begun.set();
+                file_started.set();
                 let mut fields = Self(fields);
                 fields.fill_in_file_name(field.file_name().unwrap_or_default())?;
                 return Ok((fields, field));
@@ -176,8 +176,8 @@ where
     S: Stream<Item = std::result::Result<Bytes, BodyError>> + Send + Unpin + 'static,
 {
     let boundary = multer::parse_boundary(content_type).map_err(malformed)?;
-    let file_begun = FileBegun::default();
-    Ok(Form { parts: Multipart::new(LimitedBody::new(body, file_begun.clone()), boundary), file_begun })
+    let file_started = FileStarted::default();
+    Ok(Form { parts: Multipart::new(LimitedBody::new(body, file_started.clone()), boundary), file_started })
 }
 
 fn failed(error: multer::Error) -> Error {

@@ -21,9 +21,9 @@ pub(super) const TOO_MUCH: BodyError = BodyError::Malformed("the form data befor
 /// A flag by which the form reader signals to its [`LimitedBody`] that the file has started, which lifts the size
 /// limit.
 #[derive(Clone, Default)]
-pub(super) struct FileBegun(Arc<AtomicBool>);
+pub(super) struct FileStarted(Arc<AtomicBool>);
 
-impl FileBegun {
+impl FileStarted {
     /// Lifts the size limit.
     pub(super) fn set(&self) {
         self.0.store(true, Ordering::Relaxed);
@@ -38,7 +38,7 @@ impl FileBegun {
 /// file.
 pub(super) struct LimitedBody<S> {
     body: S,
-    file_begun: FileBegun,
+    file_started: FileStarted,
     /// Received bytes that have not been passed on yet.
     waiting: Bytes,
     /// The number of bytes still allowed before the file.
@@ -48,14 +48,14 @@ pub(super) struct LimitedBody<S> {
 }
 
 impl<S: Stream<Item = Result<Bytes, BodyError>> + Unpin> LimitedBody<S> {
-    /// Wraps `body`. The size limit applies until `file_begun` is set.
-    pub(super) fn new(body: S, file_begun: FileBegun) -> Self {
-        Self { body, file_begun, waiting: Bytes::new(), remaining_size: HEAD_SIZE_MAX, has_piece: false }
+    /// Wraps `body`. The size limit applies until `file_started` is set.
+    pub(super) fn new(body: S, file_started: FileStarted) -> Self {
+        Self { body, file_started, waiting: Bytes::new(), remaining_size: HEAD_SIZE_MAX, has_piece: false }
     }
 
     fn take_piece(&mut self) -> Result<Bytes, BodyError> {
         let size = self.waiting.len().min(PIECE_SIZE_MAX);
-        if !self.file_begun.is_set() {
+        if !self.file_started.is_set() {
             self.remaining_size = self.remaining_size.checked_sub(size).ok_or(TOO_MUCH)?;
         }
         self.has_piece = true;

@@ -106,21 +106,21 @@ impl SpeedMeter {
         };
         let mut round_trip = Duration::MAX;
         for _ in 0..ROUND_TRIPS {
-            let begun = clock.monotonic();
+            let started = clock.monotonic();
             send(Vec::new()).await?;
-            round_trip = round_trip.min(clock.monotonic() - begun);
+            round_trip = round_trip.min(clock.monotonic() - started);
         }
-        let (piece, begun) = (Bytes::from(vec![0; PIECE_SIZE / STREAMS]), clock.monotonic());
+        let (piece, started) = (Bytes::from(vec![0; PIECE_SIZE / STREAMS]), clock.monotonic());
         let stream = |_| async {
             let mut size = 0;
-            while size == 0 || clock.monotonic() < begun + TIME {
+            while size == 0 || clock.monotonic() < started + TIME {
                 send(vec![piece.clone()]).await?;
                 size += piece.len() as u64;
             }
             Ok::<_, CallError>(size)
         };
         let size = try_join_all((0..STREAMS).map(stream)).await?.into_iter().sum();
-        Ok(LinkSpeed { rate: rate(size, clock.monotonic() - begun), round_trip })
+        Ok(LinkSpeed { rate: rate(size, clock.monotonic() - started), round_trip })
     }
 
     async fn query<T: for<'de> Deserialize<'de>>(&self, node: NodeId, request: MeasureRequest) -> Measured<T> {

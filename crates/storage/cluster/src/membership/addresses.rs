@@ -148,9 +148,9 @@ pub(crate) async fn announce(
         let targets: BTreeSet<String> = known.filter(|address| *address != directory.address).collect();
         deaf.retain(|_, until| round < *until);
         let announcements = directory.announcements();
-        let begun = directory.env.clock.monotonic();
+        let started = directory.env.clock.monotonic();
         // An address with no news is skipped until the long interval has passed, to save the TLS handshake.
-        announced_at.retain(|_, (known, at)| *known == announcements && begun < *at + INTERVALS[1]);
+        announced_at.retain(|_, (known, at)| *known == announcements && started < *at + INTERVALS[1]);
         let tell = |address: String| {
             let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &announcements, DEADLINE));
             async move { (tls.call_member(&directory.env, directory.peers.levels(), &address, call).await, address) }
@@ -166,7 +166,7 @@ pub(crate) async fn announce(
         for (response, address) in told {
             match response.map(|response| response.parse(NodeId(0))) {
                 Ok(Ok(heard)) => {
-                    announced_at.insert(address, (announcements.clone(), begun));
+                    announced_at.insert(address, (announcements.clone(), started));
                     if let Err(error) = directory.hear(heard) {
                         tracing::warn!(%error, "cannot announce this node's address");
                     }

@@ -43,7 +43,7 @@ pub(crate) async fn identify(
     match known {
         Some((cluster_id, path)) => {
             match entry {
-                Some(Entry::Init) if config.purpose == Purpose::Serve => return Err(Error::AlreadyBegun { path }),
+                Some(Entry::Init) if config.purpose == Purpose::Serve => return Err(Error::AlreadyStarted { path }),
                 Some(Entry::Join { token, .. }) if token.parse::<JoinToken>()?.cluster_id != cluster_id => {
                     return Err(Error::WrongCluster { path });
                 }

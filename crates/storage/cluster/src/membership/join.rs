@@ -74,7 +74,7 @@ impl JoinClient<'_> {
     ///
     /// [`Error::NotAdmitted`] when the node is refused, all seeds belong to another cluster, or the retries time out.
     pub(crate) async fn join(&self, env: &Env, levels: &FeatureLevels) -> Result<NodeFile> {
-        let begun = env.clock.monotonic();
+        let started = env.clock.monotonic();
         let public_key = self.key.public_key()?;
         loop {
             let mut reasons = Vec::new();
@@ -97,7 +97,7 @@ impl JoinClient<'_> {
                 reasons.push(format!("{seed}: {reason}"));
             }
             let reason = reasons.join("; ");
-            if wrong_doors == seeds.len() || begun + TIMEOUT < env.clock.monotonic() {
+            if wrong_doors == seeds.len() || started + TIMEOUT < env.clock.monotonic() {
                 return Err(Error::NotAdmitted { reason });
             }
             tracing::warn!(reason, "cannot join the cluster yet: retrying");

@@ -21,9 +21,9 @@ const ROUNDS_MAX: usize = 4;
 pub(crate) fn balance(draft: &mut Draft<'_>) {
     for _ in 0..ROUNDS_MAX {
         let shed = shed(draft);
-        let mended = mend(draft);
+        let repaired = repair(draft);
         let emptied = empty(draft);
-        if !shed && !mended && !emptied {
+        if !shed && !repaired && !emptied {
             return;
         }
     }
@@ -134,7 +134,7 @@ fn give_through(draft: &mut Draft<'_>, giver: usize) -> bool {
 }
 
 /// Swaps slot holders until no group exceeds a cap or no swap is possible. Returns whether any slot moved.
-fn mend(draft: &mut Draft<'_>) -> bool {
+fn repair(draft: &mut Draft<'_>) -> bool {
     let mut changed = false;
     for group in draft.groups() {
         for index in 0..draft.shards() {

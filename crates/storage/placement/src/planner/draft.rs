@@ -20,7 +20,7 @@ const DATA_WEIGHT: f64 = 0.5;
 const SOFT_CAP_WEIGHT: f64 = 0.5;
 
 /// Bonus for fixing a group that exceeds a node or rack cap.
-const MEND_WEIGHT: f64 = 4.0;
+const REPAIR_WEIGHT: f64 = 4.0;
 
 /// An assignment of slots to disks. Disks are identified by their position in the fleet.
 pub(crate) struct Draft<'a> {
@@ -240,8 +240,8 @@ impl<'a> Draft<'a> {
             + (in_rack + 1).saturating_sub(self.fleet.rack_soft_cap());
 
         let tie = mix(group, index, disk) as f64 / u64::MAX as f64;
-        let mends = if self.breaks_cap(group, index) { MEND_WEIGHT } else { 0.0 };
-        self.need(disk) + mends
+        let repairs = if self.breaks_cap(group, index) { REPAIR_WEIGHT } else { 0.0 };
+        self.need(disk) + repairs
             - COMPANY_WEIGHT * company
             - DATA_WEIGHT * data_excess
             - SOFT_CAP_WEIGHT * crowding as f64

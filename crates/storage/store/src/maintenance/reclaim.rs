@@ -135,7 +135,7 @@ impl Reclaimer {
         if !self.may_find().await? {
             return Ok(0);
         }
-        let begun = self.store.env().clock.monotonic();
+        let started = self.store.env().clock.monotonic();
         let (mut after, mut seen, mut retired) = (None, None, 0);
         loop {
             let scan = self.scan_references(after).await?;
@@ -154,7 +154,8 @@ impl Reclaimer {
             self.store.metadata().propose(Command::EndWalk(EndWalk { seen })).await?;
         }
         let ended = self.store.env().clock.monotonic();
-        let interval = (ended.saturating_sub(begun) * INTERVAL_FACTOR).min(INTERVAL_MAX).max(interval_min(&self.store));
+        let interval =
+            (ended.saturating_sub(started) * INTERVAL_FACTOR).min(INTERVAL_MAX).max(interval_min(&self.store));
         *self.due.lock() = ended + interval;
         metrics::counter!("stonecrop_unnamed_writes_retired_total").increment(retired);
         tracing::info!(retired, "garbage collection finished");
@@ -164,12 +165,12 @@ impl Reclaimer {
     /// Migrates the manifests that predate an upgrade into the write index.
     async fn gather_manifests(&self) -> Result<()> {
         while !self.store.metadata().query(|view| query::are_manifests_gathered(view)).await? {
-            let begun = self.store.env().clock.monotonic();
+            let started = self.store.env().clock.monotonic();
             let step = Command::GatherManifests(GatherManifests { limit: GATHER_SIZE });
             if self.store.metadata().propose(step).await? == (Reply::Drained { finished: true }) {
                 tracing::info!("metadata index upgrade finished; snapshots are now available");
             }
-            self.rest_after(begun, REST_FACTOR).await;
+            self.rest_after(started, REST_FACTOR).await;
         }
         Ok(())
     }
@@ -185,7 +186,7 @@ impl Reclaimer {
         let begin = move || ReferenceScan::begin(of_begin.as_ref(), after, limit);
         let mut scan = self.store.env().blocking(begin).await?;
         loop {
-            let begun = self.store.env().clock.monotonic();
+            let started = self.store.env().clock.monotonic();
             let view = view.clone();
             let step = move || scan.step(view.as_ref(), step_size).map(|goes_on| (scan, goes_on));
             let goes_on;
@@ -193,7 +194,7 @@ impl Reclaimer {
             if !goes_on {
                 return Ok(scan);
             }
-            self.rest_after(begun, rest_factor).await;
+            self.rest_after(started, rest_factor).await;
         }
     }
 
@@ -210,8 +211,8 @@ impl Reclaimer {
     }
 
     /// Sleeps in proportion to the time worked, to leave the metadata to client requests.
-    async fn rest_after(&self, begun: Duration, factor: u32) {
-        let worked = self.store.env().clock.monotonic().saturating_sub(begun);
+    async fn rest_after(&self, started: Duration, factor: u32) {
+        let worked = self.store.env().clock.monotonic().saturating_sub(started);
         self.store.env().clock.sleep((worked * factor).max(self.store.config().scan_rest_min)).await;
     }
 }

@@ -52,12 +52,12 @@ impl Snapshots<'_> {
     pub async fn held_cached(self) -> Arc<[Held]> {
         // The lock is held during the computation, so that concurrent callers share one result.
         let mut last = self.held.last.lock().await;
-        let begun = self.held.clock.monotonic();
-        if last.1 <= begun {
+        let started = self.held.clock.monotonic();
+        if last.1 <= started {
             // Set the expiry first, because the caller may be cancelled.
-            last.1 = begun + Duration::from_secs(1);
+            last.1 = started + Duration::from_secs(1);
             last.0 = self.count_held(COMPARED_MAX).await.unwrap_or_default().into();
-            last.1 += self.held.clock.monotonic().saturating_sub(begun) * REST_FACTOR;
+            last.1 += self.held.clock.monotonic().saturating_sub(started) * REST_FACTOR;
         }
         last.0.clone()
     }

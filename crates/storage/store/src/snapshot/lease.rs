@@ -43,8 +43,8 @@ impl Snapshots<'_> {
 
     async fn acquire(self, target: BucketId, fork: BucketId, holder: &str) -> Result<()> {
         let (clock, own) = (&self.store.env().clock, lease(holder, 0));
-        let begun = clock.monotonic();
-        let (mut seen, mut seen_since) = (None::<Lease>, begun);
+        let started = clock.monotonic();
+        let (mut seen, mut seen_since) = (None::<Lease>, started);
         loop {
             let expired = seen.clone().filter(|_| seen_since + EXPIRY <= clock.monotonic());
             let take = |journal: &mut Journal, _: &[Snapshot]| {
@@ -59,7 +59,7 @@ impl Snapshots<'_> {
             if current != seen {
                 (seen, seen_since) = (current, clock.monotonic());
             }
-            if begun + WAIT_MAX <= clock.monotonic() {
+            if started + WAIT_MAX <= clock.monotonic() {
                 return Err(Error::InvalidRequest("Another merge of this fork is running. Retry when it has finished"));
             }
             clock.sleep(POLL_PERIOD).await;

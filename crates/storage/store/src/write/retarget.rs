@@ -42,8 +42,8 @@ fn exception(
     let mut missing = BTreeSet::new();
     let mut overrides = BTreeMap::new();
     for ((slot, written), index) in row.slots.iter().zip(written).zip(0..) {
-        let lies_at = before.overrides.get(&index).copied().or(*written);
-        match lies_at.filter(|disk| !before.missing.contains(&index) && topology.disk(*disk).is_some()) {
+        let stored_at = before.overrides.get(&index).copied().or(*written);
+        match stored_at.filter(|disk| !before.missing.contains(&index) && topology.disk(*disk).is_some()) {
             None => drop(missing.insert(index)),
             Some(disk) if slot.write_target() == Some(disk) => {}
             Some(disk) => drop(overrides.insert(index, disk)),

@@ -94,7 +94,7 @@ impl Backups<'_> {
         self.open().await?;
         let (cluster, clock) = (self.shell.services.main()?, &self.shell.env.clock);
         loop {
-            let begun = clock.monotonic();
+            let started = clock.monotonic();
             // The disk of the repository may have been unmounted or exchanged since the last run.
             let run = async { self.open().await?.run(&cluster, options).await.map_err(self.failed()) };
             match run.await {
@@ -113,7 +113,7 @@ impl Backups<'_> {
                 Err(error) => self.shell.fail(&error),
             }
             let Some(period) = period else { return Ok(()) };
-            clock.sleep(period.max(Duration::from_secs(1)).saturating_sub(clock.monotonic() - begun)).await;
+            clock.sleep(period.max(Duration::from_secs(1)).saturating_sub(clock.monotonic() - started)).await;
         }
     }
 

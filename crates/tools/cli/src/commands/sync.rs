@@ -68,13 +68,13 @@ impl Shell {
         refuse_nested(&source, &target, options).await?;
         let Some(interval) = options.watch else { return self.sync_once(&source, &target, options).await };
         loop {
-            let begun = self.env.clock.monotonic();
+            let started = self.env.clock.monotonic();
             match self.sync_once(&source, &target, options).await {
                 // The outage may be temporary.
                 Err(error @ Error::Service { .. }) => self.output.fail(&error),
                 done => done?,
             }
-            let taken = self.env.clock.monotonic() - begun;
+            let taken = self.env.clock.monotonic() - started;
             self.env.clock.sleep(interval.max(taken * WATCH_SHARE)).await;
         }
     }

@@ -51,7 +51,7 @@ impl RaftConsensus {
     /// Waits until some metadata is damaged in every local copy, unless this node is the sole voter. Never returns if
     /// the damage existed at startup: the restore from peers has then failed, and the node serves what it can read.
     async fn pages_lost(&self) {
-        if self.began_damaged {
+        if self.started_damaged {
             return std::future::pending().await;
         }
         while !self.engine.is_damaged() || leads_alone(&self.raft.metrics().borrow()) {

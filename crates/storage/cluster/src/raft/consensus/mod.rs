@@ -67,7 +67,7 @@ pub(crate) struct RaftConsensus {
     /// Set when this node's state has diverged. The node must then neither serve reads nor commit.
     condemned: AtomicBool,
     /// Whether some metadata was damaged in every local copy at startup.
-    began_damaged: bool,
+    started_damaged: bool,
     heartbeats: Arc<Heartbeats>,
     /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::suspend_timeouts`].
     quorum_waits: Arc<AtomicUsize>,
@@ -97,7 +97,7 @@ impl RaftConsensus {
         deadline: Duration,
     ) -> Result<Arc<Self>> {
         let recent = Recent::default();
-        let began_damaged = opened.engine.is_damaged();
+        let started_damaged = opened.engine.is_damaged();
         let inherited = opened.log.state().last.filter(|_| !Bug::InheritedIgnored.is_planted());
         let inherited = inherited.map(entry::raft_log_id);
         let (log, heartbeats) = (opened.log, Arc::<Heartbeats>::default());
@@ -167,7 +167,7 @@ impl RaftConsensus {
             peers,
             deadline,
             condemned: AtomicBool::new(false),
-            began_damaged,
+            started_damaged,
             heartbeats,
             quorum_waits: Arc::default(),
             queues: Mutex::new(Some(Queues { proposals, reads })),

@@ -18,7 +18,7 @@ const SWITCHES: [&str; 4] = ["BlockPublicAcls", IGNORE_ACLS, "BlockPublicPolicy"
 /// Removes the anonymous grants of `policy` that lie entirely within `target`. Returns them.
 pub(super) fn remove_grants(target: &Remote, policy: &mut Value) -> Vec<Value> {
     let Some(statements) = policy["Statement"].as_array_mut() else { return Vec::new() };
-    let is_removed = |it: &mut Value| is_for_anybody(it) && is_unconditional(it) && lies_within(it, target);
+    let is_removed = |it: &mut Value| is_for_anybody(it) && is_unconditional(it) && is_within(it, target);
     statements.extract_if(.., is_removed).collect()
 }
 
@@ -176,7 +176,7 @@ fn key_patterns(statement: &Value, bucket: &str) -> Vec<String> {
     patterns
 }
 
-fn lies_within(statement: &Value, target: &Remote) -> bool {
+fn is_within(statement: &Value, target: &Remote) -> bool {
     let (patterns, prefix) = (key_patterns(statement, &target.bucket), literal(&target.key));
     prefix.is_empty() || !patterns.is_empty() && patterns.iter().all(|pattern| pattern.starts_with(&prefix))
 }
