@@ -3,20 +3,20 @@
 //! [`PowerCuts`] runs a node under a mixed [`Writer`] workload and stops it at a random I/O call. The simulated file
 //! system then drops or tears unsynced writes. The node restarts, and every key is compared with the oracle.
 //!
-//! [`World`] is a deterministic simulation. Nodes, clients, network and time run on one thread, so a seed reproduces a
-//! failure exactly. Only [`PowerCuts`] uses real threads, which interleave freely.
+//! [`Simulation`] is a deterministic simulation. Nodes, clients, network and time run on one thread, so a seed
+//! reproduces a failure exactly. Only [`PowerCuts`] uses real threads, which interleave freely.
 //!
 //! Invariant: the oracle uses only information that is visible to a client of the store.
 
-mod dice;
 mod entropy;
 mod node;
 mod oracle;
 mod power_cuts;
-mod world;
+mod rng;
+mod simulation;
 mod writer;
 
 pub use oracle::Violation;
 pub use power_cuts::{Counts, PowerCuts};
-pub use world::{Report, World};
+pub use simulation::{Report, Simulation};
 pub use writer::Writer;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use parking_lot::Mutex;
-use sim::{PowerCuts, Report, World};
+use sim::{PowerCuts, Report, Simulation};
 
 /// Run deterministic simulations with injected faults, and check the data for violations.
 #[derive(Parser)]
@@ -62,13 +62,13 @@ fn main() -> ExitCode {
         tracing_subscriber::fmt().without_time().with_env_filter(filter).with_ansi(false).init();
     }
     #[cfg(feature = "probes")]
-    arguments.bug.into_iter().for_each(env::Bug::plant);
+    arguments.bug.into_iter().for_each(env::Bug::inject);
     let is_well = match arguments.cuts {
         Some(cuts) => cut_power(cuts, &arguments),
         None if arguments.runs == 1 => {
             let Arguments { seed, nodes, seconds, past, shadow, sites, trace, .. } = arguments;
             let span = Duration::from_secs(seconds);
-            let world = World {
+            let simulation = Simulation {
                 seed,
                 nodes,
                 span,
@@ -77,7 +77,7 @@ fn main() -> ExitCode {
                 has_sites: sites,
                 is_verbose: trace,
             };
-            print(&arguments, &world.run())
+            print(&arguments, &simulation.run())
         }
         None => sweep(&arguments),
     };

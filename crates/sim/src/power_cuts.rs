@@ -7,8 +7,8 @@ use futures_util::future::join_all;
 
 use store::bucket::NewBucket;
 
-use crate::dice::Dice;
 use crate::node::Node;
+use crate::rng::Rng;
 use crate::writer::{BUCKET, Writer};
 
 /// Maximum number of I/O calls in a round before the power cut.
@@ -67,7 +67,7 @@ impl PowerCuts {
 
     /// Runs the series on one cluster.
     async fn run_cluster(self, counts: &mut Counts) -> anyhow::Result<()> {
-        let dice = Dice::new(self.seed);
+        let rng = Rng::new(self.seed);
         let mut files = SimFiles::new(self.seed);
         let mut writers: Vec<_> =
             (0..WRITERS).map(|name| Writer::new(name, self.seed.wrapping_mul(31).wrapping_add(name))).collect();
@@ -75,31 +75,31 @@ impl PowerCuts {
         node.store.buckets().create(NewBucket::new(BUCKET, "root")).await?;
         node.stop().await?;
         for cut in 0..self.cuts {
-            let mut node = Node::start(&files, self.disk_count, dice.below(u64::MAX))
+            let mut node = Node::start(&files, self.disk_count, rng.below(u64::MAX))
                 .await
                 .with_context(|| format!("start after {cut} cuts"))?;
             for writer in &mut writers {
                 counts.checked += writer.verify(&node.store).await.with_context(|| format!("after {cut} cuts"))?;
             }
             let mut operations_max = OPERATIONS_MAX;
-            if dice.below(2) == 0 {
-                (0..FAILURES).for_each(|_| files.fail_call(files.calls() + dice.below(CALLS_MAX / 4), Failure::Io));
+            if rng.below(2) == 0 {
+                (0..FAILURES).for_each(|_| files.fail_call(files.calls() + rng.below(CALLS_MAX / 4), Failure::Io));
                 join_all(writers.iter_mut().map(|writer| writer.work(&node.store, OPERATIONS_OF_KILLED))).await;
                 files = files.kill();
                 let _ = node.stop().await;
                 let context = || format!("killed after {cut} cuts");
-                node = Node::start(&files, self.disk_count, dice.below(u64::MAX)).await.with_context(context)?;
+                node = Node::start(&files, self.disk_count, rng.below(u64::MAX)).await.with_context(context)?;
                 for writer in &mut writers {
                     counts.checked += writer.verify(&node.store).await.with_context(context)?;
                 }
                 operations_max = OPERATIONS_OF_KILLED;
                 counts.kills += 1;
             }
-            files.fail_call(files.calls() + dice.below(CALLS_MAX), Failure::Crash);
+            files.fail_call(files.calls() + rng.below(CALLS_MAX), Failure::Crash);
             join_all(writers.iter_mut().map(|writer| writer.work(&node.store, operations_max))).await;
             // The stop is deliberately unclean: the disks have already lost power, or lose it now.
             let _ = node.stop().await;
-            files = files.power_cut(dice.below(u64::MAX));
+            files = files.power_cut(rng.below(u64::MAX));
             counts.cuts += 1;
         }
         let node = Node::start(&files, self.disk_count, self.seed).await.context("last start")?;

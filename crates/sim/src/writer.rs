@@ -11,8 +11,8 @@ use store::write::copy::{CopyRequest, CopySource};
 use store::write::put::{ExpectedBody, PutRequest};
 use store::{Deletion, Error, Store};
 
-use crate::dice::Dice;
 use crate::oracle::{Oracle, State, Violation, Written};
+use crate::rng::Rng;
 
 /// The bucket that all writers use.
 pub(crate) const BUCKET: &str = "disasters";
@@ -25,7 +25,7 @@ const PART_SIZE: usize = 5 << 20;
 /// A sequential client that operates on its own keys and records every response.
 pub struct Writer {
     name: u64,
-    dice: Dice,
+    rng: Rng,
     oracle: Oracle,
     sequence: u64,
     acknowledged: u64,
@@ -41,7 +41,7 @@ enum Operation {
 impl Writer {
     /// Creates writer number `name`, whose random choices derive from `seed`.
     pub fn new(name: u64, seed: u64) -> Self {
-        Self { name, dice: Dice::new(seed), oracle: Oracle::default(), sequence: 0, acknowledged: 0 }
+        Self { name, rng: Rng::new(seed), oracle: Oracle::default(), sequence: 0, acknowledged: 0 }
     }
 
     /// Returns the number of operations that the store has acknowledged.
@@ -60,8 +60,8 @@ impl Writer {
     }
 
     async fn operate(&mut self, store: &Store) -> Result<(), Error> {
-        let key = format!("{}/{}", self.name, self.dice.below(KEYS));
-        let operation = match self.dice.below(40) {
+        let key = format!("{}/{}", self.name, self.rng.below(KEYS));
+        let operation = match self.rng.below(40) {
             0 => Operation::Multipart,
             1..=5 => Operation::Copy,
             6..=12 => Operation::Delete,
@@ -83,7 +83,7 @@ impl Writer {
     }
 
     async fn put(&mut self, store: &Store, key: &str) -> Result<State, Error> {
-        let size = self.dice.pick(&SIZES);
+        let size = self.rng.pick(&SIZES);
         let written = self.fresh(size);
         self.oracle.begin(key, Some(written));
         store.put_object(&bucket(store).await?, key, PutRequest::default(), Box::new(written.content())).await?;
@@ -97,7 +97,7 @@ impl Writer {
     }
 
     async fn copy(&mut self, store: &Store, key: &str) -> Result<State, Error> {
-        let Some((source, written)) = self.oracle.existing(|bound| self.dice.below(bound)) else {
+        let Some((source, written)) = self.oracle.existing(|bound| self.rng.below(bound)) else {
             return self.put(store, key).await;
         };
         self.oracle.begin(key, Some(written));

@@ -69,7 +69,7 @@ impl<'a> Delivery<'a> {
             self.drained_at = Some(index);
             return Ok(LOOK_PERIOD);
         };
-        if Bug::CursorBeforeSend.is_planted() {
+        if Bug::CursorBeforeSend.is_injected() {
             self.events.acknowledge(id, last).await?;
         }
         let (region, now, is_full) = (self.region.to_owned(), clock.now(), events.len() == self.batch_length);

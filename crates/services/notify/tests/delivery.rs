@@ -94,7 +94,7 @@ async fn delivered() -> usize {
 async fn no_event_is_lost_unless_it_leaves_the_queue_before_it_is_sent() {
     assert_eq!(delivered().await, 100);
     // The injected bug affects the whole process. No other test in this file delivers from a queue.
-    Bug::CursorBeforeSend.plant();
+    Bug::CursorBeforeSend.inject();
     assert!(delivered().await < 100);
 }
 

@@ -60,7 +60,7 @@ impl Sites {
         let has_moved =
             Stored::<Link>::find(&self.store, &name).await?.is_none_or(|now| now.value.binding != link.binding);
         let is_there =
-            found.as_ref().is_ok_and(|found| found.is_unchanged == Some(true) || Bug::SiteUnasked.is_planted())
+            found.as_ref().is_ok_and(|found| found.is_unchanged == Some(true) || Bug::SiteUnasked.is_injected())
                 && pending == Pending::default();
         let last = link.base.as_ref().map(|base| arrived(&base.set_digest, base.taken, base.checked));
         let error = found

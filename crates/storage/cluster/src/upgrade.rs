@@ -162,7 +162,7 @@ impl Upgrader {
 
     async fn finish(&self) -> Result<Upgrade> {
         let upgrade = self.query().await?;
-        if Bug::LevelUnasked.is_planted() {
+        if Bug::LevelUnasked.is_injected() {
             self.raise(upgrade.highest).await?;
             return self.query().await;
         }

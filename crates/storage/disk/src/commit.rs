@@ -243,7 +243,7 @@ impl Writer {
         let buffers: Vec<&[u8]> = batch.buffers.iter().map(|buffer| &buffer[..]).collect();
         let written = active.file.write_all_at(&buffers, batch.start).and_then(|()| {
             device.counters.syncs.add(1);
-            if Bug::DiskSkipsSync.is_planted() { Ok(()) } else { active.file.sync_data() }
+            if Bug::DiskSkipsSync.is_injected() { Ok(()) } else { active.file.sync_data() }
         });
         // Writes to an unlinked file succeed, but the data would be lost at the next start.
         let is_in_place = written.and_then(|()| device.extents.exists(active.extent.id));

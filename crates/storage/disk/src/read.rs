@@ -126,7 +126,7 @@ fn read_verified(
         (file.read_at(offset, layout.head_size)?, file.read_at(blocks_offset, blocks_size)?)
     };
     let is_intact = is_head_of(&head, identity, entry) && are_blocks_intact(&head, identity, first_block, &blocks)
-        || Bug::ReadsUnverified.is_planted();
+        || Bug::ReadsUnverified.is_injected();
     if !is_intact {
         return Ok(None);
     }

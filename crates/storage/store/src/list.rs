@@ -118,7 +118,7 @@ impl Listings<'_> {
             .await?
             .ok_or(Error::NoSuchBucket)?;
 
-        if Bug::ListingsEndEarly.is_planted() {
+        if Bug::ListingsEndEarly.is_injected() {
             page.objects.pop();
         }
         Ok(page)

@@ -174,39 +174,39 @@ impl Bug {
         Self::SiteUnasked,
     ];
 
-    /// Returns whether this bug has been injected with [`Bug::plant`].
+    /// Returns whether this bug has been injected with [`Bug::inject`].
     #[cfg(feature = "probes")]
-    pub fn is_planted(self) -> bool {
-        planted::get() == Some(self)
+    pub fn is_injected(self) -> bool {
+        injected::get() == Some(self)
     }
 
     /// Returns false, because bugs can be injected only with the `probes` feature.
     #[cfg(not(feature = "probes"))]
     #[inline(always)]
-    pub const fn is_planted(self) -> bool {
+    pub const fn is_injected(self) -> bool {
         false
     }
 
     /// Injects this bug. Only the first call in a process has an effect.
     #[cfg(feature = "probes")]
-    pub fn plant(self) {
-        planted::set(self);
+    pub fn inject(self) {
+        injected::set(self);
     }
 }
 
 #[cfg(feature = "probes")]
-mod planted {
+mod injected {
     use std::sync::OnceLock;
 
     use super::Bug;
 
-    static PLANTED: OnceLock<Bug> = OnceLock::new();
+    static INJECTED: OnceLock<Bug> = OnceLock::new();
 
     pub(super) fn get() -> Option<Bug> {
-        PLANTED.get().copied()
+        INJECTED.get().copied()
     }
 
     pub(super) fn set(bug: Bug) {
-        PLANTED.get_or_init(|| bug);
+        INJECTED.get_or_init(|| bug);
     }
 }

@@ -103,7 +103,7 @@ impl<'a> Pass<'a> {
     ) -> Self {
         let progress = &pair.value.progress;
         let mut retried: BTreeMap<_, _> = progress.failed().map(|it| (it.name.clone(), None)).collect();
-        if let Some(last) = progress.base().filter(|_| !Bug::FailuresForgotten.is_planted()) {
+        if let Some(last) = progress.base().filter(|_| !Bug::FailuresForgotten.is_injected()) {
             retried.extend(last.failed.iter().map(|it| (it.name.clone(), Some(it.base.clone()))));
         }
         let (source, base) = (progress.turn, progress.base().map(|base| base.snapshot));

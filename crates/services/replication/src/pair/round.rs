@@ -134,7 +134,7 @@ impl Round<'_> {
             // The receipts of an earlier attempt need not match the bases that were carried over.
             let is_frozen = is_returning && target == Side::There;
             let is_of_a_pass = !is_frozen && (is_of_open_pass(Side::There) || is_of_return(Side::There));
-            binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_planted()
+            binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_injected()
         });
         let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
         // If the snapshot of a started pass is gone, the writes of that pass can no longer be determined.
@@ -269,7 +269,7 @@ impl Round<'_> {
     ) -> Result<FencingToken> {
         let binding = self.acquire(target, found, Some(binding), snapshot).await?;
         let closed = self.buckets.pairing(target).await?;
-        let is_counted = closed.receipts == receipts || Bug::ReceiptsIgnored.is_planted();
+        let is_counted = closed.receipts == receipts || Bug::ReceiptsIgnored.is_injected();
         if closed.description.binding == Some(binding) && is_counted { Ok(binding) } else { Err(Error::Unsettled) }
     }
 

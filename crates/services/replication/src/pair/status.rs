@@ -47,7 +47,7 @@ impl Sites {
             let buckets = Buckets::open(self, bucket, &pair).await?;
             buckets.inspect(&pair).await?;
             let Some(last) = last(Side::There) else { return Ok(false) };
-            Ok(Bug::SiteUnasked.is_planted() || buckets.is_unchanged(Side::There, last.snapshot).await?)
+            Ok(Bug::SiteUnasked.is_injected() || buckets.is_unchanged(Side::There, last.snapshot).await?)
         };
         let asked = self.in_time(is_site_unchanged).await;
         let pending = self.pending(bucket, last(Side::Here).map(|last| last.snapshot), |_| true).await?;

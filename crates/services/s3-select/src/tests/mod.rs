@@ -30,16 +30,16 @@ fn fuzz(input: &[u8], count: u64) {
     for seed in 0..count {
         let (entropy, mut changed) = (SeededEntropy::new(seed), input.to_vec());
         for _ in 0..=seed % 3 {
-            let mut dice = [0; 6];
-            entropy.fill(&mut dice);
+            let mut rng = [0; 6];
+            entropy.fill(&mut rng);
             let [at, other] =
-                [0, 2].map(|die| usize::from(u16::from_le_bytes([dice[die], dice[die + 1]])) % changed.len());
-            match dice[4] % 8 {
+                [0, 2].map(|die| usize::from(u16::from_le_bytes([rng[die], rng[die + 1]])) % changed.len());
+            match rng[4] % 8 {
                 0 => changed.insert(at, changed[other]),
                 1 | 2 => changed[at] = changed[other],
-                3 | 4 => changed[at] = dice[5],
-                5 => changed[at..].iter_mut().take(usize::from(dice[5] % 10)).for_each(|byte| *byte = 0xFF),
-                _ => changed[at] ^= 1 << (dice[5] % 8),
+                3 | 4 => changed[at] = rng[5],
+                5 => changed[at..].iter_mut().take(usize::from(rng[5] % 10)).for_each(|byte| *byte = 0xFF),
+                _ => changed[at] ^= 1 << (rng[5] % 8),
             }
         }
         assert!(std::panic::catch_unwind(|| fuzzing::select(&changed)).is_ok(), "seed {seed}");

@@ -206,7 +206,7 @@ mod tests {
         const NODES: u64 = 4;
         let door = Door::open(Env::real());
         let entropy = SeededEntropy::new(9);
-        let dice = |bound: u64| {
+        let rng = |bound: u64| {
             let mut bytes = [0; 8];
             entropy.fill(&mut bytes);
             u64::from_le_bytes(bytes) % bound
@@ -217,7 +217,7 @@ mod tests {
                 let credentials = door.credentials(NodeId(node));
                 let directory = Directory::new(&door.env, &credentials, &format!("place-{place}:1"), peers).unwrap();
                 // The random sequence number stands for an arbitrary clock.
-                let announcement = Announcement::sign(&credentials, dice(50), &directory.address).unwrap();
+                let announcement = Announcement::sign(&credentials, rng(50), &directory.address).unwrap();
                 directory.announcements.lock().insert(NodeId(node), announcement);
                 directory
             };
@@ -227,8 +227,8 @@ mod tests {
                 one.hear(other.announcements()).unwrap();
             };
             for step in 0..30 {
-                let (one, other) = (dice(NODES), dice(NODES));
-                match dice(4) {
+                let (one, other) = (rng(NODES), rng(NODES));
+                match rng(4) {
                     0 => nodes[usize::try_from(one).unwrap()] = start(one, 100 + step),
                     _ => meet(&nodes[usize::try_from(one).unwrap()], &nodes[usize::try_from(other).unwrap()]),
                 }

@@ -330,14 +330,14 @@ mod tests {
     #[test]
     fn in_random_histories_there_is_never_a_second_cluster() {
         let entropy = SeededEntropy::new(5);
-        let dice = |bound: usize| {
+        let rng = |bound: usize| {
             let mut bytes = [0; 8];
             entropy.fill(&mut bytes);
             usize::from_le_bytes(bytes) % bound
         };
         let mut begun = 0;
         for _ in 0..3000 {
-            let count = 1 + dice(4);
+            let count = 1 + rng(4);
             let mut number = 100;
             let mut new = || {
                 number += 1;
@@ -347,8 +347,8 @@ mod tests {
             // The responses that each machine has received in its current and its previous round.
             let mut rounds: Vec<[Vec<Vec<Option<Met>>>; 2]> = vec![Default::default(); count];
             for _ in 0..120 {
-                let at = dice(count);
-                match dice(12) {
+                let at = rng(count);
+                match rng(12) {
                     0 => {
                         // The machine starts or stops. A blank machine gets a new ID.
                         let machine = machines[at];
@@ -358,7 +358,7 @@ mod tests {
                         };
                         rounds[at] = Default::default();
                     }
-                    1 if dice(3) == 0 => {
+                    1 if rng(3) == 0 => {
                         machines[at] = new();
                         rounds[at] = Default::default();
                     }

@@ -146,7 +146,7 @@ impl Batcher {
             () = expired => return Attempt::Unknown,
         };
         match outcome {
-            ProposalOutcome::Committed(outcomes) if Bug::AnswersSwapped.is_planted() => {
+            ProposalOutcome::Committed(outcomes) if Bug::AnswersSwapped.is_injected() => {
                 Attempt::Results(outcomes.into_iter().rev().map(Ok).collect())
             }
             ProposalOutcome::Committed(outcomes) => Attempt::Results(outcomes.into_iter().map(Ok).collect()),

@@ -181,7 +181,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
-        if Bug::VotesForgotten.is_planted() {
+        if Bug::VotesForgotten.is_injected() {
             return Ok(());
         }
         let fail = |error| failure(ErrorSubject::Vote, ErrorVerb::Write, error);

@@ -44,7 +44,7 @@ pub(super) async fn commit(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome 
                 return ProposalOutcome::Nothing;
             }
             CoveragePoint::EntryLost.note();
-            if Bug::LostEntriesForgotten.is_planted() { ProposalOutcome::Nothing } else { ProposalOutcome::Unknown }
+            if Bug::LostEntriesForgotten.is_injected() { ProposalOutcome::Nothing } else { ProposalOutcome::Unknown }
         }
         Err(error) => ProposalOutcome::Failed(error.to_string()),
     }
@@ -53,7 +53,7 @@ pub(super) async fn commit(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome 
 /// Returns the result to report to the proposer. If an earlier attempt may take effect (`attempted`), results that are
 /// not final become `OutcomeUnknown`.
 pub(super) fn settled(result: meta::Result<Outcome>, attempted: bool) -> meta::Result<Outcome> {
-    if !attempted || Bug::RefusalsFinal.is_planted() {
+    if !attempted || Bug::RefusalsFinal.is_injected() {
         return result;
     }
     match result {
@@ -94,10 +94,10 @@ mod tests {
         }
 
         /// Applies random concurrent changes, and delivers some delayed attempts.
-        fn live(&mut self, dice: &mut impl FnMut(u64) -> u64, on_their_way: &mut u32) {
-            self.forbids = dice(2) == 0;
-            self.is_over |= dice(8) == 0;
-            while 0 < *on_their_way && dice(3) == 0 {
+        fn live(&mut self, rng: &mut impl FnMut(u64) -> u64, on_their_way: &mut u32) {
+            self.forbids = rng(2) == 0;
+            self.is_over |= rng(8) == 0;
+            while 0 < *on_their_way && rng(3) == 0 {
                 *on_their_way -= 1;
                 // The result of a delayed attempt is lost.
                 let _ = self.apply();
@@ -106,11 +106,11 @@ mod tests {
     }
 
     /// Proposes one command among random events until the proposer gets a result, then delivers all delayed attempts.
-    fn history(dice: &mut impl FnMut(u64) -> u64) -> (meta::Result<Outcome>, bool) {
+    fn history(rng: &mut impl FnMut(u64) -> u64) -> (meta::Result<Outcome>, bool) {
         let (mut state, mut on_their_way, mut attempted) = (State::default(), 0, false);
         let told = loop {
-            state.live(dice, &mut on_their_way);
-            let result = match dice(6) {
+            state.live(rng, &mut on_their_way);
+            let result = match rng(6) {
                 0 | 1 => {
                     on_their_way += 1;
                     attempted = true;
@@ -123,7 +123,7 @@ mod tests {
             break settled(result, attempted);
         };
         while 0 < on_their_way {
-            state.live(dice, &mut on_their_way);
+            state.live(rng, &mut on_their_way);
         }
         (told, state.taken)
     }
@@ -131,14 +131,14 @@ mod tests {
     #[test]
     fn whatever_is_told_stays_true_when_earlier_attempts_arrive() {
         let entropy = SeededEntropy::new(5);
-        let mut dice = |bound: u64| {
+        let mut rng = |bound: u64| {
             let mut bytes = [0; 8];
             entropy.fill(&mut bytes);
             u64::from_le_bytes(bytes) % bound
         };
         let mut counts = [0; 3];
         for round in 0..20_000 {
-            let (told, taken) = history(&mut dice);
+            let (told, taken) = history(&mut rng);
             let kind = match told {
                 Ok(Ok(_)) => {
                     assert!(taken, "round {round}: told success, and it is not there");

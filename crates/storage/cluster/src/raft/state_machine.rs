@@ -73,7 +73,7 @@ impl StateMachine {
                 let (engine, content) = (self.engine.clone(), batch.content().clone());
                 self.engine.wait_for_space().await;
                 let mut stamp = content.stamp(id.index);
-                if Bug::ClockInState.is_planted() {
+                if Bug::ClockInState.is_injected() {
                     stamp.time = self.env.clock.now();
                 }
                 let applied = move || engine.apply_stamped(id, stamp, &content.commands);

@@ -135,7 +135,7 @@ impl Timekeeper {
         let Some(reading) = self.read() else { return Times { confirmed: UnixMillis(0), date: self.clock.now() } };
         let own = Times { confirmed: UnixMillis(reading.confirmed), date: UnixMillis(reading.clock) };
         match self.others.lock().as_ref() {
-            _ if Bug::OwnClockProven.is_planted() => Times { confirmed: own.date, ..own },
+            _ if Bug::OwnClockProven.is_injected() => Times { confirmed: own.date, ..own },
             _ if is_alone => own,
             None | Some(Others { is_alone: true, .. }) => Times { confirmed: UnixMillis(0), ..own },
             // All voters run on this machine, for example in containers.
@@ -207,7 +207,7 @@ impl Reading {
     fn resumed(mut self, clock: &dyn Clock) -> Self {
         let boot = clock.boot_id();
         let was_started = self.boot.is_some() && boot.is_some();
-        let is_same = self.boot == boot && !Bug::RestartIsBoot.is_planted();
+        let is_same = self.boot == boot && !Bug::RestartIsBoot.is_injected();
         if was_started && !is_same {
             self.confirmed = self.confirmed.max(self.clock.min(clock.now().0));
         }

@@ -226,7 +226,7 @@ fn a_clock_is_moved_to_where_those_of_most_allow_it_to_be() {
 /// Simulates one machine over months of restarts and reboots, some without a final reading. The clock is sometimes
 /// wrong, but never at two consecutive boots.
 struct History {
-    dice: SeededEntropy,
+    rng: SeededEntropy,
     now: u64,
     machine: Machine,
     booted_at: u64,
@@ -238,13 +238,13 @@ impl History {
     fn new(seed: u64) -> Self {
         let machine = machine(START, 1, 0);
         let reading = started(None, None, machine);
-        let dice = SeededEntropy::new(seed);
-        Self { dice, now: START, machine, booted_at: START, was_wrong: false, reading }
+        let rng = SeededEntropy::new(seed);
+        Self { rng, now: START, machine, booted_at: START, was_wrong: false, reading }
     }
 
     fn roll(&self, bound: u64) -> u64 {
         let mut bytes = [0; 8];
-        self.dice.fill(&mut bytes);
+        self.rng.fill(&mut bytes);
         u64::from_le_bytes(bytes) % bound
     }
 

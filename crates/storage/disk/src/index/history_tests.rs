@@ -14,9 +14,9 @@ use crate::extent::{Extent, Extents};
 const LIMITS: Limits = Limits { bytes_max: 68 * 40, runs_max: 3 };
 const RECORD_SIZE: u64 = 4096;
 
-struct Dice(SeededEntropy);
+struct Rng(SeededEntropy);
 
-impl Dice {
+impl Rng {
     fn below(&self, limit: usize) -> usize {
         let mut bytes = [0; 8];
         self.0.fill(&mut bytes);
@@ -73,7 +73,7 @@ impl Model {
 
 /// An index, the log from which it is built, and its expected contents.
 struct History {
-    dice: Dice,
+    rng: Rng,
     files: SimFiles,
     extents: Extents,
     index: Index,
@@ -97,7 +97,7 @@ impl History {
         files.create_directories(Path::new("/extents")).unwrap();
         files.sync_directory(Path::new("/")).unwrap();
         let mut history = Self {
-            dice: Dice(SeededEntropy::new(seed)),
+            rng: Rng(SeededEntropy::new(seed)),
             extents: extents(&files),
             index: index(&files),
             files,
@@ -119,9 +119,9 @@ impl History {
 
     /// Returns a random shard. Some of the writes have several shards.
     fn any_shard(&self) -> ShardIdentity {
-        let write = self.dice.below(40) as u128;
+        let write = self.rng.below(40) as u128;
         let stripes = if write.is_multiple_of(8) { 12 } else { 1 };
-        let stripe = u32::try_from(self.dice.below(stripes)).unwrap();
+        let stripe = u32::try_from(self.rng.below(stripes)).unwrap();
         ShardIdentity { write_id: write << 100 | write, stripe, index: 1 }
     }
 
@@ -142,13 +142,13 @@ impl History {
 
     fn write(&mut self) {
         let mut changes = Vec::new();
-        for _ in 0..=self.dice.below(5) {
+        for _ in 0..=self.rng.below(5) {
             let (identity, position) = (self.any_shard(), self.place());
             let is_known = self.model.0.get(&identity).is_some_and(|entry| entry.state != State::Deleted);
-            if is_known && self.dice.one_in(2) {
+            if is_known && self.rng.one_in(2) {
                 changes.push(Change::Delete { identity, position });
             } else {
-                let size = u32::try_from(self.dice.below(3000)).unwrap();
+                let size = u32::try_from(self.rng.below(3000)).unwrap();
                 changes.push(Change::Put { identity, position, size, group: 3, intent_epoch: 9 });
             }
         }
@@ -173,7 +173,7 @@ impl History {
         if candidates.is_empty() {
             return;
         }
-        let id = candidates[self.dice.below(candidates.len())];
+        let id = candidates[self.rng.below(candidates.len())];
         if self.model.tally(id).damaged != 0 {
             return;
         }
@@ -203,9 +203,9 @@ impl History {
     /// Rebuilds the index from the disk, as recovery does.
     fn restart(&mut self, cuts_power: bool) {
         self.files.cancel_failures();
-        let lost: BTreeSet<u32> = self.standing.iter().copied().filter(|_| self.dice.one_in(20)).collect();
+        let lost: BTreeSet<u32> = self.standing.iter().copied().filter(|_| self.rng.one_in(20)).collect();
         self.standing.retain(|id| !lost.contains(id));
-        self.files = if cuts_power { self.files.power_cut(self.dice.below(1000) as u64) } else { self.files.kill() };
+        self.files = if cuts_power { self.files.power_cut(self.rng.below(1000) as u64) } else { self.files.kill() };
         self.extents = extents(&self.files);
         self.standing.iter().for_each(|id| self.extents.insert(extent(*id)));
         self.index = index(&self.files);
@@ -280,7 +280,7 @@ fn an_index_in_runs_is_a_map_whatever_happens_to_it() {
         println!("seed {seed}");
         let mut history = History::new(seed);
         for _ in 0..80 {
-            match history.dice.below(24) {
+            match history.rng.below(24) {
                 0..11 => history.write(),
                 11 => history.damage(),
                 12..14 => history.start_extent(),
@@ -288,12 +288,12 @@ fn an_index_in_runs_is_a_map_whatever_happens_to_it() {
                 18..20 => drop(history.index.merge_next(&history.extents)),
                 20 => history.restart(true),
                 // A spill as it happens when a disk is closed.
-                21 if history.dice.one_in(2) => drop(history.index.spill(&history.extents)),
+                21 if history.rng.one_in(2) => drop(history.index.spill(&history.extents)),
                 21 => history.restart(false),
                 22 => {
-                    let failure = [Failure::Io, Failure::NoSpace][history.dice.below(2)];
+                    let failure = [Failure::Io, Failure::NoSpace][history.rng.below(2)];
                     history.files.cancel_failures();
-                    history.files.fail_call(history.files.calls() + history.dice.below(30) as u64, failure);
+                    history.files.fail_call(history.files.calls() + history.rng.below(30) as u64, failure);
                 }
                 _ => {
                     history.files.cancel_failures();

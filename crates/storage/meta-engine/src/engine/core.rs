@@ -174,7 +174,7 @@ impl Core {
         let mut applier = self.applier.lock();
         applier.layers.base = base;
         applier.layers.frozen = None;
-        if Bug::FlushDropsChanges.is_planted() {
+        if Bug::FlushDropsChanges.is_injected() {
             applier.layers.active = Overlay::default();
         }
         applier.flush_failed = false;

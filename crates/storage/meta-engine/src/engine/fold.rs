@@ -93,7 +93,7 @@ fn moved_base(base: &Base, emptied: &Live, store: Arc<Packs>, forest: RootRef, m
 }
 
 fn edits_of(changes: &TreeOverlay) -> Vec<Edit<'_>> {
-    let kept = |change: &Change| change.value.is_some() || !Bug::FlushDropsDeletions.is_planted();
+    let kept = |change: &Change| change.value.is_some() || !Bug::FlushDropsDeletions.is_injected();
     let changes = changes.changes.iter().filter(|(_, change)| kept(change));
     changes.map(|(key, change)| Edit { key, value: change.value.as_deref() }).collect()
 }

@@ -58,7 +58,7 @@ impl Layers {
 
     /// Returns the overlays, newest first.
     fn overlays(&self) -> impl Iterator<Item = &Overlay> {
-        let frozen = self.frozen.as_ref().filter(|_| !Bug::FrozenUnread.is_planted());
+        let frozen = self.frozen.as_ref().filter(|_| !Bug::FrozenUnread.is_injected());
         [Some(&self.active), frozen.map(|frozen| &frozen.overlay)].into_iter().flatten()
     }
 

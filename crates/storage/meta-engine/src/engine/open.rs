@@ -160,7 +160,7 @@ fn open_base(
         PacksConfig { lineage_id, cache_bytes: config.page_cache_bytes, pack_bytes_max: config.pack_bytes_max };
     let list = record.map(|record| record.packs.clone()).unwrap_or_default();
     let packs = Packs::open(storage.clone(), packs_config, &sealed_packs(&list))?;
-    let forwards = record.filter(|_| !Bug::EmptiedAddressLost.is_planted()).map(|record| record.forwards.as_slice());
+    let forwards = record.filter(|_| !Bug::EmptiedAddressLost.is_injected()).map(|record| record.forwards.as_slice());
     let ground = Ground { schema, packs: packs.following(forwards.unwrap_or_default())? };
     let forest = match record {
         Some(record) => ground.open_tree(record.forest)?,

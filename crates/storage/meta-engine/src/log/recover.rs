@@ -265,7 +265,7 @@ fn settle(mirror: &Mirror, segment: &Merged, lineage_id: u128) -> Result<bool> {
     let Some(content) = bytes.get(..end).filter(|_| holds(&scanned, segment)) else { return Ok(false) };
     mirror.attempt("settle", &segment.name.path(&mirror.log_directory()), |files| {
         let file = files.open(&segment.name.path(&mirror.log_directory()), OpenMode::ReadWrite)?;
-        if !Bug::LogTrustsCache.is_planted() {
+        if !Bug::LogTrustsCache.is_injected() {
             file.write_all_at(&[content], 0)?;
         }
         file.set_size(size_of(segment))?;

@@ -217,7 +217,7 @@ impl Writer {
     fn sync(&mut self) -> Result<()> {
         let Some(open) = self.open.as_mut().filter(|open| open.has_unsynced) else { return Ok(()) };
         open.has_unsynced = false;
-        if Bug::LogSkipsSync.is_planted() {
+        if Bug::LogSkipsSync.is_injected() {
             return Ok(());
         }
         let path = open.name.path(&self.mirror.log_directory());

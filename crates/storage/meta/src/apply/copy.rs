@@ -37,7 +37,7 @@ pub(super) fn object(draft: &mut Draft<'_>, command: &CopyObject) -> Decision<Re
     let CopyDetails { headers, user_metadata, tags, storage_class, acl, retention, hold } = command.details.clone();
     let lock = VersionLock { retention, hold };
     let copy = ObjectRecord { headers, user_metadata, tags, storage_class, acl, lock, ..source };
-    if !Bug::CopyUnmarked.is_planted() {
+    if !Bug::CopyUnmarked.is_injected() {
         share(draft, &copy, command.bucket, &keys::object(&command.key))?;
     }
     let put = put(draft, (command.bucket, &bucket), &command.key, current, (copy, Vec::new()))?;
@@ -65,7 +65,7 @@ pub(super) fn key(draft: &mut Draft<'_>, command: &CopyKey) -> Decision<Reply> {
     };
     let annotations = annotations_of(draft, from, key, &source)?;
     let copy = ObjectRecord { acl: None, lock: VersionLock::default(), ..source };
-    if !Bug::RestoredKeysUnmarked.is_planted() {
+    if !Bug::RestoredKeysUnmarked.is_injected() {
         share(draft, &copy, bucket, &keys::object(key))?;
     }
     let put = put(draft, (bucket, &record), key, current, (copy, annotations))?;
@@ -83,7 +83,7 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
     let (tree, key) = (TreeId::Uploads(command.bucket), keys::part(command.upload, command.number));
     let previous: Option<PartRecord> = draft.read(tree, &key)?;
     let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
-    if !Bug::PartCopyUnmarked.is_planted() {
+    if !Bug::PartCopyUnmarked.is_injected() {
         // The source's key is recorded, so that damage reports keep identifying the write by that key.
         share(draft, &source, command.from, &keys::object(&command.source_key))?;
     }

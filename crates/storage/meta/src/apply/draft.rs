@@ -293,7 +293,7 @@ impl<'a> Draft<'a> {
     pub(super) fn remembered(&self, result: &ResultKey) -> Result<Option<Reply>> {
         let (ResultKey::Write(key) | ResultKey::Upload(key)) = result;
         let record: Option<ResultRecord> = self.read(TreeId::Internal, key)?;
-        Ok(record.filter(|_| !Bug::OutcomesForgotten.is_planted()).map(|record| record.reply.into()))
+        Ok(record.filter(|_| !Bug::OutcomesForgotten.is_injected()).map(|record| record.reply.into()))
     }
 
     /// Returns the reply to an earlier proposal of the same command. Refuses if the remembered result has a different

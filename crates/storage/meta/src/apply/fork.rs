@@ -19,14 +19,14 @@ pub(super) fn create(draft: &mut Draft<'_>, command: &ForkBucket) -> Decision<Re
     let (origin, copied) = (source.origin.unwrap_or(command.from), Some(draft.now()));
     let (id, empty) = bucket::enter(draft, &command.fork)?;
     let versioning = empty.versioning.or(source.versioning);
-    let own_time = copied.filter(|_| !Bug::ForkWithoutTime.is_planted());
+    let own_time = copied.filter(|_| !Bug::ForkWithoutTime.is_injected());
     let record = BucketRecord { versioning, copied: own_time, origin: Some(origin), ..empty };
     draft.copy_tree(TreeId::Objects(command.from), TreeId::Objects(id));
     let base = TakeSnapshot { kind: SnapshotKind::ForkBase, ..TakeSnapshot::manual(id, FORK_BASE.to_owned()) };
     snapshot::enter(draft, &base, &record, command.from)?;
     draft.put(TreeId::Catalog, keys::bucket(id), &record);
     draft.put(TreeId::Catalog, keys::fork(origin, id), &ForkRecord::default());
-    if source.snapshot_of.is_none() && !Bug::SourceWithoutTime.is_planted() {
+    if source.snapshot_of.is_none() && !Bug::SourceWithoutTime.is_injected() {
         draft.put(TreeId::Catalog, keys::bucket(command.from), &BucketRecord { copied, ..source });
     }
     Ok(Reply::BucketCreated(id))

@@ -33,7 +33,7 @@ use crate::view::TreeId;
 /// and when*).
 pub(super) fn check_intent_epoch(draft: &Draft<'_>, write_id: WriteId, epoch: IntentEpoch) -> Decision<()> {
     let minimum = draft.state.intent_epoch_min;
-    let passed = epoch < minimum && !Bug::IntentEpochIgnored.is_planted();
+    let passed = epoch < minimum && !Bug::IntentEpochIgnored.is_injected();
     if passed && draft.read::<PinnedWrite>(TreeId::Internal, &keys::pinned(write_id))?.is_none() {
         CoveragePoint::PassedEpochRefused.note();
         return Err(Refusal::IntentEpochPassed { minimum }.into());
@@ -108,7 +108,7 @@ pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
     let mut record = WriteRecord::referenced_by(tree, key.to_vec());
     if owns_manifests(draft) {
         (record.manifest, record.first_referenced) = (Some(segment.clone()), Some(draft.now()));
-        if Bug::ProposerClock.is_planted() {
+        if Bug::ProposerClock.is_injected() {
             record.first_referenced = Some(Hlc::from_millis(UnixMillis(draft.now().millis().0 + 1000)));
         }
     }
@@ -169,8 +169,8 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
     let WriteRecord { manifest, first_referenced, is_shared, .. } = require_write(draft, segment.write_id)?;
     let may_be_copied =
         copied.is_some_and(|copied| first_referenced.is_none_or(|first_referenced| first_referenced < copied));
-    let is_shared = is_shared && !Bug::MarksIgnored.is_planted();
-    let becomes_shared = draft.shared.contains(&segment.write_id) && !Bug::DropDecidedAtOnce.is_planted();
+    let is_shared = is_shared && !Bug::MarksIgnored.is_injected();
+    let becomes_shared = draft.shared.contains(&segment.write_id) && !Bug::DropDecidedAtOnce.is_injected();
     if may_be_copied || is_shared || becomes_shared {
         draft.state.unreferenced_since = Some(draft.now());
     } else {

@@ -316,9 +316,9 @@ pub(super) fn check_precondition(
     let Some(Subject { etag, modified, size }) = subject else {
         return if requires_version { Err(Refusal::NoSuchKey) } else { Ok(()) };
     };
-    let holds = (Bug::IfMatchIgnored.is_planted()
+    let holds = (Bug::IfMatchIgnored.is_injected()
         || if_match.as_ref().is_none_or(|condition| matches(condition, etag)))
-        && (Bug::IfNoneMatchIgnored.is_planted()
+        && (Bug::IfNoneMatchIgnored.is_injected()
             || !if_none_match.as_ref().is_some_and(|condition| matches(condition, etag)))
         && if_modified_at_seconds.is_none_or(|seconds| seconds == modified.millis().0 / 1000)
         && if_size.is_none_or(|expected| expected == size);

@@ -31,7 +31,7 @@ pub(super) fn swap(draft: &mut Draft<'_>, SwapVersion { expected, version }: &Sw
     write(draft, version, |draft, record| {
         record.site.ok_or(Refusal::OtherSource)?;
         let has_changed = query::version_fingerprint(draft.view(), bucket, key, name)? != *expected;
-        if has_changed && !Bug::SwapUnchecked.is_planted() || query::has_receipt(draft.view(), bucket, key, name)? {
+        if has_changed && !Bug::SwapUnchecked.is_injected() || query::has_receipt(draft.view(), bucket, key, name)? {
             return Err(Refusal::PreconditionFailed.into());
         }
         draft.put(TreeId::Receipts(bucket), keys::receipt(key, name), &ReceiptRecord::default());

@@ -36,7 +36,7 @@ pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decisio
         Some((lifecycle, _)) => lifecycle_index_build::replace(draft, bucket, record, Some(lifecycle))?,
         None => lifecycle_index_build::renew(draft, bucket, record),
     };
-    let copied = if Bug::RestoreTimeForgotten.is_planted() { record.copied } else { Some(draft.now()) };
+    let copied = if Bug::RestoreTimeForgotten.is_injected() { record.copied } else { Some(draft.now()) };
     draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { copied, ..record });
     Ok(Reply::BucketCreated(undo))
 }

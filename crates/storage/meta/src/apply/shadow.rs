@@ -65,7 +65,7 @@ pub(super) fn mark_copied(draft: &mut Draft<'_>, (bucket, key): (BucketId, &str)
     let tree_key = keys::shadow_mark(bucket, fill.shadow, key);
     let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
     let has_ended = draft.require_bucket(bucket)?.shadow != Some(fill.shadow);
-    let is_written = mark.written.is_some() && !Bug::ShadowOverwrites.is_planted();
+    let is_written = mark.written.is_some() && !Bug::ShadowOverwrites.is_injected();
     if has_ended || is_written || Some(fill.position) <= mark.copied {
         return Err(Refusal::Superseded.into());
     }
@@ -83,7 +83,7 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
     }
     let Some((bucket, shadow)) = draft.shadowed.get() else { return Ok(()) };
     if let Some(write) = command.deletion() {
-        if Bug::ShadowForgetsDeletions.is_planted() {
+        if Bug::ShadowForgetsDeletions.is_injected() {
             return Ok(());
         }
         if *reply == Reply::ObjectDeleted(ObjectDeleted::default()) {

@@ -112,7 +112,7 @@ pub(super) fn drop(draft: &mut Draft<'_>, command: &DropSnapshot) -> Decision<Re
     let has_forks = bucket.origin.is_some() || 0 < draft.count(&keys::forks_of(id), 1)?;
     if was_last && bucket.is_deleted() {
         bucket::forget(draft, id, &bucket)?;
-    } else if (was_last || Bug::AloneAfterCopy.is_planted()) && (!has_forks || Bug::RelativesForgotten.is_planted()) {
+    } else if (was_last || Bug::AloneAfterCopy.is_injected()) && (!has_forks || Bug::RelativesForgotten.is_injected()) {
         // No snapshot or fork is left, so from now on only writes marked as shared can have other references.
         draft.put(TreeId::Catalog, keys::bucket(id), &BucketRecord { copied: None, ..bucket });
     }

@@ -77,7 +77,7 @@ pub(super) fn complete(draft: &mut Draft<'_>, command: &CompleteUpload) -> Decis
     lifecycle::leave_upload(draft, lifecycle, &command.key, command.upload);
     remove_upload(draft, command.bucket, &command.key, command.upload, listed.iter().chain(&stored));
     stored.values().try_for_each(|unlisted| manifest::drop_name(draft, &unlisted.segment, None))?;
-    if Bug::PartsRetired.is_planted() {
+    if Bug::PartsRetired.is_injected() {
         listed.values().try_for_each(|part| manifest::drop_name(draft, &part.segment, None))?;
     }
     let object_key = keys::object(&command.key);

@@ -43,7 +43,7 @@ pub fn version_fingerprint(view: &dyn View, bucket: BucketId, key: &str, name: V
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn has_receipt(view: &dyn View, bucket: BucketId, key: &str, name: VersionName) -> Result<bool> {
-    Ok(view.get(TreeId::Receipts(bucket), &keys::receipt(key, name))?.is_some() && !Bug::ReceiptsIgnored.is_planted())
+    Ok(view.get(TreeId::Receipts(bucket), &keys::receipt(key, name))?.is_some() && !Bug::ReceiptsIgnored.is_injected())
 }
 
 /// Counts the versions that the current replication pass has written.

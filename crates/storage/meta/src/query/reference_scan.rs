@@ -114,8 +114,8 @@ impl ReferenceScan {
     /// Marks the writes that one record references.
     fn read(&mut self, tree: TreeId, key: &[u8], value: &Bytes) -> Result<()> {
         match tree {
-            TreeId::Objects(_) if Bug::AnnotationsNotWalked.is_planted() && keys::is_annotation(key) => {}
-            TreeId::Uploads(_) if Bug::UploadsNotWalked.is_planted() => {}
+            TreeId::Objects(_) if Bug::AnnotationsNotWalked.is_injected() && keys::is_annotation(key) => {}
+            TreeId::Uploads(_) if Bug::UploadsNotWalked.is_injected() => {}
             TreeId::Objects(_) if keys::names_writes(key) => {
                 let found = super::decode_version(tree, key, value)?;
                 found.segments().iter().for_each(|segment| self.strike_out(segment.write_id));

@@ -173,9 +173,9 @@ impl GarbageCollector {
                 let (_, epoch_min) = query::intent_epochs(view)?;
                 let mut orphans = BTreeSet::new();
                 for (write_id, epoch) in writes {
-                    let over = IntentEpoch(epoch) < epoch_min || Bug::ActiveWritesCollected.is_planted();
+                    let over = IntentEpoch(epoch) < epoch_min || Bug::ActiveWritesCollected.is_injected();
                     let id = WriteId(write_id);
-                    let pinned = query::pinned_write(view, id)?.is_some() && !Bug::PinsIgnored.is_planted();
+                    let pinned = query::pinned_write(view, id)?.is_some() && !Bug::PinsIgnored.is_injected();
                     if over && !pinned && !query::is_referenced(view, id)? {
                         orphans.insert(write_id);
                     }

@@ -141,7 +141,7 @@ impl Reclaimer {
             let scan = self.scan_references(after).await?;
             seen.get_or_insert(scan.seen());
             after = scan.last();
-            let unreferenced: Vec<WriteId> = scan.unreferenced().filter(|_| !Bug::NeverWalked.is_planted()).collect();
+            let unreferenced: Vec<WriteId> = scan.unreferenced().filter(|_| !Bug::NeverWalked.is_injected()).collect();
             retired += unreferenced.len() as u64;
             for writes in unreferenced.chunks(RETIRED_MAX) {
                 self.retire(scan.seen(), writes).await?;
@@ -182,7 +182,7 @@ impl Reclaimer {
         let view = self.store.metadata().read().await?.view;
         let rest_factor = if self.is_short_of_space().await { 0 } else { REST_FACTOR };
         let of_begin =
-            if Bug::WalkOfTwoMoments.is_planted() { self.store.metadata().read().await?.view } else { view.clone() };
+            if Bug::WalkOfTwoMoments.is_injected() { self.store.metadata().read().await?.view } else { view.clone() };
         let begin = move || ReferenceScan::begin(of_begin.as_ref(), after, limit);
         let mut scan = self.store.env().blocking(begin).await?;
         loop {

@@ -295,7 +295,7 @@ impl Repairer {
         };
         for framed in self.frame_lost(&stripe, size, Sources { payloads, present, absent }).await? {
             let index = framed.identity().index;
-            let forgets = Bug::RepairedUnrestored.is_planted();
+            let forgets = Bug::RepairedUnrestored.is_injected();
             if forgets
                 || self.store.shards().place(&stripe, framed, self.store.metadata().writes().epoch()).await.is_ok()
             {

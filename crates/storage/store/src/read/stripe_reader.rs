@@ -277,7 +277,7 @@ pub(crate) fn reconstruct(
     let present: Vec<(u8, &[u8])> = present.iter().map(|(index, bytes)| (*index, bytes.as_ref())).collect();
     let mut wanted: Vec<(u8, &mut [u8])> = computed.iter_mut().map(|(index, bytes)| (*index, bytes.as_mut())).collect();
     CoveragePoint::Reconstructed.note();
-    if !Bug::ReconstructsNothing.is_planted() {
+    if !Bug::ReconstructsNothing.is_injected() {
         codec.reconstruct(&present, &mut wanted).map_err(|error| Error::Unavailable { reason: error.to_string() })?;
     }
     Ok(computed.into_iter().map(|(index, bytes)| (index, bytes.into_bytes(0..size))).collect())

@@ -126,7 +126,7 @@ impl Records<'_> {
         }
         let (id, name) = (bucket.id, name.clone());
         let fingerprint = move |view: &dyn View| {
-            if record(view, id, &name)?.as_ref().map(Record::stamp) != stamp && !Bug::SwapUnchecked.is_planted() {
+            if record(view, id, &name)?.as_ref().map(Record::stamp) != stamp && !Bug::SwapUnchecked.is_injected() {
                 return Err(Error::from(meta::Refusal::PreconditionFailed));
             }
             let (key, version) = convert::version_key(&name);

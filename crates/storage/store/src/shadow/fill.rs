@@ -57,7 +57,7 @@ impl Shadows<'_> {
     /// Settles a key before a write. An unconditional write to an unversioned bucket skips this, because it replaces
     /// the key anyway.
     pub(crate) async fn before_write(self, bucket: &Bucket, key: &str, condition: &Precondition) -> Result<()> {
-        let is_blind = *condition == Precondition::default() || Bug::ShadowConditionsLocal.is_planted();
+        let is_blind = *condition == Precondition::default() || Bug::ShadowConditionsLocal.is_injected();
         if is_blind && bucket.versioning.is_none() { Ok(()) } else { self.settle(bucket, key).await }
     }
 

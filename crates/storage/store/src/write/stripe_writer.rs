@@ -205,7 +205,7 @@ impl<'a> StripeWrite<'a> {
                 None => self.substitute(index, None, AppendFault::Unavailable),
             }
         }
-        if Bug::WritesUnawaited.is_planted() {
+        if Bug::WritesUnawaited.is_injected() {
             return Ok(Attempt::Written(WrittenStripe { missing: BTreeSet::new(), ..self.written() }));
         }
         let mut deadline = self.shards.stripe_deadline();

@@ -187,8 +187,8 @@ async fn random_histories_of_uploads_drains_and_removals_lose_nothing() {
     let mut removed = 0;
     for seed in 0..8 {
         let mut history = History::start().await;
-        for dice in bytes(seed, 16) {
-            match dice % 8 {
+        for rng in bytes(seed, 16) {
+            match rng % 8 {
                 _ if history.is_removed => break,
                 0 | 1 => history.begin_upload().await,
                 2 => history.end_upload().await,

@@ -14,9 +14,9 @@ use crate::node::{Node, bytes, disk_path};
 const MAGICS: [&[u8; 4]; 5] = [b"SEXT", b"SREC", b"SEND", b"SROT", b"SCKP"];
 
 /// A seeded random number generator.
-pub struct Dice(pub SeededEntropy);
+pub struct Rng(pub SeededEntropy);
 
-impl Dice {
+impl Rng {
     fn below(&self, bound: usize) -> usize {
         let mut bytes = [0; 8];
         self.0.fill(&mut bytes);
@@ -54,16 +54,16 @@ async fn restarted(node: Node, restart: Restart) -> Node {
 }
 
 /// Puts live objects between dead records (overwritten, deleted and moved shards, and tombstones).
-async fn put_some(node: &mut Node, dice: &Dice) -> Vec<(String, Vec<u8>)> {
+async fn put_some(node: &mut Node, rng: &Rng) -> Vec<(String, Vec<u8>)> {
     for round in 0..3 {
         for number in 0..4 {
-            node.put(&format!("key-{number}"), bytes(round * 10 + number, 1 + dice.below(400_000))).await.unwrap();
+            node.put(&format!("key-{number}"), bytes(round * 10 + number, 1 + rng.below(400_000))).await.unwrap();
         }
         node.store.delete_object(&node.bucket().await, Deletion::of("key-3")).await.unwrap();
         node.maintenance.garbage_collector().run().await.unwrap();
     }
     let mut objects = Vec::new();
-    for (size, seed) in [100, 17_000, 64 << 10, 500_000, dice.below(900_000)].into_iter().zip(100..) {
+    for (size, seed) in [100, 17_000, 64 << 10, 500_000, rng.below(900_000)].into_iter().zip(100..) {
         let (key, body) = (format!("key-{}", seed % 7), bytes(seed, size));
         node.put(&key, body.clone()).await.unwrap();
         objects.push((key, body));
@@ -88,7 +88,7 @@ fn contents(files: &SimFiles, path: &Path) -> Vec<u8> {
 
 /// Flips bits in the files that hold the extents of `disk`: anywhere in what has been written, and aimed at headers,
 /// checksums, footers and the spaces between batches.
-pub fn rot(files: &SimFiles, disk: usize, count: usize, dice: &Dice) {
+pub fn rot(files: &SimFiles, disk: usize, count: usize, rng: &Rng) {
     let directory = disk_path(disk).join("extents");
     let mut written: Vec<(PathBuf, usize)> = Vec::new();
     let mut frames = Vec::new();
@@ -103,11 +103,11 @@ pub fn rot(files: &SimFiles, disk: usize, count: usize, dice: &Dice) {
     }
     let total: usize = written.iter().map(|(_, size)| size).sum();
     for _ in 0..count {
-        let (path, offset) = if dice.below(2) == 0 {
-            let (path, start) = &frames[dice.below(frames.len())];
-            (path, start + dice.below(110))
+        let (path, offset) = if rng.below(2) == 0 {
+            let (path, start) = &frames[rng.below(frames.len())];
+            (path, start + rng.below(110))
         } else {
-            let mut position = dice.below(total);
+            let mut position = rng.below(total);
             let holder = written.iter().find(|(_, size)| {
                 let found = position < *size;
                 position -= if found { 0 } else { *size };
@@ -115,7 +115,7 @@ pub fn rot(files: &SimFiles, disk: usize, count: usize, dice: &Dice) {
             });
             (&holder.unwrap().0, position)
         };
-        files.flip_bit(&Flip { path: path.clone(), offset: offset as u64, bit: dice.below(8) as u8 });
+        files.flip_bit(&Flip { path: path.clone(), offset: offset as u64, bit: rng.below(8) as u8 });
     }
 }
 
@@ -181,17 +181,17 @@ fn first_case() -> u64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nightly_rot_anywhere_on_two_disks_is_repaired_completely() {
     for seed in first_case()..first_case() + case_count() {
-        let dice = Dice(SeededEntropy::new(seed));
+        let rng = Rng(SeededEntropy::new(seed));
         let mut node = Node::start(6, "4+2").await;
-        let objects = put_some(&mut node, &dice).await;
-        let restarts = [0; 3].map(|_| RESTARTS[dice.below(4)]);
+        let objects = put_some(&mut node, &rng).await;
+        let restarts = [0; 3].map(|_| RESTARTS[rng.below(4)]);
         let what = format!("seed {seed}, restarts {restarts:?}");
         node = restarted(node, restarts[0]).await;
 
-        let first = dice.below(6);
-        let second = (first + 1 + dice.below(5)) % 6;
+        let first = rng.below(6);
+        let second = (first + 1 + rng.below(5)) % 6;
         for disk in [first, second] {
-            rot(&node.files, disk, 1 + dice.below(60), &dice);
+            rot(&node.files, disk, 1 + rng.below(60), &rng);
         }
         node = restarted(node, restarts[1]).await;
         assert_readable(&node, &objects, &what).await;

@@ -8,7 +8,7 @@ use store::write::copy::{CopyRequest, CopySource};
 use store::{Deletion, Error, GetRequest, ReadConditions, Result, VersionName};
 
 use crate::node::{Node, bytes, shard_count};
-use crate::rot::{Dice, rot};
+use crate::rot::{Rng, rot};
 
 /// A version and its bytes.
 type Version = (VersionName, Vec<u8>);
@@ -164,7 +164,7 @@ async fn rot_in_versions_is_found_and_repaired() {
         let mut node = Node::start(6, "4+2").await;
         let versions = put_versions(&node).await;
         for disk in [1, 4] {
-            rot(&node.files, disk, 40, &Dice(SeededEntropy::new(seed + disk as u64)));
+            rot(&node.files, disk, 40, &Rng(SeededEntropy::new(seed + disk as u64)));
         }
         assert_readable(&node, &versions).await;
         node.maintenance.scrubber().run().await.unwrap();

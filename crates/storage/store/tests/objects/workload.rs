@@ -18,9 +18,9 @@ use crate::node::{Node, bucket, bytes};
 const KEYS: u64 = 8;
 
 /// A seeded random number generator.
-struct Dice(SeededEntropy);
+struct Rng(SeededEntropy);
 
-impl Dice {
+impl Rng {
     fn below(&self, bound: u64) -> u64 {
         let mut bytes = [0; 8];
         self.0.fill(&mut bytes);
@@ -48,24 +48,24 @@ async fn acknowledged_objects_survive_power_cuts() {
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     files = node.stop().await;
     for round in 0..rounds() {
-        let dice = Dice(SeededEntropy::new(round));
+        let rng = Rng(SeededEntropy::new(round));
         let mut node = Node::open(files.clone(), 6, "4+2").await;
         check(&node, &mut model, round).await;
-        let crash_at = files.calls() + 50 + dice.below(1500);
+        let crash_at = files.calls() + 50 + rng.below(1500);
         let mut step = 0;
         while files.calls() < crash_at && step < 60 {
-            act(&mut node, &mut model, &dice).await;
+            act(&mut node, &mut model, &rng).await;
             step += 1;
         }
         // One more operation is in flight when the power is cut.
-        let key = format!("key-{}", dice.below(KEYS));
-        let body = bytes(dice.below(1 << 40), dice.size());
+        let key = format!("key-{}", rng.below(KEYS));
+        let body = bytes(rng.below(1 << 40), rng.size());
         let put = tokio::spawn({
             let store = node.store.clone();
             let (key, body) = (key.clone(), Bytes::from(body.clone()));
             async move { store.put_object(&bucket(&store).await, &key, Default::default(), Box::new(body)).await }
         });
-        for _ in 0..dice.below(40) {
+        for _ in 0..rng.below(40) {
             tokio::task::yield_now().await;
         }
         files = node.cut_power(round).await;
@@ -89,11 +89,11 @@ async fn acknowledged_objects_survive_power_cuts() {
 }
 
 /// Applies one random operation to the node and to the model.
-async fn act(node: &mut Node, model: &mut Model, dice: &Dice) {
-    let key = format!("key-{}", dice.below(KEYS));
-    match dice.below(10) {
+async fn act(node: &mut Node, model: &mut Model, rng: &Rng) {
+    let key = format!("key-{}", rng.below(KEYS));
+    match rng.below(10) {
         0..5 => {
-            let body = bytes(dice.below(1 << 40), dice.size());
+            let body = bytes(rng.below(1 << 40), rng.size());
             node.put(&key, body.clone()).await.unwrap();
             model.insert(key, vec![Some(body)]);
         }
@@ -102,7 +102,7 @@ async fn act(node: &mut Node, model: &mut Model, dice: &Dice) {
             model.insert(key, vec![None]);
         }
         6 => {
-            let body = bytes(dice.below(1 << 40), dice.size());
+            let body = bytes(rng.below(1 << 40), rng.size());
             let upload =
                 node.store.uploads().create(&node.bucket().await, &key, CreateUploadRequest::default()).await.unwrap();
             let part = Box::new(Bytes::from(body.clone()));
@@ -130,8 +130,8 @@ async fn act(node: &mut Node, model: &mut Model, dice: &Dice) {
             if let Some([Some(body)]) = model.get(&key).map(Vec::as_slice)
                 && !body.is_empty()
             {
-                let first = dice.below(body.len() as u64);
-                let last = first + dice.below(body.len() as u64 - first);
+                let first = rng.below(body.len() as u64);
+                let last = first + rng.below(body.len() as u64 - first);
                 let range = Some(ByteRange::Between(first, last));
                 let (_, read) = node.get_with(&key, GetRequest { range, ..GetRequest::default() }).await.unwrap();
                 assert!(read == body[first as usize..=last as usize], "{key}: bytes {first} to {last}");

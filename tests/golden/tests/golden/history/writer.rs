@@ -79,7 +79,7 @@ const MAKERS_OF_LEVEL_4: [(u64, Maker); 2] = [(4, Writer::copy_part), (10, Write
 /// A deterministic command generator, seeded by the feature level.
 pub(super) struct Writer {
     level: u16,
-    dice: SeededEntropy,
+    rng: SeededEntropy,
     pub(super) time: u64,
     count: u64,
 }
@@ -90,7 +90,7 @@ impl Writer {
     }
 
     pub(super) fn seeded(level: u16, seed: u64) -> Self {
-        Self { level, dice: SeededEntropy::new(seed), time: 1_700_000_000_000, count: 0 }
+        Self { level, rng: SeededEntropy::new(seed), time: 1_700_000_000_000, count: 0 }
     }
 
     /// The next entry of the log whose state is `view`.
@@ -155,7 +155,7 @@ impl Writer {
     /// A number below `bound`.
     pub(super) fn below(&mut self, bound: u64) -> u64 {
         let mut bytes = [0; 8];
-        self.dice.fill(&mut bytes);
+        self.rng.fill(&mut bytes);
         u64::from_le_bytes(bytes) % bound
     }
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::dice::Dice;
+use super::rng::Rng;
 
 /// The device's unit of atomic writes, in bytes.
 const SECTOR_SIZE: usize = 512;
@@ -94,20 +94,20 @@ impl Contents {
     }
 
     /// Simulates a failed sync: some pending changes reach the device, and none remains pending.
-    pub(super) fn fail_sync(&mut self, dice: &mut Dice) {
-        self.settle(dice);
+    pub(super) fn fail_sync(&mut self, rng: &mut Rng) {
+        self.settle(rng);
     }
 
     /// Simulates a power failure: some pending changes reach the device, and only durable bytes remain visible.
-    pub(super) fn power_cut(&mut self, dice: &mut Dice) {
-        self.settle(dice);
+    pub(super) fn power_cut(&mut self, rng: &mut Rng) {
+        self.settle(rng);
         self.visible.clone_from(&self.durable);
         self.allocated = self.visible.len() as u64;
         self.unlock();
     }
 
-    fn settle(&mut self, dice: &mut Dice) {
-        let survival = match dice.below(4) {
+    fn settle(&mut self, rng: &mut Rng) {
+        let survival = match rng.below(4) {
             0 => Survival::Nothing,
             1 => Survival::Everything,
             _ => Survival::Mixed,
@@ -116,17 +116,17 @@ impl Contents {
             match survival {
                 Survival::Nothing => {}
                 Survival::Everything => apply(&mut self.durable, &change),
-                Survival::Mixed => self.settle_change(change, dice),
+                Survival::Mixed => self.settle_change(change, rng),
             }
         }
     }
 
-    fn settle_change(&mut self, change: Change, dice: &mut Dice) {
-        match (change, dice.below(3)) {
+    fn settle_change(&mut self, change: Change, rng: &mut Rng) {
+        match (change, rng.below(3)) {
             (_, 0) => {}
             (Change::Write { offset, bytes }, 1) => {
                 for (position, sector) in sectors(offset, &bytes) {
-                    if dice.coin() {
+                    if rng.coin() {
                         apply(&mut self.durable, &Change::Write { offset: position, bytes: sector.to_vec() });
                     }
                 }

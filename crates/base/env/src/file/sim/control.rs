@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::dice::Dice;
+use super::rng::Rng;
 use super::{Failure, SimFiles};
 
 /// A bit that [`SimFiles::flip_bits`] flipped.
@@ -23,12 +23,12 @@ impl SimFiles {
     /// All earlier handles, open files and locks become invalid, and their calls fail.
     #[must_use = "only the returned handle is valid after the restart"]
     pub fn power_cut(&self, seed: u64) -> Self {
-        let mut state = self.world.state.lock();
+        let mut state = self.shared.state.lock();
         state.start += 1;
         state.faults.restart();
-        state.names.power_cut(&mut Dice::new(seed));
-        self.world.released.notify_all();
-        Self { world: self.world.clone(), start: state.start }
+        state.names.power_cut(&mut Rng::new(seed));
+        self.shared.released.notify_all();
+        Self { shared: self.shared.clone(), start: state.start }
     }
 
     /// Simulates killing and restarting the process. Unsynced bytes and directory entries remain in the kernel's cache,
@@ -37,104 +37,104 @@ impl SimFiles {
     /// All earlier handles, open files and locks become invalid, and their calls fail.
     #[must_use = "only the returned handle is valid after the restart"]
     pub fn kill(&self) -> Self {
-        let mut state = self.world.state.lock();
+        let mut state = self.shared.state.lock();
         state.start += 1;
         state.faults.restart();
         state.names.unlock_all();
-        self.world.released.notify_all();
-        Self { world: self.world.clone(), start: state.start }
+        self.shared.released.notify_all();
+        Self { shared: self.shared.clone(), start: state.start }
     }
 
     /// Returns an independent file system with the current durable state, like a snapshot of the devices.
     #[must_use]
     pub fn image(&self, seed: u64) -> Self {
         let image = Self::new(seed);
-        image.world.state.lock().names = self.world.state.lock().names.image();
+        image.shared.state.lock().names = self.shared.state.lock().names.image();
         image
     }
 
     /// Returns the number of calls made so far through all handles.
     pub fn calls(&self) -> u64 {
-        self.world.state.lock().faults.calls()
+        self.shared.state.lock().faults.calls()
     }
 
     /// Makes the call numbered `call` fail, counted from 0 as [`SimFiles::calls`] counts.
     pub fn fail_call(&self, call: u64, failure: Failure) {
-        self.world.state.lock().faults.plan(call, failure);
+        self.shared.state.lock().faults.plan(call, failure);
     }
 
     /// Returns whether a scheduled [`Failure::Crash`] has happened since the last start.
     pub fn has_crashed(&self) -> bool {
-        self.world.state.lock().faults.has_crashed()
+        self.shared.state.lock().faults.has_crashed()
     }
 
     /// Cancels the pending failures scheduled by [`SimFiles::fail_call`].
     pub fn cancel_failures(&self) {
-        self.world.state.lock().faults.cancel();
+        self.shared.state.lock().faults.cancel();
     }
 
     /// Makes every file sync fail until the process ends. Writes still succeed, because they only reach the page cache.
     pub fn fail_syncs(&self) {
-        self.world.state.lock().faults.fail_syncs();
+        self.shared.state.lock().faults.fail_syncs();
     }
 
     /// Simulates a dead device: every call on `prefix` and below fails until [`SimFiles::heal_path`], even after a
     /// power failure.
     pub fn fail_path(&self, prefix: &Path, failure: Failure) {
-        self.world.state.lock().faults.fail_path(prefix, failure);
+        self.shared.state.lock().faults.fail_path(prefix, failure);
     }
 
     /// Undoes [`SimFiles::fail_path`].
     pub fn heal_path(&self, prefix: &Path) {
-        self.world.state.lock().faults.heal_path(prefix);
+        self.shared.state.lock().faults.heal_path(prefix);
     }
 
     /// Makes calls on `prefix` and below wait until [`SimFiles::release`] or the power cut.
     pub fn hang(&self, prefix: &Path) {
-        self.world.state.lock().faults.hang(prefix);
+        self.shared.state.lock().faults.hang(prefix);
     }
 
     /// Undoes [`SimFiles::hang`].
     pub fn release(&self, prefix: &Path) {
-        self.world.state.lock().faults.release(prefix);
-        self.world.released.notify_all();
+        self.shared.state.lock().faults.release(prefix);
+        self.shared.released.notify_all();
     }
 
     /// Limits `prefix` to a capacity of `bytes`. Existing files remain, even if they exceed it.
     pub fn set_capacity(&self, prefix: &Path, bytes: u64) {
-        self.world.state.lock().faults.set_capacity(prefix, bytes);
+        self.shared.state.lock().faults.set_capacity(prefix, bytes);
     }
 
     /// Makes `prefix` a file system that cannot preallocate, like ramfs, 9p and old versions of NFS.
     pub fn reserve_nothing(&self, prefix: &Path) {
-        self.world.state.lock().faults.reserve_nothing(prefix);
+        self.shared.state.lock().faults.reserve_nothing(prefix);
     }
 
     /// Returns the bytes allocated to the files below `prefix`.
     pub fn used(&self, prefix: &Path) -> u64 {
-        self.world.state.lock().names.allocated_below(prefix, None)
+        self.shared.state.lock().names.allocated_below(prefix, None)
     }
 
     /// Removes `path` and everything below it, like `rm -rf`. Open files remain usable.
     pub fn vanish(&self, path: &Path) {
-        self.world.state.lock().names.hide(path);
+        self.shared.state.lock().names.hide(path);
     }
 
     /// Restores the subtree removed by [`SimFiles::vanish`], replacing anything created there since.
     pub fn reattach(&self, path: &Path) {
-        self.world.state.lock().names.reattach(path);
+        self.shared.state.lock().names.reattach(path);
     }
 
     /// Makes directory `path` the root of a separate file system, creating it if necessary.
     pub fn mount(&self, path: &Path) {
-        let mut state = self.world.state.lock();
+        let mut state = self.shared.state.lock();
         state.names.add_durable_directory(path);
         state.names.mount(path);
     }
 
     /// Unmounts the file system at `path`, leaving its empty mount point.
     pub fn unmount(&self, path: &Path) {
-        let mut state = self.world.state.lock();
+        let mut state = self.shared.state.lock();
         state.names.hide(path);
         state.names.unmount(path);
         state.names.add_durable_directory(path);
@@ -142,14 +142,14 @@ impl SimFiles {
 
     /// Undoes [`SimFiles::unmount`].
     pub fn remount(&self, path: &Path) {
-        let mut state = self.world.state.lock();
+        let mut state = self.shared.state.lock();
         state.names.reattach(path);
         state.names.mount(path);
     }
 
     /// Flips bit `flip.bit` of one byte, on the medium and in the page cache. Nothing happens past the file's end.
     pub fn flip_bit(&self, flip: &Flip) {
-        let state = self.world.state.lock();
+        let state = self.shared.state.lock();
         for (_, contents) in state.names.files_below(&flip.path) {
             contents.lock().flip(flip.offset, flip.bit);
         }
@@ -157,21 +157,21 @@ impl SimFiles {
 
     /// Flips `count` durable bits, chosen by `seed`, in the files below `prefix`. Returns their positions.
     pub fn flip_bits(&self, prefix: &Path, count: u32, seed: u64) -> Vec<Flip> {
-        let mut dice = Dice::new(seed);
-        let files = self.world.state.lock().names.files_below(prefix);
+        let mut rng = Rng::new(seed);
+        let files = self.shared.state.lock().names.files_below(prefix);
         let sizes: Vec<(PathBuf, u64)> =
             files.iter().map(|(path, contents)| (path.clone(), contents.lock().durable_size())).collect();
         let total: u64 = sizes.iter().map(|(_, size)| size).sum();
         let mut flips = Vec::new();
         for _ in 0..if total == 0 { 0 } else { count } {
-            let mut position = dice.below(total);
+            let mut position = rng.below(total);
             let holder = sizes.iter().find(|(_, size)| {
                 let found = position < *size;
                 position -= if found { 0 } else { *size };
                 found
             });
             let (path, _) = holder.expect("the position is below the sum of the sizes");
-            let bit = u8::try_from(dice.below(8)).expect("below 8");
+            let bit = u8::try_from(rng.below(8)).expect("below 8");
             flips.push(Flip { path: path.clone(), offset: position, bit });
         }
         for flip in &flips {

@@ -10,9 +10,9 @@
 
 mod contents;
 mod control;
-mod dice;
 mod faults;
 mod names;
+mod rng;
 
 pub use control::Flip;
 pub use faults::Failure;
@@ -25,9 +25,9 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::io::Errno;
 
 use self::contents::Contents;
-use self::dice::Dice;
 use self::faults::Faults;
 use self::names::{Names, Node};
+use self::rng::Rng;
 use super::system_files::is_system_file;
 use super::{DirectoryId, File, FileLock, Files, OpenMode, Space};
 
@@ -37,12 +37,12 @@ const UNLIMITED_BYTES: u64 = 1 << 50;
 /// One machine's view of the simulated file system, from one start of the machine to the next power cut.
 #[derive(Clone)]
 pub struct SimFiles {
-    world: Arc<World>,
+    shared: Arc<Shared>,
     /// Number of the start this handle belongs to; a handle of an earlier start fails every call.
     start: u64,
 }
 
-struct World {
+struct Shared {
     state: Mutex<State>,
     released: Condvar,
 }
@@ -50,7 +50,7 @@ struct World {
 struct State {
     names: Names,
     faults: Faults,
-    dice: Dice,
+    rng: Rng,
     start: u64,
 }
 
@@ -77,16 +77,16 @@ enum Call {
 impl SimFiles {
     /// Creates an empty file system. `seed` decides which bytes failed writes and syncs leave behind.
     pub fn new(seed: u64) -> Self {
-        let state = State { names: Names::new(), faults: Faults::default(), dice: Dice::new(seed), start: 0 };
-        Self { world: Arc::new(World { state: Mutex::new(state), released: Condvar::new() }), start: 0 }
+        let state = State { names: Names::new(), faults: Faults::default(), rng: Rng::new(seed), start: 0 };
+        Self { shared: Arc::new(Shared { state: Mutex::new(state), released: Condvar::new() }), start: 0 }
     }
 
     /// Counts a call on `path`, blocks while the path hangs, and returns the failure to inject, if any.
     fn arrive(&self, path: &Path) -> io::Result<(MutexGuard<'_, State>, Option<Failure>)> {
-        let mut state = self.world.state.lock();
+        let mut state = self.shared.state.lock();
         let fault = state.faults.count_call(path);
         while state.faults.hangs(path) && state.start == self.start {
-            self.world.released.wait(&mut state);
+            self.shared.released.wait(&mut state);
         }
         if state.start != self.start {
             return Err(Errno::IO.into());
@@ -226,7 +226,7 @@ impl File for SimFile {
             Some(Failure::Crash) => Err(Failure::Crash.into()),
             Some(failure) => {
                 // A failed write leaves any prefix behind.
-                let kept = state.dice.below(bytes.len() as u64 + 1);
+                let kept = state.rng.below(bytes.len() as u64 + 1);
                 bytes.truncate(usize::try_from(kept).expect("at most the length"));
                 contents.write(offset, bytes);
                 Err(failure.into())
@@ -244,7 +244,7 @@ impl File for SimFile {
             }
             Some(Failure::Crash) => Err(Failure::Crash.into()),
             Some(failure) => {
-                contents.fail_sync(&mut state.dice);
+                contents.fail_sync(&mut state.rng);
                 Err(failure.into())
             }
         }

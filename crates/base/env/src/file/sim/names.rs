@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use rustix::io::Errno;
 
 use super::contents::Contents;
-use super::dice::Dice;
+use super::rng::Rng;
 use crate::DirectoryId;
 
 const ROOT_DEVICE: u64 = 1;
@@ -151,9 +151,9 @@ impl Names {
     }
 
     /// Simulates a power failure: a random subset of the unsynced changes survives, and the rest is discarded.
-    pub(super) fn power_cut(&mut self, dice: &mut Dice) {
+    pub(super) fn power_cut(&mut self, rng: &mut Rng) {
         for change in std::mem::take(&mut self.pending) {
-            if dice.coin() {
+            if rng.coin() {
                 apply(&mut self.durable, &change);
             }
         }
@@ -172,7 +172,7 @@ impl Names {
         });
         for node in self.durable.values().chain(hidden) {
             if let Node::File(contents) = node {
-                contents.lock().power_cut(dice);
+                contents.lock().power_cut(rng);
             }
         }
     }

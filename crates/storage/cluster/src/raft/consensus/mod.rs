@@ -98,7 +98,7 @@ impl RaftConsensus {
     ) -> Result<Arc<Self>> {
         let recent = Recent::default();
         let started_damaged = opened.engine.is_damaged();
-        let inherited = opened.log.state().last.filter(|_| !Bug::InheritedIgnored.is_planted());
+        let inherited = opened.log.state().last.filter(|_| !Bug::InheritedIgnored.is_injected());
         let inherited = inherited.map(entry::raft_log_id);
         let (log, heartbeats) = (opened.log, Arc::<Heartbeats>::default());
         let log_store = LogStore::new(env.clone(), log.clone(), recent.clone(), &opened.engine, heartbeats.clone());
@@ -390,7 +390,7 @@ impl RaftConsensus {
     /// Waits until this node has applied every change that was acknowledged before the call.
     async fn catch_up(&self) -> meta::Result<()> {
         let queues = self.queues()?;
-        if leads_alone(&self.raft.metrics().borrow()) || Bug::ReadsWithoutRound.is_planted() {
+        if leads_alone(&self.raft.metrics().borrow()) || Bug::ReadsWithoutRound.is_injected() {
             return Ok(());
         }
         let (sender, receiver) = oneshot::channel();
@@ -400,7 +400,7 @@ impl RaftConsensus {
         let caught_up = async {
             let index = receiver.await.map_err(|_| meta::Error::Stopping)??;
             // The state machine lives as long as `self`.
-            let is_seen = |applied: &u64| index <= *applied || Bug::ReadsBeforeApplied.is_planted();
+            let is_seen = |applied: &u64| index <= *applied || Bug::ReadsBeforeApplied.is_injected();
             applied.wait_for(is_seen).await.map_err(|_| meta::Error::Stopping)?;
             Ok(())
         };

@@ -5,9 +5,9 @@ use std::time::Duration;
 use env::{Entropy, SeededEntropy};
 
 /// A random number generator whose output is determined by one seed.
-pub(crate) struct Dice(SeededEntropy);
+pub(crate) struct Rng(SeededEntropy);
 
-impl Dice {
+impl Rng {
     /// Creates a generator from `seed`.
     pub(crate) fn new(seed: u64) -> Self {
         Self(SeededEntropy::new(seed))

@@ -18,11 +18,11 @@ use super::door::Missed;
 use super::machine::Machine;
 use super::usurper::{self, Usurpation};
 use super::{LOOK_PERIOD, TIMEOUT, run_steps};
-use crate::dice::Dice;
 use crate::oracle::Violation;
+use crate::rng::Rng;
 
 /// One in this many runs ends with a scenario, because the scenarios take seconds of virtual time.
-const WORLDS: u64 = 4;
+const RUNS: u64 = 4;
 const KEY: &str = "proposed-twice";
 /// Long enough for a command to commit, and too short for an election.
 const MUTE_SPAN: Duration = Duration::from_millis(100);
@@ -36,13 +36,9 @@ type PutResult = Result<Result<(), Error>, Missed>;
 /// # Errors
 ///
 /// Fails if a command that took effect was reported as failed.
-pub(super) fn play(
-    sim: &mut turmoil::Sim<'_>,
-    machines: &Arc<Vec<Arc<Machine>>>,
-    dice: &Dice,
-) -> Result<(), Violation> {
+pub(super) fn play(sim: &mut turmoil::Sim<'_>, machines: &Arc<Vec<Arc<Machine>>>, rng: &Rng) -> Result<(), Violation> {
     let Some(leader) = machines.iter().position(|machine| machine.is_leader()) else { return Ok(()) };
-    if machines.len() == 1 || dice.below(WORLDS) != 0 {
+    if machines.len() == 1 || rng.below(RUNS) != 0 {
         return Ok(());
     }
     if machines.len() != usurper::MACHINES {
@@ -54,7 +50,7 @@ pub(super) fn play(
     sim.client("lost-entry", lose_entry(machines.clone(), leader, ready));
     run_steps(sim, machines, TIMEOUT, |sim| {
         if is_ready.try_recv().is_ok() {
-            usurpation = Usurpation::begin(sim, machines, dice);
+            usurpation = Usurpation::begin(sim, machines, rng);
         }
         usurpation.take_if(|usurpation| !usurpation.act(sim, machines));
     })

@@ -25,8 +25,8 @@ use super::client::{BUCKET, SIZES, key_name, sleep};
 use super::history::History;
 use super::linear::{Condition, Effect};
 use super::machine::Machine;
-use crate::dice::Dice;
 use crate::oracle::{Violation, Written};
+use crate::rng::Rng;
 
 /// The key numbers of the source. They have two digits, so they sort like their names.
 const KEYS: Range<u64> = 10..40;
@@ -48,22 +48,22 @@ type Stored = (SourceVersion, Bytes);
 pub(super) struct MigrationSource {
     keys: Arc<BTreeMap<String, Vec<Stored>>>,
     is_versioned: bool,
-    dice: Arc<Dice>,
+    rng: Arc<Rng>,
 }
 
 impl MigrationSource {
     pub(super) fn new(history: &mut History, seed: u64) -> Self {
-        let dice = Arc::new(Dice::new(seed));
-        let (is_versioned, mut keys) = (dice.below(3) == 0, BTreeMap::<_, Vec<_>>::new());
+        let rng = Arc::new(Rng::new(seed));
+        let (is_versioned, mut keys) = (rng.below(3) == 0, BTreeMap::<_, Vec<_>>::new());
         for (number, key) in KEYS.map(|number| (number, key_name(number, 0))) {
-            for rank in 0..if is_versioned { dice.below(4) } else { dice.below(6).min(1) } {
+            for rank in 0..if is_versioned { rng.below(4) } else { rng.below(6).min(1) } {
                 // Few objects are large, because all of them are scrubbed repeatedly.
                 let written = Written {
                     writer: WRITER,
                     sequence: number * 10 + rank,
-                    size: dice.pick(&SIZES).min(dice.pick(&SIZES)),
+                    size: rng.pick(&SIZES).min(rng.pick(&SIZES)),
                 };
-                let is_marker = is_versioned && dice.below(4) == 0;
+                let is_marker = is_versioned && rng.below(4) == 0;
                 let content = if is_marker { Bytes::new() } else { written.content() };
                 let etag = (!is_marker).then(|| Etag::Md5(Md5::digest(&content).into()));
                 let version = etag.clone().map(|etag| history.add_version(&key, written, etag));
@@ -76,7 +76,7 @@ impl MigrationSource {
                 keys.entry(key.clone()).or_default().push((version, content));
             }
         }
-        Self { keys: Arc::new(keys), is_versioned, dice }
+        Self { keys: Arc::new(keys), is_versioned, rng }
     }
 
     /// Connects a node to this source, and runs the background copy until its machine stops.
@@ -86,8 +86,8 @@ impl MigrationSource {
     }
 
     async fn respond(&self, millis_max: u64) -> Result<()> {
-        sleep(self.dice.millis(1, millis_max)).await;
-        if self.dice.below(60) == 0 && turmoil::sim_elapsed().is_some_and(|elapsed| elapsed < FAILING_SPAN) {
+        sleep(self.rng.millis(1, millis_max)).await;
+        if self.rng.below(60) == 0 && turmoil::sim_elapsed().is_some_and(|elapsed| elapsed < FAILING_SPAN) {
             Err(Error::MigrationSource("simulated outage".to_owned()))
         } else {
             Ok(())

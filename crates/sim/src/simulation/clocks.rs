@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::clock::EPOCH_MILLIS;
 use super::machine::Machine;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Maximum skew of a healthy clock, in either direction.
 const ERROR_MILLIS: i64 = 20_000;
@@ -13,7 +13,7 @@ const DAY_MILLIS: i64 = 24 * 3600 * 1000;
 
 /// Sets the machines' clocks.
 pub(super) struct Clocks {
-    dice: Dice,
+    rng: Rng,
     fault: Fault,
 }
 
@@ -29,9 +29,9 @@ enum Fault {
 
 impl Clocks {
     pub(super) fn new(seed: u64) -> Self {
-        let dice = Dice::new(seed);
-        let fault = Fault::From(dice.millis(500, 5000));
-        Self { dice, fault }
+        let rng = Rng::new(seed);
+        let fault = Fault::From(rng.millis(500, 5000));
+        Self { rng, fault }
     }
 
     /// Injects the fault if it is due, and returns a description of the event.
@@ -41,11 +41,11 @@ impl Clocks {
             return None;
         }
         self.fault = Fault::AtNextBoot;
-        if self.dice.below(2) == 0 {
+        if self.rng.below(2) == 0 {
             return None;
         }
         // Change the clock while the machine runs.
-        let number = usize::try_from(self.dice.below(machines.len() as u64)).expect("an index fits");
+        let number = usize::try_from(self.rng.below(machines.len() as u64)).expect("an index fits");
         Some(self.spoil(number, &machines[number]))
     }
 
@@ -69,12 +69,12 @@ impl Clocks {
     }
 
     fn error(&self) -> i64 {
-        self.dice.pick(&[-ERROR_MILLIS, -300, 0, 300, ERROR_MILLIS])
+        self.rng.pick(&[-ERROR_MILLIS, -300, 0, 300, ERROR_MILLIS])
     }
 
     fn spoil(&mut self, number: usize, machine: &Machine) -> String {
         let since_1970 = i64::try_from(EPOCH_MILLIS).expect("the epoch fits in an i64");
-        let skew = self.dice.pick(&[40 * DAY_MILLIS, 400 * DAY_MILLIS, -40 * DAY_MILLIS, -since_1970]);
+        let skew = self.rng.pick(&[40 * DAY_MILLIS, 400 * DAY_MILLIS, -40 * DAY_MILLIS, -since_1970]);
         machine.clock.set_skew(skew);
         self.fault = Fault::Of(number);
         format!("the clock of {} is {} days ahead", machine.name, skew / DAY_MILLIS)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::machine::Machine;
 use super::usurper::{self, Usurpation, part};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The kinds of fault on the links between one machine and others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,15 +47,15 @@ enum State {
 /// The network fault injector.
 pub(super) struct NetworkNemesis {
     machines: Arc<Vec<Arc<Machine>>>,
-    dice: Dice,
+    rng: Rng,
     state: State,
 }
 
 impl NetworkNemesis {
     pub(super) fn new(machines: Arc<Vec<Arc<Machine>>>, seed: u64) -> Self {
-        let dice = Dice::new(seed);
-        let until = if machines.len() == usurper::MACHINES { dice.millis(200, 1500) } else { dice.millis(500, 8000) };
-        Self { machines, dice, state: State::Fine { until } }
+        let rng = Rng::new(seed);
+        let until = if machines.len() == usurper::MACHINES { rng.millis(200, 1500) } else { rng.millis(500, 8000) };
+        Self { machines, rng, state: State::Fine { until } }
     }
 
     /// Starts or ends a fault if that is due, and returns a description of the event.
@@ -63,9 +63,9 @@ impl NetworkNemesis {
         let now = sim.elapsed();
         match &mut self.state {
             State::Fine { until }
-                if self.machines.len() == usurper::MACHINES && *until <= now && self.dice.below(4) != 0 =>
+                if self.machines.len() == usurper::MACHINES && *until <= now && self.rng.below(4) != 0 =>
             {
-                let usurpation = Usurpation::begin(sim, &self.machines, &self.dice)?;
+                let usurpation = Usurpation::begin(sim, &self.machines, &self.rng)?;
                 let what = usurpation.describe(&self.machines);
                 self.state = State::Usurped(usurpation);
                 Some(what)
@@ -81,11 +81,11 @@ impl NetworkNemesis {
                 let machine = self.pick();
                 let mut others: BTreeSet<usize> = (0..self.machines.len()).filter(|other| *other != machine).collect();
                 // Sometimes spare one link, so that every machine stays reachable from some other machine.
-                if self.dice.below(4) == 0 {
+                if self.rng.below(4) == 0 {
                     let spared = self.pick();
                     others.retain(|other| *other != spared);
                 }
-                let trouble = self.dice.pick(&[
+                let trouble = self.rng.pick(&[
                     Trouble::Isolated,
                     Trouble::Isolated,
                     Trouble::Mute,
@@ -98,7 +98,7 @@ impl NetworkNemesis {
                 others.iter().for_each(|other| self.begin(sim, trouble, machine, *other));
                 let what = format!("{} is {trouble:?} for {}", self.machines[machine].name, self.names(&others));
                 self.state =
-                    State::Troubled { machine, others, trouble, until: now + self.dice.millis(shortest, longest) };
+                    State::Troubled { machine, others, trouble, until: now + self.rng.millis(shortest, longest) };
                 Some(what)
             }
             State::Troubled { until, .. } if *until <= now => self.relent(sim),
@@ -110,7 +110,7 @@ impl NetworkNemesis {
     /// that has lost contact with the majority then reaches a node that has just started. Returns a description of the
     /// event.
     pub(super) fn greet(&mut self, sim: &turmoil::Sim<'_>, started: usize) -> Option<String> {
-        let is_lucky = self.dice.below(2) == 0;
+        let is_lucky = self.rng.below(2) == 0;
         let State::Troubled { machine, others, trouble, .. } = &mut self.state else { return None };
         let (machine, trouble) = (*machine, *trouble);
         if !is_lucky || !others.remove(&started) {
@@ -122,7 +122,7 @@ impl NetworkNemesis {
 
     /// Ends the current fault, and returns a description of the event.
     pub(super) fn relent(&mut self, sim: &turmoil::Sim<'_>) -> Option<String> {
-        let fine = State::Fine { until: sim.elapsed() + self.dice.millis(300, 6000) };
+        let fine = State::Fine { until: sim.elapsed() + self.rng.millis(300, 6000) };
         match std::mem::replace(&mut self.state, fine) {
             State::Troubled { machine, others, trouble, .. } => {
                 others.iter().for_each(|other| self.end(sim, trouble, machine, *other));
@@ -143,7 +143,7 @@ impl NetworkNemesis {
             Trouble::Mute => sim.partition_oneway(this, other),
             Trouble::Deaf => sim.partition_oneway(other, this),
             Trouble::Held => sim.hold(this, other),
-            Trouble::Late => sim.set_link_latency(this, other, self.dice.millis(500, LATENESS_MILLIS)),
+            Trouble::Late => sim.set_link_latency(this, other, self.rng.millis(500, LATENESS_MILLIS)),
         }
     }
 
@@ -162,7 +162,7 @@ impl NetworkNemesis {
     }
 
     fn pick(&self) -> usize {
-        usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits")
+        usize::try_from(self.rng.below(self.machines.len() as u64)).expect("an index fits")
     }
 
     fn names(&self, machines: &BTreeSet<usize>) -> String {

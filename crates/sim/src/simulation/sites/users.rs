@@ -20,10 +20,10 @@ use store::{Deletion, Precondition, Store};
 use super::front::{ACCESS_KEY, Link, PORT, SECRET_KEY};
 use super::watch::Version;
 use super::{HOME, Mode, NAME, SITE, Sides};
-use crate::dice::Dice;
 use crate::oracle::Violation;
-use crate::world::LOOK_PERIOD;
-use crate::world::client::{read, sleep};
+use crate::rng::Rng;
+use crate::simulation::LOOK_PERIOD;
+use crate::simulation::client::{read, sleep};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 /// The key of an object whose tag is toggled. The tag changes only while both sides agree on it.
@@ -37,7 +37,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 /// The workload that writes to both buckets.
 pub(super) struct Users {
     sides: Arc<Sides>,
-    dice: Dice,
+    rng: Rng,
     reported: Mutex<Reported>,
 }
 
@@ -59,7 +59,7 @@ type Outcome<T> = Result<T, String>;
 
 impl Users {
     pub(super) fn new(sides: Arc<Sides>, seed: u64) -> Self {
-        Self { sides, dice: Dice::new(seed), reported: Mutex::default() }
+        Self { sides, rng: Rng::new(seed), reported: Mutex::default() }
     }
 
     /// Creates the bucket with two null versions, and starts its replication.
@@ -94,21 +94,21 @@ impl Users {
     /// Runs steps in bursts until virtual time `until`, and queries the status after each.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
-            let side = if self.sides.mode == Mode::OneWay { HOME } else { self.dice.pick(&[HOME, SITE]) };
-            let (what, outcome) = match self.dice.below(20) {
-                0..5 => ("put", self.put(side, self.dice.pick(&KEYS)).await),
+            let side = if self.sides.mode == Mode::OneWay { HOME } else { self.rng.pick(&[HOME, SITE]) };
+            let (what, outcome) = match self.rng.below(20) {
+                0..5 => ("put", self.put(side, self.rng.pick(&KEYS)).await),
                 5..8 => ("remove", self.remove(side, self.any_version(side)).await),
                 8..10 if self.sides.mode != Mode::OneWay => ("race", self.race(side).await),
                 10..12 => ("hide or tag", self.hide_or_tag(side).await),
                 12..17 => ("flip", self.flip(side).await),
-                17 => ("quota", self.set_quota(self.dice.pick(&[HOME, SITE]), self.dice.pick(&[None, Some(1)])).await),
-                _ => ("rest", sleep(self.dice.millis(0, 1500)).map(Ok).await),
+                17 => ("quota", self.set_quota(self.rng.pick(&[HOME, SITE]), self.rng.pick(&[None, Some(1)])).await),
+                _ => ("rest", sleep(self.rng.millis(0, 1500)).map(Ok).await),
             };
             let state = self.status(STATUS_TIMEOUT).await?.map(|status| (status.state, status.error));
             self.sides.history.lock().others += 1;
             self.sides
                 .note(turmoil::sim_elapsed().unwrap_or_default(), &format!("{what} at {side}: {outcome:?}, {state:?}"));
-            sleep(self.dice.millis(1, 60)).await;
+            sleep(self.rng.millis(1, 60)).await;
         }
         Ok(())
     }
@@ -177,7 +177,7 @@ impl Users {
     /// Writes on the other side, then races with the pass that replicates the write. It acts just before the pass
     /// writes, or just after it with the link cut. Random timing would rarely hit these few milliseconds.
     async fn race(&self, side: usize) -> Outcome<()> {
-        let key = self.dice.pick(&KEYS);
+        let key = self.rng.pick(&KEYS);
         self.put(1 - side, key).await?;
         sleep(Duration::from_millis(2)).await;
         let sent = self
@@ -186,16 +186,16 @@ impl Users {
             .find(|version| version.key == key)
             .ok_or("the version no longer exists")?;
         let (until, round) = (turmoil::elapsed() + RACE_TIMEOUT, self.sides.watch.lock().rounds[side]);
-        let is_early = self.sides.mode == Mode::LastWriterWins && self.dice.below(2) == 0;
+        let is_early = self.sides.mode == Mode::LastWriterWins && self.rng.below(2) == 0;
         while turmoil::elapsed() < until {
             if is_early && self.sides.watch.lock().rounds[side] != round {
-                sleep(self.dice.millis(0, 150)).await;
+                sleep(self.rng.millis(0, 150)).await;
                 return self.put(side, key).await;
             }
             if self.versions(side).contains(&sent) {
                 *self.sides.front(SITE).link.lock() = Link::Cut;
                 let removed = self.remove(side, Ok(sent)).await;
-                sleep(self.dice.millis(10, 100)).await;
+                sleep(self.rng.millis(10, 100)).await;
                 *self.sides.front(SITE).link.lock() = Link::Sound;
                 return removed;
             }
@@ -212,7 +212,7 @@ impl Users {
             None if replaces => Precondition::absent(),
             None => Precondition::default(),
         };
-        let body = Bytes::from(format!("{:016x}", self.dice.below(u64::MAX)).repeat(self.dice.pick(&[1, 1, 1100])));
+        let body = Bytes::from(format!("{:016x}", self.rng.below(u64::MAX)).repeat(self.rng.pick(&[1, 1, 1100])));
         let request = PutRequest { condition, ..PutRequest::default() };
         let put =
             self.at(side, async move |store, bucket| store.put_object(&bucket, key, request, Box::new(body)).await);
@@ -231,12 +231,12 @@ impl Users {
 
     async fn hide_or_tag(&self, side: usize) -> Outcome<()> {
         let Version { key, name, etag, .. } = self.any_version(side)?;
-        if self.sides.mode != Mode::LastWriterWins && self.dice.below(2) == 0 {
+        if self.sides.mode != Mode::LastWriterWins && self.rng.below(2) == 0 {
             return self
                 .at(side, async move |store, bucket| store.delete_object(&bucket, Deletion::of(&key)).await.map(drop))
                 .await;
         }
-        let tags = [("tag".to_owned(), self.dice.below(3).to_string())].into();
+        let tags = [("tag".to_owned(), self.rng.below(3).to_string())].into();
         let tagged = self.at(side, async move |store, bucket| {
             store.object_settings().set_tags(&bucket, &key, Some(name), tags).await
         });
@@ -316,7 +316,7 @@ impl Users {
         if versions.is_empty() {
             Err("no version exists".to_owned())
         } else {
-            Ok(self.dice.pick(&Vec::from_iter(&versions)).clone())
+            Ok(self.rng.pick(&Vec::from_iter(&versions)).clone())
         }
     }
 

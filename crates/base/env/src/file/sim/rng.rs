@@ -2,11 +2,11 @@
 
 use crate::{Entropy, SeededEntropy};
 
-pub(super) struct Dice {
+pub(super) struct Rng {
     entropy: SeededEntropy,
 }
 
-impl Dice {
+impl Rng {
     pub(super) fn new(seed: u64) -> Self {
         Self { entropy: SeededEntropy::new(seed) }
     }

@@ -15,7 +15,7 @@ use super::machine::Machine;
 use super::network::NetworkNemesis;
 use super::power::PowerNemesis;
 use super::release::Upgrading;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Maximum time that a disk hangs. It exceeds every disk timeout.
 const HUNG_MILLIS: u64 = 20_000;
@@ -24,7 +24,7 @@ const HUNG_MILLIS: u64 = 20_000;
 pub(super) struct Nemesis {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
-    dice: Dice,
+    rng: Rng,
     power: PowerNemesis,
     harm: Harm,
     network: NetworkNemesis,
@@ -72,12 +72,12 @@ impl Nemesis {
         upgrading: Arc<Upgrading>,
         seed: u64,
     ) -> Self {
-        let dice = Dice::new(seed);
+        let rng = Rng::new(seed);
         let harms_disks = machines.iter().any(|machine| machine.has_redundancy());
-        let power = PowerNemesis::new(machines.clone(), history.clone(), upgrading, dice.below(u64::MAX));
-        let harm = Harm::None { until: dice.millis(500, 6000), rotten: None };
-        let network = NetworkNemesis::new(machines.clone(), dice.below(u64::MAX));
-        Self { machines, history, dice, power, harm, network, harms_disks }
+        let power = PowerNemesis::new(machines.clone(), history.clone(), upgrading, rng.below(u64::MAX));
+        let harm = Harm::None { until: rng.millis(500, 6000), rotten: None };
+        let network = NetworkNemesis::new(machines.clone(), rng.below(u64::MAX));
+        Self { machines, history, rng, power, harm, network, harms_disks }
     }
 
     /// Starts and ends the faults that are due. Call it between simulation steps.
@@ -125,10 +125,10 @@ impl Nemesis {
     }
 
     fn harm_disk(&mut self, now: Duration) {
-        let number = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits");
+        let number = usize::try_from(self.rng.below(self.machines.len() as u64)).expect("an index fits");
         let machine = &self.machines[number];
-        let path = machine.pick_disk(&self.dice);
-        let harm = self.dice.pick(&[
+        let path = machine.pick_disk(&self.rng);
+        let harm = self.rng.pick(&[
             Trouble::Rot,
             Trouble::Rot,
             Trouble::Errors,
@@ -144,18 +144,18 @@ impl Nemesis {
             },
         ]);
         let files = machine.files();
-        let until = now + self.dice.millis(200, if harm == Trouble::Hung { HUNG_MILLIS } else { 6000 });
+        let until = now + self.rng.millis(200, if harm == Trouble::Hung { HUNG_MILLIS } else { 6000 });
         match harm {
             Trouble::Rot => {
-                let count = u32::try_from(20 + self.dice.below(1000)).expect("few");
+                let count = u32::try_from(20 + self.rng.below(1000)).expect("few");
                 // A single-disk machine has only one copy of its metadata, so only its extents are corrupted.
                 let part = if machine.has_other_disks() { path.clone() } else { path.join("extents") };
-                files.flip_bits(&part, count, self.dice.below(u64::MAX));
+                files.flip_bits(&part, count, self.rng.below(u64::MAX));
             }
             Trouble::Errors => files.fail_path(&path, Failure::Io),
-            Trouble::Slow => machine.slow_down(&path, self.dice.millis(50, 3000)),
+            Trouble::Slow => machine.slow_down(&path, self.rng.millis(50, 3000)),
             Trouble::Hung => machine.slow_down(&path, until - now),
-            Trouble::Full => files.set_capacity(&path, files.used(&path) + self.dice.below(1 << 20)),
+            Trouble::Full => files.set_capacity(&path, files.used(&path) + self.rng.below(1 << 20)),
             Trouble::Missing | Trouble::Replaced => files.vanish(&path),
         }
         self.note(now, &format!("{harm:?} on {} of {}", path.display(), machine.name));
@@ -163,7 +163,7 @@ impl Nemesis {
     }
 
     fn end_harm(&mut self, now: Duration) {
-        let next = Harm::None { until: now + self.dice.millis(200, 3000), rotten: None };
+        let next = Harm::None { until: now + self.rng.millis(200, 3000), rotten: None };
         let Harm::Done { machine: number, path, harm, .. } = std::mem::replace(&mut self.harm, next) else { return };
         let machine = &self.machines[number];
         let files = machine.files();

@@ -22,8 +22,8 @@ use super::history::{Begun, History};
 use super::linear::{Effect, Version};
 use super::machine::Machine;
 use super::names;
-use crate::dice::Dice;
 use crate::oracle::Violation;
+use crate::rng::Rng;
 
 /// Maximum number of snapshots and forks at a time.
 const KEPT_MAX: usize = 4;
@@ -37,7 +37,7 @@ pub(super) struct Historian {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
     copyist: Copyist,
-    dice: Dice,
+    rng: Rng,
     kept: Mutex<Vec<Kept>>,
 }
 
@@ -51,8 +51,8 @@ struct Kept {
 
 impl Historian {
     pub(super) fn new(machines: Arc<Vec<Arc<Machine>>>, history: Arc<Mutex<History>>, seed: u64) -> Self {
-        let copyist = Copyist { machines: machines.clone(), history: history.clone(), dice: Dice::new(!seed) };
-        Self { machines, history, copyist, dice: Dice::new(seed), kept: Mutex::default() }
+        let copyist = Copyist { machines: machines.clone(), history: history.clone(), rng: Rng::new(!seed) };
+        Self { machines, history, copyist, rng: Rng::new(seed), kept: Mutex::default() }
     }
 
     /// Creates, reads and deletes snapshots until virtual time `until`, concurrently with the copy workload.
@@ -62,12 +62,12 @@ impl Historian {
 
     async fn keep_snapshots(&self, until: Duration) -> Result<(), Violation> {
         for number in 0.. {
-            sleep(self.dice.millis(50, 900)).await;
+            sleep(self.rng.millis(50, 900)).await;
             if until <= turmoil::elapsed() {
                 break;
             }
             let kept = self.kept.lock().len();
-            match self.dice.below(8) {
+            match self.rng.below(8) {
                 0..3 if kept < KEPT_MAX => {
                     self.take(format!("s{number}")).await?;
                     self.empty_and_restore(kept, format!("u{number}")).await?;
@@ -111,7 +111,7 @@ impl Historian {
     }
 
     fn any_of(&self, count: usize) -> usize {
-        usize::try_from(self.dice.below(count as u64)).expect("an index fits")
+        usize::try_from(self.rng.below(count as u64)).expect("an index fits")
     }
 
     fn note(&self, what: &str) {
@@ -135,7 +135,7 @@ impl Historian {
             let keys: Vec<String> = history.keys().into_iter().filter(|key| history.has_space(key)).collect();
             keys.into_iter().map(|key| (key.clone(), history.begin(&key, Effect::Read(None)))).collect()
         };
-        let (own_name, is_fork) = (name.clone(), self.dice.below(2) == 0);
+        let (own_name, is_fork) = (name.clone(), self.rng.below(2) == 0);
         let taken = self.request(move |store| async move {
             let bucket = store.buckets().find(BUCKET).await?;
             if is_fork {
@@ -212,7 +212,7 @@ impl Historian {
         };
         let Some(content) = content else { return Ok(()) };
         let (fork, keys) = (name.clone(), content.keys().cloned().collect::<Vec<_>>());
-        let is_by_key = self.dice.below(2) == 0;
+        let is_by_key = self.rng.below(2) == 0;
         let restored = self.request(move |store| async move {
             let bucket = store.buckets().find(&fork).await?;
             for key in keys {

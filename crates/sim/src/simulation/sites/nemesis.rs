@@ -8,12 +8,12 @@ use env::SimFiles;
 
 use super::front::Link;
 use super::{HOME, Mode, SITE, Sides};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Injects faults into the two sides and their link.
 pub(super) struct Nemesis {
     sides: Arc<Sides>,
-    dice: Dice,
+    rng: Rng,
     /// Whether old disk images are restored. In the other runs, no deleted version may reappear.
     restores: bool,
     images: [Vec<SimFiles>; 2],
@@ -23,24 +23,24 @@ pub(super) struct Nemesis {
 
 impl Nemesis {
     pub(super) fn new(sides: Arc<Sides>, seed: u64) -> Self {
-        let dice = Dice::new(seed);
-        sides.front(HOME).has_rival.store(dice.below(4) == 0, Ordering::Relaxed);
-        Self { sides, restores: dice.below(3) == 0, dice, images: Default::default(), down: None, next: Duration::ZERO }
+        let rng = Rng::new(seed);
+        sides.front(HOME).has_rival.store(rng.below(4) == 0, Ordering::Relaxed);
+        Self { sides, restores: rng.below(3) == 0, rng, images: Default::default(), down: None, next: Duration::ZERO }
     }
 
     pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>) {
         if sim.elapsed() < self.next {
             return;
         }
-        self.next = sim.elapsed() + self.dice.millis(50, 2000);
+        self.next = sim.elapsed() + self.rng.millis(50, 2000);
         if self.start(sim) {
             return;
         }
-        let side = self.dice.pick(&[HOME, SITE]);
-        let what = match self.dice.below(8) {
+        let side = self.rng.pick(&[HOME, SITE]);
+        let what = match self.rng.below(8) {
             0 | 1 => self.stop(sim, side),
             2 | 5 if self.restores => {
-                self.images[side].push(self.sides.machines[side].files().image(self.dice.below(u64::MAX)));
+                self.images[side].push(self.sides.machines[side].files().image(self.rng.below(u64::MAX)));
                 format!("the disks of side {side} are copied")
             }
             // The source of a one-way replication stops permanently once it is older than its target.
@@ -48,7 +48,7 @@ impl Nemesis {
                 self.restore(sim, side)
             }
             _ => {
-                let link = self.dice.pick(&[Link::Sound, Link::Sound, Link::Sound, Link::Lossy, Link::Cut]);
+                let link = self.rng.pick(&[Link::Sound, Link::Sound, Link::Sound, Link::Lossy, Link::Cut]);
                 *self.sides.front(SITE).link.lock() = link;
                 format!("the link is {link:?}")
             }
@@ -66,8 +66,8 @@ impl Nemesis {
     fn stop(&mut self, sim: &mut turmoil::Sim<'_>, side: usize) -> String {
         let machine = &self.sides.machines[side];
         sim.crash(machine.name.as_str());
-        machine.lose_process(self.dice.below(2) == 0);
-        (self.down, self.next) = (Some(side), sim.elapsed() + self.dice.millis(10, 500));
+        machine.lose_process(self.rng.below(2) == 0);
+        (self.down, self.next) = (Some(side), sim.elapsed() + self.rng.millis(10, 500));
         format!("side {side} stops")
     }
 
@@ -80,7 +80,7 @@ impl Nemesis {
     /// Restores a random disk image of a side. The image may belong to a history that an earlier restore abandoned.
     fn restore(&mut self, sim: &mut turmoil::Sim<'_>, side: usize) -> String {
         self.stop(sim, side);
-        let image = self.dice.pick(&Vec::from_iter(&self.images[side])).image(self.dice.below(u64::MAX));
+        let image = self.rng.pick(&Vec::from_iter(&self.images[side])).image(self.rng.below(u64::MAX));
         self.sides.machines[side].replace_disks(image);
         self.sides.has_lost_base.store(true, Ordering::Relaxed);
         let mut watch = self.sides.watch.lock();

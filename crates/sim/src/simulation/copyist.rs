@@ -21,8 +21,8 @@ use super::client::{read, sleep};
 use super::history::History;
 use super::machine::Machine;
 use super::{LOOK_PERIOD, names};
-use crate::dice::Dice;
 use crate::oracle::Violation;
+use crate::rng::Rng;
 
 /// The name prefix of this workload's buckets.
 const PREFIX: &str = "copies-";
@@ -48,11 +48,11 @@ enum Step {
 }
 
 impl Step {
-    fn draw(dice: &Dice) -> Self {
+    fn draw(rng: &Rng) -> Self {
         use Step::*;
-        match dice.below(2) {
-            0 => dice.pick(&[Put, Put, Put, Delete, Drop, Restore]),
-            _ => dice
+        match rng.below(2) {
+            0 => rng.pick(&[Put, Put, Put, Delete, Drop, Restore]),
+            _ => rng
                 .pick(&[Annotate, Copy, Copy, PutPart, CopyPart, Take, Drop, Restore, RestoreKey, RestoreKey, Remove]),
         }
     }
@@ -62,16 +62,16 @@ impl Step {
 pub(super) struct Copyist {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
-    pub(super) dice: Dice,
+    pub(super) rng: Rng,
 }
 
 impl Copyist {
     /// Runs steps until virtual time `until`, and triggers garbage collection scans between them.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
-            let (step, dice) = (Step::draw(&self.dice), Dice::new(self.dice.below(u64::MAX)));
+            let (step, rng) = (Step::draw(&self.rng), Rng::new(self.rng.below(u64::MAX)));
             let visit = self.any_machine().door.visit(move |node| async move {
-                let outcome = take(&node.store, step, &dice).await;
+                let outcome = take(&node.store, step, &rng).await;
                 references::check(&node).map(|()| outcome)
             });
             if let Ok(Ok(outcome)) = tokio::time::timeout(TIMEOUT, visit).await {
@@ -79,8 +79,8 @@ impl Copyist {
                 self.history.lock().note(now, &format!("copyist: {step:?} {outcome:?}"));
                 drop(outcome?);
             }
-            let rest = self.dice.millis(1, 20);
-            if self.dice.below(8) == 0 {
+            let rest = self.rng.millis(1, 20);
+            if self.rng.below(8) == 0 {
                 let order =
                     self.any_machine().door.visit(|node| async move { node.maintenance.reclaimer().request().await });
                 let _ = tokio::time::timeout(rest, order).await;
@@ -104,7 +104,7 @@ impl Copyist {
     }
 
     fn any_machine(&self) -> &Machine {
-        self.dice.pick(&self.machines.iter().map(Arc::as_ref).collect::<Vec<_>>())
+        self.rng.pick(&self.machines.iter().map(Arc::as_ref).collect::<Vec<_>>())
     }
 }
 
@@ -121,25 +121,25 @@ async fn states(store: &Store) -> Result<Vec<Bucket>, Error> {
 }
 
 /// Runs a step in one of the buckets. If the bucket is missing, creates it instead.
-async fn take(store: &Store, step: Step, dice: &Dice) -> Result<(), Error> {
+async fn take(store: &Store, step: Step, rng: &Rng) -> Result<(), Error> {
     let states = states(store).await?;
     let any = |is_wanted: &dyn Fn(&Bucket) -> bool| {
         let wanted: Vec<&Bucket> = states.iter().filter(|state| is_wanted(state)).collect();
-        if wanted.is_empty() { Err(Error::NoSuchBucket) } else { Ok(dice.pick(&wanted)) }
+        if wanted.is_empty() { Err(Error::NoSuchBucket) } else { Ok(rng.pick(&wanted)) }
     };
     // Prefer a live bucket as the source, because data in a snapshot stays referenced anyway.
-    let may_be_snapshot = dice.below(4) == 0;
+    let may_be_snapshot = rng.below(4) == 0;
     let from = any(&|state| may_be_snapshot || state.snapshot_of.is_none());
-    let name = format!("{PREFIX}{}", dice.below(2));
+    let name = format!("{PREFIX}{}", rng.below(2));
     let Ok(bucket) = any(&|state| state.name == name) else {
         return match from {
-            Ok(from) if dice.below(4) != 0 => store.snapshots().fork(from, NewBucket::new(&name, "owner")).await,
+            Ok(from) if rng.below(4) != 0 => store.snapshots().fork(from, NewBucket::new(&name, "owner")).await,
             _ => store.buckets().create(NewBucket::new(&name, "owner")).await.map(drop),
         };
     };
-    let (key, unique) = (dice.pick(&KEYS), format!("{:08x}", dice.below(1 << 32)));
+    let (key, unique) = (rng.pick(&KEYS), format!("{:08x}", rng.below(1 << 32)));
     let body = Box::new(Bytes::from(unique.repeat(BODY_SIZE / unique.len())));
-    let (source_key, conditions) = (dice.pick(&KEYS).to_owned(), ReadConditions::default());
+    let (source_key, conditions) = (rng.pick(&KEYS).to_owned(), ReadConditions::default());
     let source = CopySource { bucket: from?.clone(), key: source_key, version: None, conditions, customer_key: None };
     let (snapshot, own) =
         (any(&|state| state.snapshot_of.is_some()), any(&|state| state.snapshot_of == Some(bucket.id)));

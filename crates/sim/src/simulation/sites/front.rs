@@ -18,16 +18,16 @@ use parking_lot::Mutex;
 use replication::Sites;
 use s3::Frontend;
 
-use crate::dice::Dice;
-use crate::world::door::Node;
+use crate::rng::Rng;
+use crate::simulation::door::Node;
 
 pub(super) const PORT: u16 = 9000;
 pub(super) const ACCESS_KEY: &str = "SIMULATEDROOTKEY";
 pub(super) const SECRET_KEY: &str = "simulated-root-secret";
 
 /// The S3 endpoint through which a machine serves other sites.
-pub(in crate::world) struct Front {
-    dice: Dice,
+pub(in crate::simulation) struct Front {
+    rng: Rng,
     pair_failures_max: usize,
     pub(super) link: Mutex<Link>,
     /// Whether a second scheduler runs intermittently, like that of a stale leader.
@@ -48,7 +48,7 @@ pub(super) enum Link {
 impl Front {
     pub(super) fn new(seed: u64, pair_failures_max: usize) -> Self {
         let (link, has_rival) = (Mutex::new(Link::Sound), AtomicBool::new(false));
-        Self { dice: Dice::new(seed), pair_failures_max, link, has_rival, sites: Mutex::new(None) }
+        Self { rng: Rng::new(seed), pair_failures_max, link, has_rival, sites: Mutex::new(None) }
     }
 
     /// Returns the replication service of the running node.
@@ -57,7 +57,7 @@ impl Front {
     }
 
     /// Starts the listener and the replication tasks, which run until the machine stops.
-    pub(in crate::world) async fn serve(self: Arc<Self>, env: &Env, node: &Node) -> Result<(), Box<dyn Error>> {
+    pub(in crate::simulation) async fn serve(self: Arc<Self>, env: &Env, node: &Node) -> Result<(), Box<dyn Error>> {
         let (access_key, secret_key) = (AccessKey::parse(ACCESS_KEY)?, SecretKey::parse(SECRET_KEY)?);
         let root = Credential { access_key, secret_key, account: Account::root() };
         let directory = Arc::new(Directory::open(env.clone(), node.cluster.consensus(), root, None).await?);
@@ -75,11 +75,11 @@ impl Front {
 
     async fn compete(self: Arc<Self>, env: Env, sites: Arc<Sites>) {
         loop {
-            env.clock.sleep(self.dice.millis(1000, 5000)).await;
+            env.clock.sleep(self.rng.millis(1000, 5000)).await;
             if self.has_rival.load(Ordering::Relaxed) {
                 tokio::select! {
                     biased;
-                    () = env.clock.sleep(self.dice.millis(1000, 2500)) => {}
+                    () = env.clock.sleep(self.rng.millis(1000, 2500)) => {}
                     () = sites.clone().run() => {}
                 }
             }
@@ -107,9 +107,9 @@ impl Front {
 
     /// Returns the delay of a request or response, or an error if it is lost.
     fn travel(&self) -> io::Result<Duration> {
-        match (*self.link.lock(), self.dice.below(8)) {
+        match (*self.link.lock(), self.rng.below(8)) {
             (Link::Cut, _) | (Link::Lossy, 0) => Err(io::ErrorKind::ConnectionReset.into()),
-            (Link::Lossy, 1) => Ok(self.dice.millis(10, 400)),
+            (Link::Lossy, 1) => Ok(self.rng.millis(10, 400)),
             (Link::Lossy | Link::Sound, _) => Ok(Duration::ZERO),
         }
     }

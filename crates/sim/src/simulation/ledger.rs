@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 
 use super::history::History;
 use super::machine::Machine;
-use crate::dice::Dice;
 use crate::oracle::Violation;
+use crate::rng::Rng;
 
 const NAME: &str = "simulation/ledger";
 /// Maximum interval between two changes.
@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Ledger {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
-    pub(super) dice: Dice,
+    pub(super) rng: Rng,
     pub(super) reported: Mutex<Reported>,
 }
 
@@ -50,7 +50,7 @@ impl Ledger {
         let mut known = None;
         let mut number = 0;
         while turmoil::elapsed() < until {
-            tokio::time::sleep(self.dice.millis(0, INTERVAL_MILLIS)).await;
+            tokio::time::sleep(self.rng.millis(0, INTERVAL_MILLIS)).await;
             let Some((version, mut numbers)) = known.take() else {
                 known = self.read().await?;
                 continue;
@@ -109,7 +109,7 @@ impl Ledger {
 
     async fn set(&self, version: u64, numbers: &[u32]) -> Set {
         let leader = self.machines.iter().position(|machine| machine.is_leader());
-        let machine = leader.filter(|_| self.dice.below(4) != 0).unwrap_or_else(|| self.any());
+        let machine = leader.filter(|_| self.rng.below(4) != 0).unwrap_or_else(|| self.any());
         let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
         let value = numbers.iter().flat_map(|number| number.to_le_bytes()).collect();
         let command = Command::SetDocument(SetDocument { name: NAME.to_owned(), expected, value: Some(value) });
@@ -127,7 +127,7 @@ impl Ledger {
     }
 
     fn any(&self) -> usize {
-        usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits")
+        usize::try_from(self.rng.below(self.machines.len() as u64)).expect("an index fits")
     }
 }
 

@@ -23,9 +23,9 @@ use self::watch::Watch;
 use super::history::History;
 use super::machine::{Machine, Role};
 use super::release::Release;
-use super::{CONVALESCENCE, TIMEOUT, World, run_steps};
-use crate::dice::Dice;
+use super::{CONVALESCENCE, Simulation, TIMEOUT, run_steps};
 use crate::oracle::Violation;
+use crate::rng::Rng;
 
 /// The name of the bucket on both sides, and of the site.
 const NAME: &str = "travels";
@@ -61,31 +61,36 @@ impl Sides {
     }
 }
 
-pub(super) fn run(world: World, sim: &mut turmoil::Sim<'_>, history: &Arc<Mutex<History>>) -> Result<(), Violation> {
-    let dice = Dice::new(world.seed);
-    let mode = [Mode::OneWay, Mode::Versioned, Mode::LastWriterWins][usize::try_from(world.seed % 3).expect("below 3")];
+pub(super) fn run(
+    simulation: Simulation,
+    sim: &mut turmoil::Sim<'_>,
+    history: &Arc<Mutex<History>>,
+) -> Result<(), Violation> {
+    let rng = Rng::new(simulation.seed);
+    let mode =
+        [Mode::OneWay, Mode::Versioned, Mode::LastWriterWins][usize::try_from(simulation.seed % 3).expect("below 3")];
     // A pass with more failures needs a return pass.
-    let failures_max = [0, 1000, 0, 1, 2][usize::try_from(world.seed / 3 % 5).expect("below 5")];
+    let failures_max = [0, 1000, 0, 1, 2][usize::try_from(simulation.seed / 3 % 5).expect("below 5")];
     let mut machines = Vec::new();
     for side in [HOME, SITE] {
         let machine =
-            Arc::new(Machine::new(side + 1, 1, Profile::default_for(1, 1), Release::NEWEST, dice.below(u64::MAX)));
-        machine.front.get_or_init(|| Arc::new(Front::new(dice.below(u64::MAX), failures_max)));
-        machine.clock.set_skew(dice.pick(&[0, -20_000, 20_000]));
+            Arc::new(Machine::new(side + 1, 1, Profile::default_for(1, 1), Release::NEWEST, rng.below(u64::MAX)));
+        machine.front.get_or_init(|| Arc::new(Front::new(rng.below(u64::MAX), failures_max)));
+        machine.clock.set_skew(rng.pick(&[0, -20_000, 20_000]));
         machine.take_role(Role::Alone);
         machines.push(machine.clone());
         sim.host(machine.name.clone(), move || machine.clone().serve());
     }
     let (history, watch, has_lost_base) = (history.clone(), Mutex::default(), AtomicBool::new(false));
     let sides = Arc::new(Sides { mode, machines, history, watch, has_lost_base });
-    let users = Arc::new(Users::new(sides.clone(), dice.below(u64::MAX)));
+    let users = Arc::new(Users::new(sides.clone(), rng.below(u64::MAX)));
     let (first, second) = (users.clone(), users.clone());
     sim.client("operator", async move { Ok(first.begin().await?) });
     run_steps(sim, &sides.machines, TIMEOUT, |_| ())?;
 
-    let mut nemesis = Nemesis::new(sides.clone(), dice.below(u64::MAX));
-    sim.client("users", async move { Ok(second.work(world.span).await?) });
-    run_steps(sim, &sides.machines, world.span + TIMEOUT, |sim| {
+    let mut nemesis = Nemesis::new(sides.clone(), rng.below(u64::MAX));
+    sim.client("users", async move { Ok(second.work(simulation.span).await?) });
+    run_steps(sim, &sides.machines, simulation.span + TIMEOUT, |sim| {
         sides.watch.lock().look(&sides.machines);
         nemesis.act(sim);
     })?;

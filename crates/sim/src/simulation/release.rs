@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use meta::level::{FIRST, FeatureLevel, HIGHEST};
 
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// The release installed on a machine.
 #[derive(Clone, Copy, Debug)]
@@ -26,7 +26,7 @@ impl Release {
 
 /// The rolling upgrade of a run.
 pub(super) struct Upgrading {
-    dice: Dice,
+    rng: Rng,
     /// The highest feature level of the initial release.
     first: FeatureLevel,
     /// Whether the operator has requested to finish the upgrade.
@@ -35,9 +35,9 @@ pub(super) struct Upgrading {
 
 impl Upgrading {
     pub(super) fn new(seed: u64) -> Self {
-        let dice = Dice::new(seed);
-        let first = dice.pick(&[FIRST, HIGHEST - 1, HIGHEST, HIGHEST]);
-        Self { dice, first, is_finishing: AtomicBool::new(false) }
+        let rng = Rng::new(seed);
+        let first = rng.pick(&[FIRST, HIGHEST - 1, HIGHEST, HIGHEST]);
+        Self { rng, first, is_finishing: AtomicBool::new(false) }
     }
 
     /// Returns the state of a run that has the newest feature level from the start.
@@ -57,7 +57,7 @@ impl Upgrading {
 
     /// Picks the release for a machine's next start.
     pub(super) fn next(&self) -> Release {
-        let highest = self.dice.pick(&[self.first, HIGHEST, HIGHEST]);
+        let highest = self.rng.pick(&[self.first, HIGHEST, HIGHEST]);
         Release { highest, is_late: highest < HIGHEST && self.is_finishing.load(Ordering::Relaxed) }
     }
 

@@ -20,8 +20,8 @@ use super::history::{Begun, History};
 use super::linear::{Condition, Effect};
 use super::machine::Machine;
 use super::shadow;
-use crate::dice::Dice;
 use crate::oracle::{Violation, Written};
+use crate::rng::Rng;
 
 pub(super) const BUCKET: &str = "world";
 /// Number of keys in use at a time. It is small, so that clients conflict.
@@ -44,7 +44,7 @@ pub(super) struct Client {
     number: usize,
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
-    dice: Dice,
+    rng: Rng,
     sequence: u64,
 }
 
@@ -55,7 +55,7 @@ impl Client {
         history: Arc<Mutex<History>>,
         seed: u64,
     ) -> Self {
-        Self { number, machines, history, dice: Dice::new(seed), sequence: 0 }
+        Self { number, machines, history, rng: Rng::new(seed), sequence: 0 }
     }
 
     /// Creates the bucket, retrying until it exists.
@@ -73,9 +73,9 @@ impl Client {
     /// Runs random operations until virtual time `until`.
     pub(super) async fn work(mut self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
-            sleep(Duration::from_millis(self.dice.below(60))).await;
+            sleep(Duration::from_millis(self.rng.below(60))).await;
             let key = self.key();
-            match self.dice.below(100) {
+            match self.rng.below(100) {
                 0..22 => self.put(&key, Condition::Always).await?,
                 22..30 => self.put(&key, Condition::Absent).await?,
                 30..44 => {
@@ -119,7 +119,7 @@ impl Client {
     /// Picks a key whose history has space for more operations.
     fn key(&self) -> String {
         let has_shadow = self.machines[0].migration_source.get().is_some();
-        let number = self.dice.below(KEYS) + if has_shadow { shadow::first_key(turmoil::elapsed()) } else { 0 };
+        let number = self.rng.below(KEYS) + if has_shadow { shadow::first_key(turmoil::elapsed()) } else { 0 };
         let history = self.history.lock();
         let generations = (0_u32..).map(|generation| key_name(number, generation));
         generations.into_iter().find(|key| history.has_space(key)).expect("the range of generations is unbounded")
@@ -127,7 +127,7 @@ impl Client {
 
     /// Picks one of `count` versions for a precondition. It prefers the newest, which may be the current version.
     fn choose_version(&self, count: u64) -> u64 {
-        if self.dice.below(4) == 0 { self.dice.below(count) } else { count - 1 }
+        if self.rng.below(4) == 0 { self.rng.below(count) } else { count - 1 }
     }
 
     async fn visit<T, F>(&self, work: impl FnOnce(Store) -> F + Send + 'static) -> Result<T, Failed>
@@ -135,7 +135,7 @@ impl Client {
         T: Send + 'static,
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
-        let machine = self.dice.below(self.machines.len() as u64);
+        let machine = self.rng.below(self.machines.len() as u64);
         let machine = &self.machines[usize::try_from(machine).expect("an index fits")];
         match tokio::time::timeout(TIMEOUT, machine.door.visit(|node| work(node.store))).await {
             Ok(Ok(result)) => result.map_err(Failed::Store),
@@ -185,7 +185,7 @@ impl Client {
     }
 
     async fn put(&mut self, key: &str, condition: Condition) -> Result<(), Violation> {
-        let size = self.dice.pick(&SIZES);
+        let size = self.rng.pick(&SIZES);
         let written = self.fresh(size);
         let content = written.content();
         let etag = Etag::Md5(Md5::digest(&content).into());
@@ -207,10 +207,10 @@ impl Client {
 
     /// Wraps `content` in a body that sometimes stalls halfway.
     fn body(&self, content: Bytes) -> Box<dyn Body> {
-        if self.dice.below(6) != 0 {
+        if self.rng.below(6) != 0 {
             return Box::new(content);
         }
-        let (delay, mut rest) = (self.dice.millis(200, 4000), content);
+        let (delay, mut rest) = (self.rng.millis(200, 4000), content);
         let begin = rest.split_to(rest.len() / 2);
         let end = stream::once(async move {
             sleep(delay).await;
@@ -249,7 +249,7 @@ impl Client {
         let effect = Effect::Write { version: Some(version), condition: Condition::Always };
         let begun = self.begin(key, effect);
         let owned = key.to_owned();
-        let repeats = self.dice.below(2) == 0;
+        let repeats = self.rng.below(2) == 0;
         let result = self.visit(move |store| async move { upload(&store, &owned, pieces, repeats).await }).await;
         self.end_write(&begun, effect, &result)?;
         match result {

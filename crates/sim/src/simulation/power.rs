@@ -11,7 +11,7 @@ use super::history::History;
 use super::machine::Machine;
 use super::network::NetworkNemesis;
 use super::release::{Release, Upgrading};
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Upper bounds for the number of I/O calls before the machine stops.
 const CALLS_MAX: [u64; 2] = [40, 400];
@@ -25,7 +25,7 @@ pub(super) struct PowerNemesis {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
     upgrading: Arc<Upgrading>,
-    dice: Dice,
+    rng: Rng,
     clocks: Clocks,
     state: State,
 }
@@ -56,10 +56,10 @@ impl PowerNemesis {
         upgrading: Arc<Upgrading>,
         seed: u64,
     ) -> Self {
-        let dice = Dice::new(seed);
-        let state = State::Fine { until: dice.millis(500, 6000) };
+        let rng = Rng::new(seed);
+        let state = State::Fine { until: rng.millis(500, 6000) };
         // The clocks have their own RNG, so that they do not affect the other random choices.
-        Self { machines, history, upgrading, dice, clocks: Clocks::new(!seed), state }
+        Self { machines, history, upgrading, rng, clocks: Clocks::new(!seed), state }
     }
 
     /// Returns whether all syncs of this machine currently fail.
@@ -76,16 +76,16 @@ impl PowerNemesis {
             State::Going { machine, stop, until } if self.machines[machine].files().has_crashed() || until <= now => {
                 self.stop(sim, machine, stop);
                 let millis_max =
-                    if stop == Stop::FailedSyncs { SOON_MILLIS } else { self.dice.pick(&[SOON_MILLIS, 4000]) };
-                self.state = State::Gone { machine, stop, until: now + self.dice.millis(0, millis_max) };
+                    if stop == Stop::FailedSyncs { SOON_MILLIS } else { self.rng.pick(&[SOON_MILLIS, 4000]) };
+                self.state = State::Gone { machine, stop, until: now + self.rng.millis(0, millis_max) };
             }
             State::Gone { machine, stop, until } if until <= now => {
                 self.machines[machine].install(self.upgrading.next());
                 self.start(sim, network, machine);
                 self.state = if stop == Stop::FailedSyncs {
-                    State::Going { machine, stop: Stop::PowerCut, until: now + self.dice.millis(20, 600) }
+                    State::Going { machine, stop: Stop::PowerCut, until: now + self.rng.millis(20, 600) }
                 } else {
-                    State::Fine { until: now + self.dice.millis(200, 4000) }
+                    State::Fine { until: now + self.rng.millis(200, 4000) }
                 };
             }
             _ => {}
@@ -109,7 +109,7 @@ impl PowerNemesis {
             if self.machines[number].release().is_late() {
                 self.machines[number].install(Release::NEWEST);
                 if gone != Some(number) {
-                    self.stop(sim, number, self.dice.pick(&[Stop::Kill, Stop::PowerCut]));
+                    self.stop(sim, number, self.rng.pick(&[Stop::Kill, Stop::PowerCut]));
                     self.start(sim, network, number);
                 }
             }
@@ -124,22 +124,22 @@ impl PowerNemesis {
         let machine = self.pick_machine();
         let files = self.machines[machine].files();
         let worst = if bereft == Some(machine) { Stop::Kill } else { Stop::FailedSyncs };
-        let stop = self.dice.pick(&[Stop::Kill, Stop::PowerCut, Stop::PowerCut, worst]);
+        let stop = self.rng.pick(&[Stop::Kill, Stop::PowerCut, Stop::PowerCut, worst]);
         let span = if stop == Stop::FailedSyncs {
             files.fail_syncs();
-            self.dice.millis(10, 150)
+            self.rng.millis(10, 150)
         } else {
-            files.fail_call(files.calls() + self.dice.below(self.dice.pick(&CALLS_MAX)), Failure::Crash);
+            files.fail_call(files.calls() + self.rng.below(self.rng.pick(&CALLS_MAX)), Failure::Crash);
             // Do not always stop at an I/O call. By then, other nodes have usually learned of the previous write.
-            self.dice.pick(&[Duration::ZERO, CALLS_SPAN, CALLS_SPAN])
+            self.rng.pick(&[Duration::ZERO, CALLS_SPAN, CALLS_SPAN])
         };
         State::Going { machine, stop, until: now + span }
     }
 
     /// Picks a machine to stop, preferring the leader half of the time.
     fn pick_machine(&self) -> usize {
-        let any = usize::try_from(self.dice.below(self.machines.len() as u64)).expect("an index fits");
-        let wants_leader = self.dice.below(2) == 0;
+        let any = usize::try_from(self.rng.below(self.machines.len() as u64)).expect("an index fits");
+        let wants_leader = self.rng.below(2) == 0;
         let leader = self.machines.iter().position(|machine| machine.is_leader());
         leader.filter(|_| wants_leader).unwrap_or(any)
     }
@@ -161,7 +161,7 @@ impl PowerNemesis {
             sim.elapsed(),
             &format!("{} starts, supporting feature level {}", machine.name, machine.release().highest),
         );
-        if 1 < self.machines.len() && self.dice.below(4) == 0 {
+        if 1 < self.machines.len() && self.rng.below(4) == 0 {
             machine.move_away(&self.machines);
             self.note(sim.elapsed(), &format!("{} is at {}", machine.name, machine.address()));
         }

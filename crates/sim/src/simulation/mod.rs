@@ -7,10 +7,10 @@
 //!   history ─► linearizability of every key, trace hash
 //! ```
 //!
-//! [`World::run`] runs the clients while the nemesis injects faults. It then ends all faults and requires that all data
-//! is repaired and readable. The same seed produces the same trace, event by event. The machines run the production
-//! code. Files ([`env::SimFiles`]), network and time (turmoil), threads ([`env::SimSpawn`]) and randomness are
-//! simulated.
+//! [`Simulation::run`] runs the clients while the nemesis injects faults. It then ends all faults and requires that all
+//! data is repaired and readable. The same seed produces the same trace, event by event. The machines run the
+//! production code. Files ([`env::SimFiles`]), network and time (turmoil), threads ([`env::SimSpawn`]) and randomness
+//! are simulated.
 //!
 //! Invariant: nothing here uses the clock, the randomness or the threads of the host.
 
@@ -53,9 +53,9 @@ use self::operator::{Operator, Upgrader};
 use self::release::{Release, Upgrading};
 use self::shadow::MigrationSource;
 use self::snapshots::Historian;
-use crate::dice::Dice;
 use crate::entropy;
 use crate::oracle::Violation;
+use crate::rng::Rng;
 
 const CLIENTS: usize = 5;
 /// Tolerance of all guarantees about time.
@@ -71,7 +71,7 @@ const LOOK_PERIOD: Duration = Duration::from_millis(100);
 
 /// The parameters of a simulation run.
 #[derive(Clone, Copy, Debug)]
-pub struct World {
+pub struct Simulation {
     /// The seed, which determines all random choices.
     pub seed: u64,
     /// Number of machines. With `None`, the seed determines it.
@@ -106,7 +106,7 @@ pub struct Report {
     pub result: Result<(), Violation>,
 }
 
-impl World {
+impl Simulation {
     /// Runs the simulation to its end, or to the first violation.
     pub fn run(self) -> Report {
         entropy::with_seed(self.seed, || self.run_here())
@@ -143,23 +143,23 @@ impl World {
         builder.build()
     }
 
-    fn new_machines(self, dice: &Dice, upgrading: &Upgrading) -> Arc<Vec<Arc<Machine>>> {
-        let (drawn, some) = (dice.pick(&[1, 3, 3, 4, 5]), dice.pick(&[1, 2, 2, 3]));
+    fn new_machines(self, rng: &Rng, upgrading: &Upgrading) -> Arc<Vec<Arc<Machine>>> {
+        let (drawn, some) = (rng.pick(&[1, 3, 3, 4, 5]), rng.pick(&[1, 2, 2, 3]));
         let nodes = self.nodes.unwrap_or(drawn);
-        let disks = if nodes == 1 { dice.pick(&[1, 3, 4, 6]) } else { some };
+        let disks = if nodes == 1 { rng.pick(&[1, 3, 4, 6]) } else { some };
         let profile = Profile::default_for(nodes * disks, nodes);
         let machine = |number| {
             let release = upgrading.first_of(number);
-            Arc::new(Machine::new(number, disks, profile, release, dice.below(u64::MAX)))
+            Arc::new(Machine::new(number, disks, profile, release, rng.below(u64::MAX)))
         };
         Arc::new((1..=nodes).map(machine).collect())
     }
 
     fn run_in(self, sim: &mut turmoil::Sim<'_>, history: &Arc<Mutex<History>>) -> Result<(), Violation> {
-        let dice = Dice::new(self.seed);
+        let rng = Rng::new(self.seed);
         // The upgrade has its own RNG, so that it does not affect the other random choices.
         let upgrading = Arc::new(if self.has_shadow { Upgrading::finished() } else { Upgrading::new(!self.seed) });
-        let machines = self.new_machines(&dice, &upgrading);
+        let machines = self.new_machines(&rng, &upgrading);
         let old = self.has_shadow.then(|| MigrationSource::new(&mut history.lock(), self.seed.rotate_left(16)));
         for machine in machines.iter() {
             if let Some(old) = &old {
@@ -168,9 +168,9 @@ impl World {
             let serving = machine.clone();
             sim.host(machine.name.as_str(), move || serving.clone().serve());
         }
-        let seeds: Vec<u64> = (0..=CLIENTS).map(|_| dice.below(u64::MAX)).collect();
+        let seeds: Vec<u64> = (0..=CLIENTS).map(|_| rng.below(u64::MAX)).collect();
         let client = |number: usize| Client::new(number, machines.clone(), history.clone(), seeds[number]);
-        let mut nemesis = Nemesis::new(machines.clone(), history.clone(), upgrading.clone(), dice.below(u64::MAX));
+        let mut nemesis = Nemesis::new(machines.clone(), history.clone(), upgrading.clone(), rng.below(u64::MAX));
 
         let (founding, first) = (operator::found(machines.clone()), client(0));
         let shadowing = shadow::begin(machines.clone());
@@ -186,12 +186,12 @@ impl World {
         let ledger = Arc::new(Ledger {
             machines: machines.clone(),
             history: history.clone(),
-            dice: Dice::new(dice.below(u64::MAX)),
+            rng: Rng::new(rng.below(u64::MAX)),
             reported: Mutex::new(Reported::default()),
         });
         let keeper = ledger.clone();
         let operator =
-            Operator { machines: machines.clone(), history: history.clone(), dice: Dice::new(dice.below(u64::MAX)) };
+            Operator { machines: machines.clone(), history: history.clone(), rng: Rng::new(rng.below(u64::MAX)) };
         let upgrader = Upgrader { machines: machines.clone(), history: history.clone(), upgrading };
         let historian = Arc::new(Historian::new(machines.clone(), history.clone(), self.seed.rotate_left(32)));
         let taking = historian.clone();
@@ -236,7 +236,7 @@ impl World {
                 step(sim, &machines)?;
             }
         }
-        unknown_outcomes::play(sim, &machines, &dice)?;
+        unknown_outcomes::play(sim, &machines, &rng)?;
         history.lock().check()
     }
 }

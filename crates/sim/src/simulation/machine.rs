@@ -18,7 +18,7 @@ use super::net::SimNet;
 use super::release::Release;
 use super::shadow::MigrationSource;
 use super::sites::Front;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Small extents, so that sealing and compaction happen in every run.
 const EXTENT_SIZE: u64 = 4 << 20;
@@ -59,7 +59,7 @@ pub(super) struct Machine {
     /// How the machine enters the cluster. `None` until the operator assigns a role.
     role: Mutex<Option<Role>>,
     files: Mutex<SimFiles>,
-    dice: Arc<Dice>,
+    rng: Arc<Rng>,
     delays: Arc<Delays>,
     node: Mutex<Option<Node>>,
     /// The time and reason of the last fatal error of its process.
@@ -81,7 +81,7 @@ impl Machine {
     /// Creates machine `number`, counted from 1, with `disk_count` disks.
     pub(super) fn new(number: usize, disk_count: usize, profile: Profile, release: Release, seed: u64) -> Self {
         let files = SimFiles::new(seed);
-        let dice = Arc::new(Dice::new(seed));
+        let rng = Arc::new(Rng::new(seed));
         (0..disk_count).for_each(|number| files.mount(&disk_path(number)));
         Self {
             name: format!("node-{number}"),
@@ -94,8 +94,8 @@ impl Machine {
             profile,
             role: Mutex::new(None),
             files: Mutex::new(files),
-            delays: Arc::new(Delays { dice: dice.clone(), slow: Mutex::new(None) }),
-            dice,
+            delays: Arc::new(Delays { rng: rng.clone(), slow: Mutex::new(None) }),
+            rng,
             node: Mutex::new(None),
             given_up: Mutex::new(None),
             release: Mutex::new(release),
@@ -138,8 +138,8 @@ impl Machine {
     }
 
     /// Returns the directory of a random disk.
-    pub(super) fn pick_disk(&self, dice: &Dice) -> PathBuf {
-        disk_path(usize::try_from(dice.below(self.disk_count as u64)).expect("an index fits"))
+    pub(super) fn pick_disk(&self, rng: &Rng) -> PathBuf {
+        disk_path(usize::try_from(rng.below(self.disk_count as u64)).expect("an index fits"))
     }
 
     /// Makes every worker of the disk at `path` pause for `span` each time.
@@ -166,7 +166,7 @@ impl Machine {
     /// Simulates the end of the process. Without `has_power`, unsynced writes may also be lost.
     pub(super) fn lose_process(&self, has_power: bool) {
         let mut files = self.files.lock();
-        *files = if has_power { files.kill() } else { files.power_cut(self.dice.below(u64::MAX)) };
+        *files = if has_power { files.kill() } else { files.power_cut(self.rng.below(u64::MAX)) };
         if !has_power {
             self.clock.boot();
         }
@@ -285,7 +285,7 @@ impl Machine {
     fn env(&self) -> Env {
         Env {
             clock: self.clock.clone(),
-            entropy: Arc::new(SeededEntropy::new(self.dice.below(u64::MAX))),
+            entropy: Arc::new(SeededEntropy::new(self.rng.below(u64::MAX))),
             files: Arc::new(self.files()),
             net: Arc::new(SimNet),
             spawn: Arc::new(SimSpawn::new(self.clock.clone(), self.delays.clone())),
@@ -346,7 +346,7 @@ fn disk_path(number: usize) -> PathBuf {
 /// Injects delays into workers: up to two milliseconds normally, and the configured time for a slow disk. Metadata
 /// flushes are sometimes delayed longer, so that many operations overlap them.
 struct Delays {
-    dice: Arc<Dice>,
+    rng: Arc<Rng>,
     slow: Mutex<Option<(String, Duration)>>,
 }
 
@@ -357,10 +357,10 @@ impl Pace for Delays {
         {
             return Some(*span);
         }
-        if name == FLUSHER && self.dice.below(4) == 0 {
-            return Some(self.dice.millis(20, 400));
+        if name == FLUSHER && self.rng.below(4) == 0 {
+            return Some(self.rng.millis(20, 400));
         }
-        match self.dice.below(3) {
+        match self.rng.below(3) {
             0 => None,
             millis => Some(Duration::from_millis(millis)),
         }

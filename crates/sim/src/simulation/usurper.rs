@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::machine::Machine;
-use crate::dice::Dice;
+use crate::rng::Rng;
 
 /// Number of machines that the scenario needs.
 pub(super) const MACHINES: usize = 5;
@@ -30,9 +30,9 @@ pub(super) struct Usurpation {
 
 impl Usurpation {
     /// Partitions the leader and one other machine from the rest. Returns `None` if there is no leader.
-    pub(super) fn begin(sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>], dice: &Dice) -> Option<Self> {
+    pub(super) fn begin(sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>], rng: &Rng) -> Option<Self> {
         let leader = machines.iter().position(|machine| machine.is_leader())?;
-        let step = 1 + usize::try_from(dice.below(machines.len() as u64 - 1)).expect("an index fits");
+        let step = 1 + usize::try_from(rng.below(machines.len() as u64 - 1)).expect("an index fits");
         let heir = (leader + step) % machines.len();
         part(sim, machines, &[leader, heir]);
         Some(Self { leader, companion: heir, has_usurper: false, heir_waits: None, until: sim.elapsed() + TIMEOUT })

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use super::history::History;
 use super::machine::{Machine, Role};
 use super::release::Upgrading;
-use crate::dice::Dice;
 use crate::oracle::Violation;
+use crate::rng::Rng;
 
 /// Lifetime of a join token.
 const TOKEN_SPAN: Duration = Duration::from_secs(3600);
@@ -48,16 +48,16 @@ async fn wait_for(machine: &Machine) {
 pub(super) struct Operator {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
-    pub(super) dice: Dice,
+    pub(super) rng: Rng,
 }
 
 impl Operator {
     #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     pub(super) async fn work(self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
-            tokio::time::sleep(self.dice.millis(1000, 6000)).await;
+            tokio::time::sleep(self.rng.millis(1000, 6000)).await;
             let Ok(disk) = self.order(None, DiskCommand::Drain).await else { continue };
-            tokio::time::sleep(self.dice.millis(500, 8000)).await;
+            tokio::time::sleep(self.rng.millis(500, 8000)).await;
             // The disk may have been replaced in the meantime.
             while let Err(refused) = self.order(Some(disk.clone()), DiskCommand::Undrain).await
                 && !matches!(refused, Some(cluster::Error::NoSuchDisk { .. }))
@@ -70,9 +70,9 @@ impl Operator {
 
     /// Runs `command` on a random machine, for `disk` or a random disk. Returns the disk's id, or the error.
     async fn order(&self, disk: Option<String>, command: DiskCommand) -> Result<String, Option<cluster::Error>> {
-        let machine = self.dice.below(self.machines.len() as u64);
+        let machine = self.rng.below(self.machines.len() as u64);
         let machine = &self.machines[usize::try_from(machine).expect("an index fits")];
-        let drawn = self.dice.below(u64::MAX);
+        let drawn = self.rng.below(u64::MAX);
         let ordered = machine.door.visit(move |node| async move {
             let disk = match disk {
                 Some(disk) => disk,
@@ -100,15 +100,15 @@ pub(super) struct Upgrader {
 impl Upgrader {
     #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     pub(super) async fn work(self, until: Duration, seed: u64) -> Result<(), Violation> {
-        let dice = Dice::new(seed);
+        let rng = Rng::new(seed);
         // Some upgrades are never finished, so the cluster keeps running mixed releases.
-        if !self.upgrading.is_under_way() || dice.below(3) == 0 {
+        if !self.upgrading.is_under_way() || rng.below(3) == 0 {
             return Ok(());
         }
-        tokio::time::sleep(dice.millis(500, 3000)).await;
+        tokio::time::sleep(rng.millis(500, 3000)).await;
         while turmoil::elapsed() < until {
             self.upgrading.begin_to_finish();
-            let machine = usize::try_from(dice.below(self.machines.len() as u64)).expect("an index fits");
+            let machine = usize::try_from(rng.below(self.machines.len() as u64)).expect("an index fits");
             let ordered = self.machines[machine].door.visit(|node| async move { node.cluster.finish_upgrade().await });
             if let Ok(Ok(upgrade)) = ordered.await {
                 self.history
@@ -116,7 +116,7 @@ impl Upgrader {
                     .note(turmoil::elapsed(), &format!("the cluster is at feature level {}", upgrade.level));
                 return Ok(());
             }
-            tokio::time::sleep(dice.millis(200, 2000)).await;
+            tokio::time::sleep(rng.millis(200, 2000)).await;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use meta::record::VersionName;
 use store::Etag;
 
 use super::NAME;
-use crate::world::machine::Machine;
+use crate::simulation::machine::Machine;
 
 /// All versions of a bucket, in listing order.
 pub(super) type Contents = Vec<Version>;
