@@ -9,7 +9,7 @@ use env::{Env, SeededEntropy};
 use futures_util::{StreamExt, stream};
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
-use replication_client::{Bytestream, Error, Failures, Mirror, Peer, Result, Source};
+use replication_client::{Bytestream, Error, Failures, Reconciler, Peer, Result, Source};
 use replication_wire::protocol::{Acquire, Excerpt, FencingToken, Receive, SnapshotPin, Versioning};
 use replication_wire::{Change, Checksum, Content, Local, Name, Object, Page, Record};
 
@@ -109,23 +109,23 @@ impl Replica {
         replica
     }
 
-    fn mirror<'a>(&'a self, source: &'a MemorySource) -> Mirror<'a, MemorySource> {
-        Mirror { env: &self.door.env, source, target: &self.peer, binding: self.binding, base: self.base }
+    fn reconciler<'a>(&'a self, source: &'a MemorySource) -> Reconciler<'a, MemorySource> {
+        Reconciler { env: &self.door.env, source, target: &self.peer, binding: self.binding, base: self.base }
     }
 
     async fn send(&self, source: &MemorySource) -> Result<Failures> {
-        Box::pin(self.mirror(source).send()).await
+        Box::pin(self.reconciler(source).send()).await
     }
 
     async fn snapshot(&self) -> SnapshotPin {
         let snapshot = SnapshotPin::new(self.binding.holder(), self.door.env.random_u128());
-        self.peer.hold(snapshot, Duration::from_secs(3600)).await.unwrap();
+        self.peer.pin(snapshot, Duration::from_secs(3600)).await.unwrap();
         snapshot
     }
 
     /// Returns the number of versions that differ from `source`, and the number that the replica keeps on purpose.
     async fn differences(&self, source: &MemorySource) -> (usize, usize) {
-        let tally = Box::pin(self.mirror(source).differences(self.snapshot().await)).await.unwrap();
+        let tally = Box::pin(self.reconciler(source).differences(self.snapshot().await)).await.unwrap();
         (tally.left, tally.kept)
     }
 

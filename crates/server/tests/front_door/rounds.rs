@@ -9,7 +9,7 @@ use std::time::Duration;
 use bucket_config::ReplicationRule;
 use env::{Clock, Env, UnixMillis};
 use replication::{Error, Existing, Overwrites, Sites};
-use replication_client::Mirror;
+use replication_client::Reconciler;
 use replication_wire::protocol::{FencingToken, Receive};
 use s3_wire::sites::{NewSite, SiteOptions, TargetState};
 use store::bucket::Bucket;
@@ -191,9 +191,9 @@ async fn an_interrupted_link_resumes_and_is_verified_only_when_equal() {
 async fn a_replica_that_has_changed_is_not_verified_until_a_round_corrects_it() {
     let clusters = linked(rule()).await;
     let (source, target) = (&MemorySource::of(&[("a", "2")]), &clusters.network.peer("bucket"));
-    let mirror =
-        Mirror { env: &clusters.there.env, source, target, binding: clusters.binding_there().await, base: None };
-    Box::pin(mirror.send()).await.unwrap();
+    let reconciler =
+        Reconciler { env: &clusters.there.env, source, target, binding: clusters.binding_there().await, base: None };
+    Box::pin(reconciler.send()).await.unwrap();
 
     assert_eq!(clusters.state().await, TargetState::Behind);
     assert_eq!(clusters.round().await, TargetState::Proven);

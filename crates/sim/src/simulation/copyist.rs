@@ -1,6 +1,6 @@
 //! [`Copyist`]: a workload that adds and removes references to writes with every operation that can do so.
 //!
-//! It uses two buckets with two keys each, so that its steps conflict. Any step may fail. The invariant in [`names`] is
+//! It uses two buckets with two keys each, so that its steps conflict. Any step may fail. The invariant in [`references`] is
 //! checked after each step, and all objects must have their content at the end.
 
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use store::{Deletion, Error, Etag, ReadConditions, Store};
 use super::client::{read, sleep};
 use super::history::History;
 use super::machine::Machine;
-use super::{LOOK_PERIOD, names};
+use super::{LOOK_PERIOD, references};
 use crate::oracle::Violation;
 use crate::rng::Rng;
 

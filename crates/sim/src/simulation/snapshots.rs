@@ -21,7 +21,7 @@ use super::copyist::Copyist;
 use super::history::{Begun, History};
 use super::linear::{Effect, Version};
 use super::machine::Machine;
-use super::names;
+use super::references;
 use crate::oracle::Violation;
 use crate::rng::Rng;
 

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{Env, Failure, Files, SeededEntropy, SimFiles};
+use env::{Env, Failure, SeededEntropy, SimFiles};
 
 use crate::error::unless_damaged;
 use crate::file_name::generation;
