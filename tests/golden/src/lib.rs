@@ -9,7 +9,7 @@
 //!
 //! [`manual`] compares the generated pages of the manual in the same way.
 
-#![expect(clippy::disallowed_methods, reason = "reads and writes the repository itself, not anybody's data")]
+#![expect(clippy::disallowed_methods, reason = "reads and writes the repository itself, not stored data")]
 
 pub mod manual;
 mod published;
@@ -30,7 +30,7 @@ Data that exists, and nodes of earlier releases, have it as it was. Keep that as
 * a document with a version byte, a file on a disk: take the next version, write it from its level on, and read all.
 * a document in JSON: add a member with a default. Names in use never change.
 * a call between nodes: add a method, and go on answering the old one.
-The whole table: docs/formats/compatibility.md. Only what belongs to no release yet is written anew: `scripts/golden record`.";
+The whole table: docs/formats/compatibility.md. Only unreleased samples may be rewritten: `scripts/golden record`.";
 
 /// Returns whether a golden file should be written instead of compared. `scripts/golden record` requests this for all
 /// unpublished files.

@@ -1,6 +1,6 @@
 //! The rules of the house that no compiler checks: which crate may use which, and what each file must have.
 
-#![expect(clippy::disallowed_methods, reason = "reads the repository itself, not anybody's data")]
+#![expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -15,7 +15,7 @@ mod tests {
     type Check = fn(&[u8]);
 
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "reads the repository itself, not anybody's data")]
+    #[expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
     fn what_was_kept_holds() {
         let targets: [(&str, Check); 5] = [
             ("chunks", chunks),

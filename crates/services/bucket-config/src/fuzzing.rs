@@ -54,7 +54,7 @@ fn document<D: Document + std::fmt::Debug + PartialEq>(body: &[u8]) {
 #[cfg(test)]
 mod tests {
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "reads the repository itself, not anybody's data")]
+    #[expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
     fn what_was_kept_holds() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../fuzz/corpus/xml");
         for entry in std::fs::read_dir(folder).expect("the target has a corpus") {

@@ -314,7 +314,7 @@ impl Parts {
         };
         let clocks = ClockReader::new(self.env.clone(), self.node(), self.consensus.clone(), self.links.peers.clone());
         let mut tasks = vec![
-            self.env.spawn.task("sightings", Box::pin(watcher.run(self.links.peers.clone(), stopping()))),
+            self.env.spawn.task("availability", Box::pin(watcher.run(self.links.peers.clone(), stopping()))),
             self.env.spawn.task("clocks", Box::pin(clocks.run(stopping()))),
             self.env.spawn.task("upgrade", Box::pin(upgrader.run(stopping()))),
             self.env.spawn.task("disk-monitor", Box::pin(monitor.run(stopping()))),

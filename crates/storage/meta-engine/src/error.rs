@@ -9,7 +9,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// A failure to store or read the metadata.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// No mirror of the metadata works any more: refuse every write until the node is restarted on working disks.
+    /// All metadata mirrors have failed. Refuse every write until the node is restarted on working disks.
     #[error("{}", meta::Error::Unavailable)]
     Unavailable,
     /// A file operation failed. The affected mirror is out of service.

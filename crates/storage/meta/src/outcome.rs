@@ -67,7 +67,7 @@ pub struct ObjectDeleted {
 /// Why the state forbids a command.
 #[derive(Clone, Debug, PartialEq, thiserror::Error, Serialize, Deserialize)]
 pub enum Refusal {
-    /// There is no such bucket (any more).
+    /// The bucket does not exist.
     #[error("no such bucket")]
     NoSuchBucket,
     /// The name is in use. The S3 error code depends on whether the requester owns the existing bucket.

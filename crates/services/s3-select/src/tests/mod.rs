@@ -1,6 +1,6 @@
 //! End-to-end tests of queries on objects in memory.
 
-#![expect(clippy::disallowed_methods, reason = "reads the repository itself, not anybody's data")]
+#![expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
 
 mod formats;
 mod parquet;

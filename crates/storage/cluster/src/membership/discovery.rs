@@ -190,7 +190,7 @@ async fn discover(env: &Env, levels: &Arc<FeatureLevels>, address: &str, discove
     server.register(&[Method::Introduce], introduction.clone());
     let listener = listen(env, address).await?;
     let stopping = watch::Sender::new(false);
-    let listener = env.spawn.task("gathering", Box::pin(server.run(listener, stopping.subscribe())));
+    let listener = env.spawn.task("discovery", Box::pin(server.run(listener, stopping.subscribe())));
     tracing::info!(machines = discovery.listed.join(" "), "storage directories are new: starting cluster discovery");
     let entry = agree(env, levels, discovery, own, &introduction).await;
     stopping.send_replace(true);

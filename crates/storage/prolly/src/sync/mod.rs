@@ -1,7 +1,7 @@
 //! Merkle tree synchronization: fetches the missing pages of remote trees, from the roots down.
 //!
 //! ```text
-//!  Walk::request ─► what is wanted ─► (the caller's network) ─► answer() ─► pages ─► Walk::take ─► the caller's sink
+//!  Walk::request ─► missing pages ─► (the caller's network) ─► respond() ─► pages ─► Walk::take ─► the caller's sink
 //! ```
 //!
 //! The follower's [`Walk`] requests pages by hash. With each, it sends four-byte fingerprints of the records that its

@@ -157,7 +157,7 @@ async fn deleted_keys_are_gone_and_their_bucket_can_follow() {
     let in_gone = node.store.get_object(&gone, "a", GetRequest::default()).await;
     assert!(
         matches!(in_gone, Err(Error::NoSuchBucket)),
-        "whoever found the bucket before does not read in its successor"
+        "a request that resolved the deleted bucket does not read its successor"
     );
     let body = Box::new(Bytes::from_static(b"ours"));
     let in_gone = node.store.put_object(&gone, "a", PutRequest::default(), body).await;

@@ -33,7 +33,7 @@ impl TaskPool {
             work.await;
             ended.fetch_add(1, Ordering::Relaxed);
         };
-        self.env.spawn.task("crew", Box::pin(task));
+        self.env.spawn.task("pool", Box::pin(task));
     }
 
     /// Waits until all tasks have finished.

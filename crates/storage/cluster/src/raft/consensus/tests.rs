@@ -264,7 +264,7 @@ async fn a_node_whose_disks_take_no_metadata_says_that_it_has_failed() {
 async fn a_node_whose_raft_task_has_panicked_does_not_decide_and_says_that_it_has_failed() {
     let Two { leader, follower, .. } = Two::start().await;
     leader.set(0, 1).await;
-    follower.consensus.raft.external_request(|_| panic!("planted by the test"));
+    follower.consensus.raft.external_request(|_| panic!("injected by the test"));
     while follower.consensus.metrics().has_changed().is_ok() {
         tokio::task::yield_now().await;
     }
