@@ -1,4 +1,4 @@
-//! The rules of the house that no compiler checks: which crate may use which, and what each file must have.
+//! Repository lints that no compiler checks: dependencies between crates, file sizes, headers and terms.
 
 #![expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
 
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// The folders of `crates/`, lowest first. `server` and `sim` are crates themselves.
 const LAYERS: [&str; 9] = ["base", "protocol", "storage", "auth", "services", "api", "tools", "server", "sim"];
-/// Where `unsafe` may stand; a benchmark opens LMDB, which maps its file, and simulations answer for the C library.
+/// The paths that may use `unsafe`. A benchmark opens LMDB, and the simulator replaces functions of the C library.
 const UNSAFE_FOLDERS: [&str; 6] = [
     "crates/storage/erasure/src/kernel/",
     "crates/base/env/src/file/",
@@ -17,8 +17,8 @@ const UNSAFE_FOLDERS: [&str; 6] = [
     "crates/sim/src/entropy.rs",
     "benches/benches/prolly.rs",
 ];
-/// Words that only this project used, and what to say instead. `query api` is in `query_api` and in `QueryApi`, too.
-const RETIRED_WORDS: [(&str, &str); 36] = [
+/// Nonstandard words, each with its replacement. `query api` also matches `query_api` and `QueryApi`.
+const RETIRED_WORDS: &[(&str, &str)] = &[
     ("steward", "controller"),
     ("birth", "bootstrap"),
     ("founder", "bootstrap node"),
@@ -55,9 +55,31 @@ const RETIRED_WORDS: [(&str, &str); 36] = [
     ("shelf", "run directory"),
     ("parking", "spill"),
     ("see through", "run detached"),
+    ("patience", "timeout"),
+    ("grade", "health state"),
+    ("sightings", "availability tracker"),
+    ("gathering", "cluster discovery"),
+    ("vouch", "sign"),
+    ("vouches", "signs"),
+    ("vouched", "signed"),
+    ("entity tag", "ETag"),
+    ("entity tags", "ETags"),
+    ("old store", "migration source"),
+    ("shut out", "fence"),
+    ("shuts out", "fences"),
+    ("anew", "again"),
+    ("mend", "repair"),
+    ("fate", "outcome"),
+    ("insight", "snapshot visibility"),
+    ("crew", "task pool"),
+    ("surroundings", "client configuration"),
+    ("furnishings", "system files"),
+    ("planted", "injected"),
+    ("dice", "RNG"),
+    ("whoever", "a noun, such as `a caller that`"),
 ];
-/// Where such a word stays, and why.
-const KEPT_NAMES: [(&str, &str); 8] = [
+/// Names that contain a retired word and cannot change, each with the reason.
+const KEPT_NAMES: [(&str, &str); 9] = [
     ("cluster/halts", "a document that other releases read"),
     ("\"halts\"", "its golden sample"),
     ("\"halted\"", "a key of the admin API"),
@@ -65,14 +87,15 @@ const KEPT_NAMES: [(&str, &str); 8] = [
     ("DiskRooms", "a call as its golden sample names it"),
     ("GetFederationToken", "an action of AWS"),
     ("/realms/", "addresses of OpenID providers"),
+    ("specified entity tag may not match the part's entity tag", "an error message of Amazon S3"),
     ("parking_lot", "a library"),
 ];
-/// A file of the product that is longer than this has almost always two ideas; one of tests may be longer.
+/// The maximum length of a product file. A longer one almost always has two responsibilities.
 const LINES_MAX: usize = 500;
 const TEST_LINES_MAX: usize = 800;
-/// A type with more methods than this collects what belongs to several.
+/// The maximum number of methods of a type.
 const METHODS_MAX: usize = 60;
-/// Columns of a comment; `rustfmt` keeps code to as many.
+/// The maximum width of a comment. `rustfmt` applies the same limit to code.
 const COLUMNS_MAX: usize = 120;
 
 fn root() -> PathBuf {
@@ -104,7 +127,7 @@ fn sources() -> Vec<(String, String)> {
     paths.map(|path| (name(&path), fs::read_to_string(&path).expect("sources are UTF-8"))).collect()
 }
 
-/// Of each row of the table in `ARCHITECTURE.md`: the crate, and those that it uses.
+/// Returns each crate in the table of `ARCHITECTURE.md`, with its dependencies.
 fn crates() -> Vec<(String, BTreeSet<String>)> {
     let page = fs::read_to_string(root().join("ARCHITECTURE.md")).expect("the page is there");
     let table = page.lines().skip_while(|line| !line.starts_with("| crate |")).skip(2);
@@ -144,10 +167,10 @@ fn crates_use_those_that_the_architecture_names_and_no_later_layer() {
             let names = table.into_iter().flat_map(toml::Table::keys);
             names.filter(|name| folders.contains_key(*name)).cloned().collect::<BTreeSet<String>>()
         };
-        assert_eq!(ours("dependencies"), *used, "what {name} uses differs from its row in ARCHITECTURE.md");
-        // Tests and builds, too, only look down.
+        assert_eq!(ours("dependencies"), *used, "the dependencies of {name} differ from its row in ARCHITECTURE.md");
+        // The rule also applies to the dependencies of tests and build scripts.
         let all: BTreeSet<String> = used | &(&ours("dev-dependencies") | &ours("build-dependencies"));
-        assert!(all.is_subset(&above), "{name} uses crates that stand below it: {:?}", all.difference(&above));
+        assert!(all.is_subset(&above), "{name} uses crates that follow it in the table: {:?}", all.difference(&above));
         above.insert(name.clone());
     }
 }
@@ -190,11 +213,11 @@ fn no_file_grows_past_one_idea() {
     for (name, text) in sources() {
         let lines = text.lines().count();
         let limit = if is_product(&name) { LINES_MAX } else { TEST_LINES_MAX };
-        assert!(lines <= limit, "{name} has {lines} lines: look for the seam");
+        assert!(lines <= limit, "{name} has {lines} lines: split it");
     }
 }
 
-/// The type whose own methods follow a line: of `impl<T> Name<T> {` it is `Name`.
+/// Returns the type of an inherent `impl` line, such as `Name` for `impl<T> Name<T> {`.
 fn implemented(line: &str) -> Option<&str> {
     let rest = line.strip_prefix("impl")?;
     let name = if rest.starts_with('<') { rest.split_once("> ")?.1 } else { rest.trim_start() };
@@ -246,7 +269,7 @@ fn nothing_is_left_unfinished_or_switched_off() {
     }
 }
 
-/// The words of `text` in lower case, each between two spaces; names are taken apart.
+/// Returns the words of `text` in lower case, each between two spaces. Identifiers are split into their words.
 fn words(text: &str) -> String {
     let mut words = " ".to_owned();
     let mut before = ' ';
@@ -264,9 +287,10 @@ fn words(text: &str) -> String {
 #[test]
 fn no_retired_word_comes_back() {
     let read = |path: PathBuf| (path.to_string_lossy().into_owned(), fs::read_to_string(&path).unwrap());
-    let pages = files_below(&root().join("docs"), "md").into_iter().chain([root().join("ARCHITECTURE.md")]);
+    let top_level = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md"];
+    let pages = files_below(&root().join("docs"), "md").into_iter().chain(top_level.map(|name| root().join(name)));
     let mut unused = BTreeMap::from(KEPT_NAMES);
-    let retired = RETIRED_WORDS.map(|(word, instead)| (format!(" {word} "), instead));
+    let retired: Vec<_> = RETIRED_WORDS.iter().map(|(word, instead)| (format!(" {word} "), instead)).collect();
     let own = |(name, _): &(String, String)| !name.starts_with("tests/tidy/");
     for (name, text) in sources().into_iter().filter(own).chain(pages.map(read)) {
         for (line, number) in text.lines().zip(1..) {
@@ -279,13 +303,13 @@ fn no_retired_word_comes_back() {
             for (word, instead) in &retired {
                 assert!(
                     !found.contains(word),
-                    "{name}:{number} says `{}`: say `{instead}` (CONTRIBUTING.md)",
+                    "{name}:{number} contains `{}`: use `{instead}` (docs/reference/glossary.md)",
                     word.trim()
                 );
             }
         }
     }
-    assert!(unused.is_empty(), "nothing is called so any more: {unused:?}");
+    assert!(unused.is_empty(), "these kept names no longer occur: {unused:?}");
 }
 
 #[test]
