@@ -89,7 +89,7 @@ fn changelog_starts_with_the_workspace_version() {
 
 #[test]
 fn table_has_one_row_for_each_level() {
-    let highest: usize = value(LEVELS, "pub const HIGHEST: Level = ").trim_end_matches(';').parse().unwrap();
+    let highest: usize = value(LEVELS, "pub const HIGHEST: FeatureLevel = ").trim_end_matches(';').parse().unwrap();
     let rows: Vec<usize> = levels().into_iter().map(|(level, _)| level).collect();
     assert_eq!(rows, (1..=highest).collect::<Vec<_>>(), "the rows in {LEVELS}");
 }

@@ -9,7 +9,7 @@ use env::{Env, SeededEntropy};
 use futures_util::{StreamExt, stream};
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
-use replication_client::{Bytestream, Error, Failures, Reconciler, Peer, Result, Source};
+use replication_client::{Bytestream, Error, Failures, Peer, Reconciler, Result, Source};
 use replication_wire::protocol::{Acquire, Excerpt, FencingToken, Receive, SnapshotPin, Versioning};
 use replication_wire::{Change, Checksum, Content, Local, Name, Object, Page, Record};
 
