@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "append a variant")]
-    fn whoever_changes_bytes_is_told_what_to_do() {
+    fn changed_bytes_fail_with_advice() {
         let mut samples = Samples::new("effects");
         samples.add(1, "effects", [0; 32]);
         samples.check();

@@ -183,7 +183,7 @@ async fn sessions_end_with_the_role_and_with_the_user() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn secrets_are_sealed_anew_when_the_root_secret_changes() {
+async fn secrets_are_encrypted_again_when_the_root_secret_changes() {
     let world = World::new().await;
     let directory = world.open("first-secret", None).await.unwrap();
     let key = user(&directory, "ann").await;

@@ -1,7 +1,7 @@
 //! [`Copyist`]: a workload that adds and removes references to writes with every operation that can do so.
 //!
-//! It uses two buckets with two keys each, so that its steps conflict. Any step may fail. The invariant in [`references`] is
-//! checked after each step, and all objects must have their content at the end.
+//! It uses two buckets with two keys each, so that its steps conflict. Any step may fail. The invariant in
+//! [`references`] is checked after each step, and all objects must have their content at the end.
 
 use std::sync::Arc;
 use std::time::Duration;

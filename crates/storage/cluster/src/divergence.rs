@@ -135,7 +135,7 @@ mod tests {
     use crate::testing::{CLUSTER, Door, Listening};
 
     #[test]
-    fn the_minority_stops_and_without_a_majority_whoever_differs_from_the_leader() {
+    fn the_minority_stops_or_without_a_majority_the_nodes_that_differ_from_the_leader() {
         let tally = |voters, like, unlike, differs_from_leader| Tally { voters, like, unlike, differs_from_leader };
         for (name, tally, expected) in [
             ("all agree", tally(3, 3, 0, false), false),

@@ -239,7 +239,7 @@ fn history(seed: u64, has_people: bool) {
 }
 
 #[test]
-fn a_value_is_given_once_whatever_crashes_and_whoever_changes_it() {
+fn a_value_is_set_once_despite_crashes_and_manual_changes() {
     for seed in 0..3000 {
         let outcome = std::panic::catch_unwind(|| history(seed, seed % 2 == 0));
         assert!(outcome.is_ok(), "seed {seed}");

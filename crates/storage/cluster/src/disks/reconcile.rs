@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn disk_that_was_declared_lost_joins_anew() {
+    fn disk_that_was_declared_lost_joins_as_a_new_one() {
         let mut roster = roster();
         let entry = roster.disks.get_mut(&DiskId(3)).unwrap();
         entry.state = entry.state.seen(ObservedState::Lost);

@@ -142,7 +142,7 @@ async fn a_node_that_is_not_the_one_expected_is_not_told_anything() {
 }
 
 #[tokio::test]
-async fn whoever_has_no_certificate_can_only_ask_to_join() {
+async fn a_caller_without_a_certificate_can_only_request_to_join() {
     let door = Door::open(Env::real());
     let running = start(&door).await;
     let right = fingerprint(door.authority.certificate());

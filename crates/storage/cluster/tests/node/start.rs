@@ -253,7 +253,7 @@ async fn old_copy_below_a_mount_point_is_kept_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn cluster_is_never_begun_anew_beside_its_disks() {
+async fn cluster_is_never_created_again_beside_its_disks() {
     let world = World::new(7);
     let node = world.open(6).await;
     create_bucket(&node, "photos").await.unwrap().unwrap();

@@ -395,7 +395,7 @@ fn mirrors_of_different_lineages_are_refused() {
 }
 
 #[test]
-fn nothing_begins_anew_while_a_directory_cannot_be_read() {
+fn no_new_log_is_started_while_a_directory_cannot_be_read() {
     let files = new_files(2, 1);
     files.fail_path(Path::new("/disk1"), Failure::Io);
     assert!(matches!(open(&files, &directories(2), 1), Err(Error::Io { .. })));

@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_lags_behind_is_named_with_what_to_do() {
+    fn an_outdated_node_is_listed_with_the_remedy() {
         let nodes = json!([{ "node": 1, "highest": 2 }, { "node": 2, "highest": 1 }, { "node": 3, "highest": null }]);
         let upgrade = json!({ "level": 1, "highest": 2, "nodes": nodes });
         let printed = of(&serde_json::from_value(upgrade).unwrap()).unwrap();

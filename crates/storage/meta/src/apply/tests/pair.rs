@@ -216,7 +216,7 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn lifecycle_rules_know_of_every_version_whoever_has_written_it(
+    fn lifecycle_rules_cover_the_versions_of_both_sites(
         rules in rules(),
         steps in prop::collection::vec((0..8, 0_u64..12), 1..40),
     ) {
