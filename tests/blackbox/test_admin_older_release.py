@@ -88,6 +88,7 @@ def release_0_1():
 # Words after `admin`, what is asked in the end, and what is printed.
 OF_0_1 = [
     ("info", "GET /admin/v1/info", "node 1 127.0.0.1:9002 up, voter"),
+    ("info", "GET /admin/v1/info", "no fault tolerance: the next loss of a disk loses data"),
     ("disk add 1 /mnt/a --yes", "POST /admin/v1/node/1/add-disk/2f6d6e742f61", "disk 0123456789 was added"),
     ("disk drain 0123", "POST /admin/v1/disk/0123/drain", "disk 0123456789 is being drained"),
     ("disk remove 0123", "POST /admin/v1/disk/0123/remove", "disk 0123456789 was removed"),
@@ -96,7 +97,7 @@ OF_0_1 = [
     ("heal stop", "POST /admin/v1/heal/stop", "background repair and rebuilding are stopped"),
     ("rebalance pause", "POST /admin/v1/rebalance/pause", "rebalancing is paused"),
     ("scrub start", "POST /admin/v1/scrub/start", "every node is scrubbing its disks"),
-    ("table show", "GET /admin/v1/table", "version 1, 1+0, 1 placement groups"),
+    ("table show", "GET /admin/v1/table", "version 1, 1+0, 1 placement group\n"),
     ("safe-to-stop 1", "GET /admin/v1/node/1/safe-to-stop", "node 1 can be stopped"),
     ("bucket quota kept --bytes 1000", "POST /admin/v1/bucket/kept/quota/1000/none", "kept: 0 bytes of 1.0 KiB"),
     ("account create lab --email a@b", "POST /admin/v1/account/lab/create/614062", "access key    AK"),

@@ -7,6 +7,7 @@ use anyhow::Context;
 use cli::exit;
 use cli::terminal::{self, Tone, plain};
 use cluster::Cluster;
+use s3_client::count;
 use serde::Serialize;
 use store::{FsckReport, Problem};
 
@@ -95,16 +96,15 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     let mut text = missing_disks(checked)?;
     writeln!(
         text,
-        "{} objects in {} buckets, {} noncurrent versions, {} delete markers, {} annotations, {} bytes; {} stripes \
-         with {} shards",
-        report.objects,
-        report.buckets,
-        report.noncurrent_versions,
-        report.delete_markers,
-        report.annotations,
-        report.object_bytes,
-        report.stripes,
-        report.shards
+        "{} in {}, {}, {}, {}, {}; {} with {}",
+        count(report.objects, "object"),
+        count(report.buckets, "bucket"),
+        count(report.noncurrent_versions, "noncurrent version"),
+        count(report.delete_markers, "delete marker"),
+        count(report.annotations, "annotation"),
+        count(report.object_bytes, "byte"),
+        count(report.stripes, "stripe"),
+        count(report.shards, "shard")
     )?;
     let mut unknown = 0;
     for problem in &report.problems {
@@ -117,7 +117,8 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     if 0 < unknown {
         writeln!(
             text,
-            "{unknown} stripes cannot be read without the missing disks, which may hold enough shards to recover them"
+            "{} cannot be read without the missing disks, which may hold enough shards for recovery",
+            count(unknown, "stripe")
         )?;
     }
     writeln!(

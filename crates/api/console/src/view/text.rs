@@ -50,6 +50,11 @@ pub(crate) fn span(seconds: u64) -> String {
     count(seconds / length, unit)
 }
 
+/// Formats a form field that holds a number of days, such as `1 day`. The field is not validated here.
+pub(crate) fn period_in_days(field: &str) -> String {
+    field.parse::<u64>().map_or_else(|_| format!("{field} days"), |days| count(days, "day"))
+}
+
 pub(crate) fn milliseconds(value: f64) -> String {
     match value {
         ..10.0 => format!("{value:.1} ms"),

@@ -17,7 +17,11 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     match &seen.verdict {
         Some(verdict) => writeln!(out, "{}", judged(&verdict.sentence, &verdict.state))?,
-        None => writeln!(out, "tolerates the loss of {}", seen.survives)?,
+        // Release 0.1 sends only a phrase, such as `any node or disk` or `nothing: REASON`.
+        None => match seen.survives.strip_prefix("nothing: ") {
+            Some(reason) => writeln!(out, "no fault tolerance: {reason}")?,
+            None => writeln!(out, "tolerates the loss of {}", seen.survives)?,
+        },
     }
     if let Some(unreadable) = &seen.unreadable {
         out.push_str(&lost::summary(unreadable)?);

@@ -7,7 +7,8 @@ use admin_wire::cluster::{SlotState, Table};
 /// Formats one line per group: its number, its epoch, and the disk id prefix of each slot.
 pub(super) fn of(table: &Table) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
-    writeln!(out, "version {}, {}, {} placement groups", table.version, table.profile, table.groups.len())?;
+    let groups = s3_client::count(table.groups.len() as u64, "placement group");
+    writeln!(out, "version {}, {}, {groups}", table.version, table.profile)?;
     writeln!(
         out,
         "A>B: moving from disk A to disk B, which receives new shards; +A: rebuilding on disk A; -: no disk"

@@ -33,7 +33,7 @@ pub(crate) fn run(hooks: &ServerHooks, command: BackupCommand) -> anyhow::Result
         }
         BackupCommand::Prune(In { repository, own }) => with(hooks, &repository, async |backups| {
             let usage = "valid rules are hourly:N, daily:N, weekly:N, monthly:N and every:PERIOD:SPAN; they may keep \
-                         at most 1800 backups";
+                         at most 1800 restore points";
             let keeps = (hooks.parse_retention)(&own.rules.join(" ")).ok_or(Error::Usage(usage))?;
             backups.prune(keeps, mode(own.dry_run)).await
         }),

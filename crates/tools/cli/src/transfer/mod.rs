@@ -98,7 +98,7 @@ pub(crate) fn needs_service(source: &Place, target: &Place) -> Result<()> {
     let is_here = |place: &Place| matches!(place, Place::Local(_));
     if is_here(source) && is_here(target) {
         return Err(Error::Usage(
-            "the source and the target are both local: either must be s3://BUCKET or start with an alias",
+            "the source and the target are both local: one must be s3://BUCKET or start with an alias",
         ));
     }
     Ok(())

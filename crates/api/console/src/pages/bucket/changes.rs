@@ -12,7 +12,7 @@ use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
-use crate::view::text::short;
+use crate::view::text::{period_in_days, short};
 use crate::view::{Tone, card, form, url};
 
 /// Maximum number of later snapshots offered for comparison.
@@ -164,8 +164,8 @@ pub(crate) async fn fork(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn lock(request: &PageRequest) -> Result<Response> {
     request.confirm(format!(
-        "The snapshot cannot be deleted for {} days, and the lock cannot be shortened. Lock it?",
-        request.required("period")?
+        "The snapshot cannot be deleted for {}, and the lock cannot be shortened. Lock it?",
+        period_in_days(request.required("period")?)
     ))?;
     set_period(request, "stonecrop-lock").await
 }

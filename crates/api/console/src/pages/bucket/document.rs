@@ -11,6 +11,7 @@ use crate::failure::{Result, optional, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::ROWS_SIZE_MAX;
+use crate::view::text::period_in_days;
 use crate::view::{Tone, card, form, hint, snippet, url};
 
 struct Document {
@@ -156,8 +157,9 @@ pub(crate) async fn add_rule(request: &PageRequest) -> Result<Response> {
     let (prefix, age) = (request.form.get("prefix").unwrap_or_default(), request.required("age")?);
     let scope =
         if prefix.is_empty() { "in the whole bucket".to_owned() } else { format!("with the prefix “{prefix}”") };
+    let period = period_in_days(age);
     request
-        .confirm(format!("{label} {scope} will be deleted after {age} days, including existing ones. Add the rule?"))?;
+        .confirm(format!("{label} {scope} will be deleted after {period}, including existing ones. Add the rule?"))?;
     let mut rule = Writer::without_namespace("Rule");
     rule.open("Filter");
     rule.text("Prefix", prefix);

@@ -19,7 +19,8 @@ impl Snapshots {
         };
         let deleted = deleted_as(&former).await?;
         if deleted.is_empty() {
-            self.output.notice("no deleted bucket with this name has snapshots");
+            let named = if former.bucket.is_empty() { "" } else { " with this name" };
+            self.output.notice(&format!("no deleted bucket{named} has snapshots"));
         }
         for bucket in deleted {
             if !self.output.is_json() {
