@@ -8,8 +8,11 @@ const VERSION: u8 = 1;
 const CHECKSUM_SIZE: usize = 16;
 
 /// The error for bytes that are not a valid message of the expected type.
+///
+/// The text is part of the protocol and must not change. A client compares it with the error message of a peer to
+/// detect that the peer runs an older release, which does not support the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the message is corrupt or comes from a newer release")]
+#[error("a message is damaged, or of a newer release")]
 pub struct Malformed;
 
 /// Encodes a message without a payload.
