@@ -22,10 +22,7 @@ pub enum Error {
         bucket: String,
     },
     /// Replicating would destroy data at the target. The operator must decide which side is authoritative.
-    #[error(
-        "{0}. Nothing is sent. To make the target a replica of this bucket anyway, run `stonecrop replicate \
-         --overwrite`"
-    )]
+    #[error("{0}. Nothing is sent. To make the target a replica anyway, run `stonecrop replicate --overwrite`")]
     Occupied(&'static str),
     /// Verification failed after all changes were sent. No action is needed: the next round does a full comparison.
     #[error("the target differs after all changes were sent; the next round runs a full comparison")]

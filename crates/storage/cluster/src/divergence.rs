@@ -147,7 +147,7 @@ mod tests {
             ("one of three is down, this leader differs from the follower", tally(3, 1, 1, false), false),
             ("a learner differs from the only voter", tally(1, 0, 1, true), true),
             ("a learner agrees with two of three, not with the leader", tally(3, 2, 1, true), false),
-            ("no response to cluster discovery", tally(5, 1, 0, false), false),
+            ("no other node responds", tally(5, 1, 0, false), false),
             ("two of five differ", tally(5, 3, 2, true), false),
             ("three of five differ", tally(5, 2, 3, false), true),
         ] {

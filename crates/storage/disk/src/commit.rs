@@ -212,7 +212,7 @@ impl Writer {
             Ok(false) => {}
             Err(error) => {
                 let disk = self.device.path.display();
-                tracing::warn!(%disk, %error, "cannot spill the index to disk: it exceeds its memory limit");
+                tracing::warn!(%disk, %error, "cannot spill the index to disk: it stays in memory, above its limit");
             }
         }
     }

@@ -180,7 +180,7 @@ impl Recoverer<'_> {
         if let Err(error) = tended {
             tracing::warn!(
                 directory = %self.directory.display(), %error,
-                "cannot spill the index to disk: it exceeds its memory limit"
+                "cannot spill the index to disk: it stays in memory, above its limit"
             );
         }
     }

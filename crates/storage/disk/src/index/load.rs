@@ -37,7 +37,7 @@ impl Index {
             entries = Vec::new();
             let imported = self.import(checkpoint, count, |packed| is_ours(packed));
             let Err(error) = imported else { return true };
-            tracing::warn!(%error, "cannot spill the index to disk: it exceeds its memory limit");
+            tracing::warn!(%error, "cannot spill the index to disk: it stays in memory, above its limit");
             checkpoint.read(|key, packed| entries.extend(is_ours(&packed).then_some((key, packed))));
         }
         self.map.write().entries = entries.into_iter().collect();
