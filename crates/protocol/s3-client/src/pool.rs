@@ -82,10 +82,10 @@ impl Pool {
         Box::pin(async move {
             let mut attempt = 1;
             loop {
-                let pending = async { self.begin(call).await?.finish().await }.await;
-                match pending {
+                let result = async { self.begin(call).await?.finish().await }.await;
+                match result {
                     Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
-                    pending => return pending,
+                    result => return result,
                 }
             }
         })

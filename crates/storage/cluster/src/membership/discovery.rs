@@ -319,7 +319,7 @@ mod tests {
     }
 
     impl Machine {
-        fn signed_state(&self) -> Option<Met> {
+        fn respond(&self) -> Option<Met> {
             let blank = Standing::Blank { machine: self.number, first: self.first };
             self.is_up.then(|| met(self.cluster.map_or(blank, |cluster_id| Standing::Member { cluster_id })))?
         }
@@ -364,8 +364,8 @@ mod tests {
                     }
                     _ if !machines[at].is_up || machines[at].cluster.is_some() => {}
                     _ if rounds[at][0].len() < count => {
-                        let signed_state = machines[rounds[at][0].len()].signed_state();
-                        rounds[at][0].push(vec![signed_state]);
+                        let response = machines[rounds[at][0].len()].respond();
+                        rounds[at][0].push(vec![response]);
                     }
                     _ => {
                         let heard = std::mem::take(&mut rounds[at][0]);

@@ -86,7 +86,7 @@ impl Session {
                 Err(Error::Refused { status: StatusCode::NOT_FOUND, body, .. }) if lacks_route(&body) => {
                     self.send(v1::of(command)).await
                 }
-                pending => pending,
+                result => result,
             }
         };
         let is_removal = matches!(command, AdminCommand::Disk(DiskAction::Remove { .. }));
@@ -119,7 +119,7 @@ impl Session {
 
     async fn within<T>(&self, limit: Duration, pending: impl Future<Output = T>) -> anyhow::Result<T> {
         tokio::select! {
-            pending = pending => Ok(pending),
+            result = pending => Ok(result),
             () = self.env.clock.sleep(limit) => {
                 let (node, seconds) = (&self.url, limit.as_secs());
                 bail!("the node at {node} timed out after {seconds} seconds: select another node with --endpoint")

@@ -1,8 +1,8 @@
 //! Plans and runs the copies and deletions of many files or objects.
 //!
 //! `tree` lists a folder or a prefix, and `pattern` filters the names. `compare` joins two such listings. `freshness`
-//! and `content` determine whether a copy is up to date. `run` executes the resulting jobs concurrently (`tasks`), and
-//! `overlap` and `file_name` reject the jobs that would overwrite a source or leave the target folder.
+//! and `content` determine whether a copy is up to date. `run` executes the resulting jobs concurrently (`task_pool`),
+//! and `overlap` and `file_name` reject the jobs that would overwrite a source or leave the target folder.
 
 pub(crate) mod compare;
 pub(crate) mod content;

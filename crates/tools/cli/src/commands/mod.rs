@@ -1,7 +1,8 @@
 //! The client commands, with one file or folder for each command or family of commands.
 //!
-//! Most are methods of [`Shell`](crate::Shell), and work with any S3 service. Snapshots, restores and forks (`past`),
-//! replication (`sites`) and `backups` need Stonecrop. `import` migrates a whole store, and uses `minio_export`.
+//! Most are methods of [`Shell`](crate::Shell), and work with any S3 service. Snapshots, restores and forks
+//! (`snapshots`), replication (`sites`) and `backups` need Stonecrop. `import` migrates a whole store, and uses
+//! `minio_export`.
 
 pub(crate) mod alias;
 pub(crate) mod backups;
