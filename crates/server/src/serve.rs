@@ -79,7 +79,9 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     };
     // The runtime is never shut down. After a refused start, its tasks would panic over cancelled blocking work.
     ManuallyDrop::new(runtime).block_on(async {
-        while serve(env.clone(), config.clone(), metrics.clone(), resources).await? == End::Again {
+        // The handlers outlive a restart, so that a signal during it is not lost.
+        let mut signals = Signals::install()?;
+        while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
             tracing::warn!("the disks accept metadata writes again: restarting from the stored state");
         }
         anyhow::Ok(())
@@ -119,20 +121,27 @@ struct Started {
 }
 
 /// Runs a node until it ends or fails, and then stops everything that has started.
-async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources) -> anyhow::Result<End> {
+async fn serve(
+    env: Env,
+    signals: &mut Signals,
+    config: Config,
+    metrics: Metrics,
+    resources: Resources,
+) -> anyhow::Result<End> {
     let mut started = Started { tasks: Tasks::new(&env), stack: None };
-    let end = run_node(env, &mut started, config, metrics, resources).await;
+    let end = run_node(env, &mut started, signals, config, metrics, resources).await;
     let stopped = started.tasks.stop().await;
     let closed = match started.stack {
-        Some(stack) => stack.close().await,
-        None => Ok(()),
+        // An interrupted start may lack a quorum, for which closing would wait. It has acknowledged no request.
+        Some(stack) if !matches!(end, Ok(End::Interrupted)) => stack.close().await,
+        _ => Ok(()),
     };
-    let end = end.and_then(|end| stopped.map(|()| end).map_err(Into::into));
-    match (&end, closed) {
-        (Ok(End::Asked), closed) => closed?,
-        // After a failure or an incomplete start, the disks may be unwritable or the cluster may lack a quorum.
-        (_, Err(error)) => tracing::debug!(%error, "ignored an error while closing the storage"),
-        (_, Ok(())) => {}
+    if matches!(end, Ok(End::Asked)) {
+        stopped?;
+        closed?;
+    } else if let Err(error) = closed {
+        // The disks may be unwritable. A panic of a task is already logged, and must not prevent a restart.
+        tracing::debug!(%error, "ignored an error while closing the storage");
     }
     if matches!(end, Ok(End::Asked | End::Again)) {
         tracing::info!("stopped");
@@ -144,6 +153,7 @@ async fn serve(env: Env, config: Config, metrics: Metrics, resources: Resources)
 async fn run_node(
     env: Env,
     started: &mut Started,
+    signals: &mut Signals,
     config: Config,
     metrics: Metrics,
     resources: Resources,
@@ -169,7 +179,6 @@ async fn run_node(
     }
     let mut respond_early = |listener| Startup::begin(&env, tasks, listener, acceptor.clone(), limits.clone());
     let (startup, admin_startup) = (respond_early(listener)?, admin_listener.map(respond_early).transpose()?);
-    let mut signals = Signals::install()?;
     let opened = tokio::select! {
         opened = open(&env, stack, &config, &authorities, resources) => opened?,
         // A start may wait for other nodes. It is safe to interrupt, because the next start resumes it.
@@ -260,7 +269,7 @@ async fn run_node(
         tasks.start("certificates", certificates.follow(env, directories));
     }
     supervisor::ready(&url);
-    wait_for_end(stack, &mut signals).await
+    wait_for_end(stack, signals).await
 }
 
 /// Waits until the node must stop, and announces the shutdown unless the node restarts.
