@@ -104,7 +104,7 @@ pub fn run<'a>(env: &'a Env, endpoint: &'a Endpoint, load: &'a Load) -> BoxFutur
 async fn measure(env: &Env, endpoint: &Endpoint, load: &Load) -> Result<Report> {
     let mut nonce = [0; 8];
     env.entropy.fill(&mut nonce);
-    let bodies = Bodies::new(body_size(load), u64::from_le_bytes(nonce));
+    let bodies = Bodies::new(body_size(load), load.concurrency, u64::from_le_bytes(nonce));
     let next = Arc::new(AtomicU64::new(0));
     let puts = Arc::new(AtomicU64::new(0));
     let (sender, mut receiver) = mpsc::channel(load.concurrency);

@@ -12,6 +12,10 @@ use md5::{Digest, Md5};
 /// The number of bytes at the end of a body that make it distinct.
 const STAMP_SIZE: usize = size_of::<u64>();
 
+/// Maximum total size of the buffers of a load. A larger load sends one body repeatedly. Bodies of that size are
+/// erasure coded, and the server never deduplicates them.
+const BUFFERS_SIZE_MAX: usize = 256 << 20;
+
 /// A source of incompressible bodies of one size. Each clone allocates its own buffer for its first distinct body.
 #[derive(Clone)]
 pub(crate) struct Bodies {
@@ -20,13 +24,17 @@ pub(crate) struct Bodies {
     head_digest: Md5,
     /// Distinguishes the bodies of this load from those of other loads.
     nonce: u64,
+    /// The number of bytes that differ between bodies. Zero if all clones share one buffer.
+    stamp_size: usize,
 }
 
 impl Bodies {
-    pub(crate) fn new(size: usize, nonce: u64) -> Self {
+    /// Creates a source that each of `connections` connections clones.
+    pub(crate) fn new(size: usize, connections: usize, nonce: u64) -> Self {
         let buffer = pseudorandom(size);
-        let head_digest = Md5::new_with_prefix(&buffer[..size.saturating_sub(STAMP_SIZE)]);
-        Self { buffer, head_digest, nonce }
+        let stamp_size = if size.saturating_mul(connections) <= BUFFERS_SIZE_MAX { size.min(STAMP_SIZE) } else { 0 };
+        let head_digest = Md5::new_with_prefix(&buffer[..size - stamp_size]);
+        Self { buffer, head_digest, nonce, stamp_size }
     }
 
     /// Returns the first `size` bytes of the buffer, for a part of a multipart upload.
@@ -36,13 +44,15 @@ impl Bodies {
 
     /// Returns the body with the serial number `number`, and its `Content-MD5`.
     pub(crate) fn distinct(&mut self, number: u64) -> (Bytes, HeaderValue) {
-        // The conversion copies only if an earlier body is still in use.
-        let mut buffer = BytesMut::from(std::mem::take(&mut self.buffer));
-        let head_size = buffer.len().saturating_sub(STAMP_SIZE);
-        let stamp = &mut buffer[head_size..];
-        stamp.copy_from_slice(&self.nonce.wrapping_add(number).to_le_bytes()[..stamp.len()]);
+        let stamp = &self.nonce.wrapping_add(number).to_le_bytes()[..self.stamp_size];
+        if !stamp.is_empty() {
+            // Making the buffer writable copies it only if an earlier body is still in use.
+            let mut buffer = BytesMut::from(std::mem::take(&mut self.buffer));
+            let head_size = buffer.len() - stamp.len();
+            buffer[head_size..].copy_from_slice(stamp);
+            self.buffer = buffer.freeze();
+        }
         let digest = self.head_digest.clone().chain_update(stamp).finalize();
-        self.buffer = buffer.freeze();
         (self.buffer.clone(), HeaderValue::try_from(STANDARD.encode(digest)).expect("base64 is ASCII"))
     }
 }
@@ -68,8 +78,8 @@ mod tests {
     #[test]
     fn bodies_differ_and_match_their_digests() {
         for size in [1, 7, 8, 9, 4096] {
-            let mut bodies = Bodies::new(size, 5);
-            let sent = [bodies.distinct(0), bodies.distinct(1), Bodies::new(size, 9).distinct(0)];
+            let mut bodies = Bodies::new(size, 1, 5);
+            let sent = [bodies.distinct(0), bodies.distinct(1), Bodies::new(size, 1, 9).distinct(0)];
             assert!(sent[0].0 != sent[1].0 && sent[0].0 != sent[2].0, "equal bodies of {size} bytes");
             for (body, content_md5) in sent {
                 assert_eq!(body.len(), size);
@@ -79,7 +89,15 @@ mod tests {
     }
 
     #[test]
+    fn a_load_that_would_exceed_the_memory_limit_shares_one_buffer() {
+        let bodies = Bodies::new(1 << 20, 257, 5);
+        let (first, second) = (bodies.clone().distinct(0), bodies.clone().distinct(1));
+        assert_eq!(first.0.as_ptr(), second.0.as_ptr());
+        assert_eq!(second.1, STANDARD.encode(Md5::digest(&second.0)));
+    }
+
+    #[test]
     fn an_empty_body_has_the_digest_of_no_bytes() {
-        assert_eq!(Bodies::new(0, 5).distinct(3).1, "1B2M2Y8AsgTpgAmY7PhCfg==");
+        assert_eq!(Bodies::new(0, 1, 5).distinct(3).1, "1B2M2Y8AsgTpgAmY7PhCfg==");
     }
 }
