@@ -51,3 +51,13 @@ pub fn decode_with<T: DeserializeOwned>(message: &[u8]) -> Result<(T, &[u8]), Ma
         _ => Err(Malformed),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_text_of_malformed_is_the_one_that_released_clients_compare() {
+        assert_eq!(Malformed.to_string(), "a message is damaged, or of a newer release");
+    }
+}
