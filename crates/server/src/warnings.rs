@@ -14,7 +14,7 @@ const BACKUP_AGE_DEFAULT: Duration = Duration::from_secs(8 * 24 * 3600);
 
 /// Maximum number of warnings of one kind. `REASON_LENGTH_MAX` limits the characters of each reason.
 const WARNINGS_MAX: usize = 20;
-const REASON_LENGTH_MAX: usize = 200;
+const REASON_LENGTH_MAX: usize = 400;
 
 /// The sources of warnings.
 #[derive(Clone)]
