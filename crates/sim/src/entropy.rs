@@ -43,14 +43,14 @@ pub(crate) fn with_seed<T: Send>(seed: u64, work: impl FnOnce() -> T + Send) -> 
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
     // SAFETY: the caller guarantees that the buffer is valid for writes.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
-    // The seed is unavailable while the thread's locals are being destroyed.
+    // Use `try_with`, because the seeded generator is unavailable while the thread's locals are being destroyed.
     let seeded = SEEDED.try_with(|seeded| seeded.borrow().as_ref().map(|entropy| entropy.fill(bytes)).is_some());
     if seeded == Ok(true) {
         return isize::try_from(length).unwrap_or(isize::MAX);
     }
     match rustix::rand::getrandom(bytes, GetRandomFlags::from_bits_retain(flags)) {
         Ok(count) => isize::try_from(count).unwrap_or(isize::MAX),
-        // Callers retry or use a fallback.
+        // On failure, callers of `getrandom` retry or use a fallback.
         Err(_) => -1,
     }
 }

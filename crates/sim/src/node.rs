@@ -7,7 +7,7 @@ use cluster::{Cluster, ClusterConfig};
 use env::{Buffers, Env, RealClock, RealSpawn, SeededEntropy, SimFiles};
 use store::{Background, Store, StoreConfig};
 
-/// Small extents, so that sealing and compaction happen in every run.
+/// A small extent size, so that sealing and compaction happen in every simulation run.
 const EXTENT_SIZE: u64 = 8 << 20;
 
 /// Memory for a disk's index. It is so small that most of the index spills to disk in every run.
@@ -21,7 +21,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Starts a node of `disk_count` disks on `files`.
+    /// Starts a node with `disk_count` disks on the simulated file system `files`.
     pub(crate) async fn start(files: &SimFiles, disk_count: usize, seed: u64) -> anyhow::Result<Self> {
         let env = Env {
             clock: Arc::new(RealClock::new()),

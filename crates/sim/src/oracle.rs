@@ -1,10 +1,10 @@
-//! The oracle of one writer: the states in which a read may find each key.
+//! The test oracle of one writer: the states in which a read may find each key.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-/// Identifies a written body. The three fields are unique together and determine its content.
+/// Identifies an object body that a test client wrote. The three fields are unique together and determine its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Written {
     pub(crate) writer: u64,
@@ -13,8 +13,8 @@ pub(crate) struct Written {
 }
 
 impl Written {
-    /// Generates the content. Each 16-byte block encodes the writer, the sequence number and its position, so that any
-    /// fragment identifies its origin.
+    /// Generates the content of the body. Each 16-byte block encodes the writer, the sequence number and its position,
+    /// so that any fragment identifies its origin.
     pub(crate) fn content(self) -> Bytes {
         let mut bytes = Vec::with_capacity(self.size + 16);
         let mut position = 0_u64;
@@ -43,8 +43,8 @@ impl std::fmt::Display for Violation {
 
 impl std::error::Error for Violation {}
 
-/// The states that a read may find for each key. There is one after an acknowledged operation, and several while an
-/// operation is in progress or after one was interrupted.
+/// The states that a read may find for each key. A key has one state after an acknowledged operation, and several while
+/// an operation is in progress or after one was interrupted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Oracle {
     states: BTreeMap<String, Vec<State>>,

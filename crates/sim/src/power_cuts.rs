@@ -13,9 +13,9 @@ use crate::writer::{BUCKET, Writer};
 
 /// Maximum number of I/O calls in a round before the power cut.
 const CALLS_MAX: u64 = 1500;
-/// Number of I/O calls that fail before a kill.
+/// Number of I/O failures that are injected before a simulated process kill.
 const FAILURES: u64 = 6;
-/// Operations per writer before a kill, and again between the kill and the power cut.
+/// Operations per writer before a simulated process kill, and again between the kill and the power cut.
 const OPERATIONS_OF_KILLED: u64 = 15;
 /// Maximum operations per writer in one round. The power cut usually comes first.
 const OPERATIONS_MAX: u64 = 200;
@@ -24,33 +24,33 @@ const WRITERS: u64 = 4;
 /// deleted data, so its in-memory disks grow by 100 MiB per cut.
 const CUTS_PER_CLUSTER: usize = 40;
 
-/// A series of power cuts.
+/// A test that subjects one node to a series of simulated power cuts.
 #[derive(Clone, Copy, Debug)]
 pub struct PowerCuts {
-    /// Number of power cuts.
+    /// Number of power cuts to simulate.
     pub cuts: u64,
     /// Number of disks of the node.
     pub disk_count: usize,
-    /// Determines the workload, the fault timing and the damage. Threads interleave freely, so runs are similar but not
-    /// identical.
+    /// The seed, which determines the workload, the fault timing and the damage. Threads interleave freely, so runs are
+    /// similar but not identical.
     pub seed: u64,
 }
 
-/// Statistics of a series without violations.
+/// Statistics of a series of power cuts that found no violation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Power cuts.
     pub cuts: u64,
-    /// Process kills after injected I/O failures.
+    /// Number of process kills after injected I/O failures.
     pub kills: u64,
-    /// Operations that were acknowledged.
+    /// Number of operations that the store acknowledged.
     pub acknowledged: u64,
-    /// Objects read and compared afterwards.
+    /// Number of objects that were read back and compared with the acknowledged operations.
     pub checked: u64,
 }
 
 impl PowerCuts {
-    /// Runs the series.
+    /// Runs the series of power cuts.
     ///
     /// # Errors
     ///
@@ -65,7 +65,7 @@ impl PowerCuts {
         Ok(counts)
     }
 
-    /// Runs the series on one cluster.
+    /// Runs the series of power cuts on one cluster.
     async fn run_cluster(self, counts: &mut Counts) -> anyhow::Result<()> {
         let rng = Rng::new(self.seed);
         let mut files = SimFiles::new(self.seed);

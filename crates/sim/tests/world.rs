@@ -63,10 +63,11 @@ fn sites_end_the_same_and_their_status_is_true_at_each_step() {
 #[test]
 fn nightly_pairs_lose_and_revive_nothing_in_return_passes() {
     let (mut returned, mut failed) = (0, Vec::new());
-    // Every third seed uses one-way replication.
+    // Skip every third seed, which uses one-way replication.
     for seed in (1..=60).filter(|seed| seed % 3 != 0) {
         let (output, text) = simulate(&["--seed", &seed.to_string(), "--seconds", "30", "--sites", "--trace"]);
-        // The status has this error only after a return pass has ended.
+        // Count the runs in which a return pass (decision 0037) has ended: the replication status has this error only
+        // then.
         returned += usize::from(text.contains("versions have failed; the first is"));
         if !output.status.success() {
             println!("{text}\n{}", String::from_utf8_lossy(&output.stderr));

@@ -17,12 +17,12 @@ pub(crate) struct Stored<T> {
 }
 
 impl<T: Serialize + DeserializeOwned> Stored<T> {
-    /// Creates a value whose document does not exist yet.
+    /// Wraps a value that is not stored yet. Saving it creates the metadata document `name`.
     pub(crate) fn new(name: String, value: T) -> Self {
         Self { name, version: 0, value }
     }
 
-    /// Returns all documents whose names start with `prefix`.
+    /// Returns all metadata documents whose names start with `prefix`.
     pub(crate) async fn list(store: &Store, prefix: &str) -> Result<Vec<Self>> {
         let decode = |Document { name, version, value }| match message::decode(&value) {
             Ok(value) => Ok(Self { name, version, value }),

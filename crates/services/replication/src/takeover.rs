@@ -1,4 +1,5 @@
-//! Reports which settings of a target `--overwrite` will not replace, and how many objects it will remove.
+//! Previews a takeover of a replication target with `--overwrite`: which of its settings are not replaced, and how many
+//! objects are removed.
 
 use replication_client::Peer;
 use replication_wire::Span;
@@ -13,10 +14,11 @@ use crate::link::check_target_name;
 use crate::plain::{self, BINDING_KEY};
 use crate::site::Sites;
 
-/// Counting stops after this many versions or objects of the target have been compared.
+/// Counting what a takeover would remove stops after this many versions or objects of the replication target have been
+/// compared.
 const COMPARED_MAX: usize = 10_000;
 
-/// The number of versions or objects that a target has and its new source lacks.
+/// The number of versions or objects that a replication target has and its new source lacks.
 #[derive(Default)]
 struct Surplus {
     count: usize,
@@ -82,7 +84,8 @@ impl Sites {
         Ok((0 < count || has_more).then_some(line))
     }
 
-    /// Refuses to empty a plain target, which has no snapshot. An empty source has probably lost its objects.
+    /// Refuses a takeover that would empty a plain target, which has no snapshot. An empty source has probably lost its
+    /// objects.
     pub(crate) async fn check_plain_takeover(&self, bucket: &Bucket, target: &Peer) -> Result<()> {
         let first = self.store.listings().objects(bucket, &ListRequest { limit: 1, ..ListRequest::default() }).await?;
         if first.objects.is_empty() && first.next.is_none() && 0 < self.surplus(bucket, target, true).await?.count {

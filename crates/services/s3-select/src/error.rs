@@ -9,7 +9,7 @@ pub(crate) fn refuse<T>(code: Code, message: impl Into<Cow<'static, str>>) -> Re
     Err(Error::with_message(code, message))
 }
 
-/// Returns the start of a user's text, quoted for an error message.
+/// Returns the first characters of a client-supplied text, quoted for an error message.
 pub(crate) fn excerpt(text: &str) -> String {
     format!("{:?}", &text[..text.floor_char_boundary(40)])
 }

@@ -2,7 +2,7 @@
 
 use s3_wire::Error;
 
-/// The type of a header whose value is a string.
+/// The type code of an event stream header whose value is a string.
 const STRING: u8 = 7;
 
 /// Returns the message that keeps the connection open while there are no results.
@@ -33,7 +33,7 @@ fn message(headers: &[(&str, &str)], payload: &[u8]) -> Vec<u8> {
         head.extend(u16::try_from(value.len()).expect("values are short").to_be_bytes());
         head.extend(value.as_bytes());
     }
-    // The framing is two lengths and two checksums, of four bytes each.
+    // An event stream message has 16 bytes of framing: two lengths and two checksums, of four bytes each.
     let size = 16 + head.len() + payload.len();
     let mut message = Vec::with_capacity(size);
     for length in [size, head.len()] {

@@ -33,7 +33,7 @@ pub(crate) struct Lease<'a> {
     size: usize,
 }
 
-/// Tracks the size of each record while it is built.
+/// Tracks the size of each record while it is built, to enforce the record size limit.
 pub(crate) struct RecordMeter<'a> {
     lease: Lease<'a>,
     size: usize,
@@ -41,7 +41,7 @@ pub(crate) struct RecordMeter<'a> {
 }
 
 impl Memory {
-    /// Creates a budget of `size` bytes.
+    /// Creates a memory budget of `size` bytes for queries.
     pub fn new(size: usize) -> Self {
         Self { size, free: AtomicUsize::new(size) }
     }
@@ -67,7 +67,7 @@ impl Share<'_> {
 }
 
 impl Lease<'_> {
-    /// Grows the reservation to `size` bytes. Fails with `SlowDown` only if a retry can succeed.
+    /// Grows the memory reservation to `size` bytes. Fails with `SlowDown` only if a retry can succeed.
     pub(crate) fn grow_to(&mut self, size: usize) -> Result<()> {
         let (Share { memory, held }, more) = (self.share, size.saturating_sub(self.size));
         if more == 0 {
@@ -95,12 +95,12 @@ impl Drop for Lease<'_> {
 }
 
 impl RecordMeter<'_> {
-    /// Starts the next record.
+    /// Starts measuring the size of the next record.
     pub(crate) fn reset(&mut self) {
         (self.size, self.value_count) = (0, 0);
     }
 
-    /// Counts a value of `size` bytes, and one byte for its separator.
+    /// Adds a value of `size` bytes, and one byte for its separator, to the size of the current record.
     pub(crate) fn add(&mut self, size: usize) -> Result<()> {
         self.size += size;
         check_record_size(self.size + self.value_count)?;

@@ -9,7 +9,7 @@ use crate::query::{Dialect, OutputFormat, Query};
 use crate::session::Session;
 use crate::value::{JsonWriter, Value};
 
-/// Records are sent once there are this many bytes of them. An event holds whole records.
+/// Result records are sent once there are this many bytes of them. An event holds whole records.
 const BATCH_SIZE: usize = 64 << 10;
 
 /// The number of input bytes after which progress is reported and the buffered records are sent.
@@ -23,7 +23,7 @@ pub(crate) struct Output<'a> {
     progress_due: u64,
 }
 
-/// A record that is being written.
+/// A result record that is being written to the output.
 pub(crate) struct Record<'a> {
     format: &'a OutputFormat,
     batch: &'a mut String,

@@ -6,7 +6,7 @@ use s3_wire::xml::Element;
 
 use crate::error::{Code, Error, Result, excerpt, refuse};
 
-/// The maximum size of a statement, as on AWS.
+/// The maximum size of an SQL statement, as on AWS.
 const EXPRESSION_SIZE_MAX: usize = 256 << 10;
 
 /// A parsed SelectObjectContent request.
@@ -66,7 +66,8 @@ pub(crate) enum OutputFormat {
     Json { record_delimiter: String },
 }
 
-/// The scan range as given in the request. `end` is inclusive. Without `start`, it counts from the end of the object.
+/// The scan range as given in the request. `end` is inclusive. Without `start`, `end` is the number of bytes to
+/// scan at the end of the object.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ScanRange {
     pub(crate) start: Option<u64>,

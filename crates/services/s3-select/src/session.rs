@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::error::{Code, Result};
 use crate::memory::Share;
 
-/// The object and the client of one query. Calls may block.
+/// A query's access to the object that it reads and the client that it responds to. Calls may block.
 pub trait Host {
     /// Returns the size of the object.
     fn size(&self) -> u64;
@@ -30,7 +30,7 @@ pub trait Host {
     /// Any error ends the query.
     fn send(&self, message: Vec<u8>) -> Result<()>;
 
-    /// Returns whether the client no longer waits for the response. It is called very often.
+    /// Returns whether the client no longer waits for the response. Queries call this very often.
     fn is_abandoned(&self) -> bool;
 }
 

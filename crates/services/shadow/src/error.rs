@@ -1,6 +1,6 @@
-//! The errors of starting a shadow.
+//! The errors that prevent a bucket from starting to shadow a migration source.
 
-/// Why a shadow cannot be started.
+/// Why a bucket cannot start to shadow a migration source.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The bucket name is invalid. Choose another.
@@ -12,13 +12,13 @@ pub enum Error {
     /// The bucket already shadows a different source bucket. End that shadow first.
     #[error("the bucket already shadows a different source bucket, {bucket:?}")]
     OtherSource {
-        /// The name of that source bucket.
+        /// The name of the source bucket that is already shadowed.
         bucket: String,
     },
     /// This store refused the operation, or the migration source failed.
     #[error(transparent)]
     Store(#[from] store::Error),
-    /// The secret key could not be sealed. Retry.
+    /// The secret key for the migration source could not be encrypted. Retry.
     #[error(transparent)]
     Identity(#[from] identity::Error),
 }
@@ -28,7 +28,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 
 /// Converts the error of a request to the migration source into a store error.
 pub(crate) fn failure(error: s3_client::Error) -> store::Error {
-    /// The maximum number of characters that are kept of the source's message.
+    /// The maximum number of characters that are kept of the migration source's error message.
     const LENGTH_MAX: usize = 300;
     let reason = match (error.refusal(), &error) {
         (Some(refusal), _) => format!("{} ({})", refusal.message, refusal.code),

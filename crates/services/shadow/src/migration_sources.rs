@@ -20,7 +20,7 @@ use store::shadow::{Connector, Source, SourceBucket};
 use crate::error::{Error, Result, failure};
 use crate::remote::{RemoteBucket, in_time};
 
-/// The maximum number of buckets whose clients are cached.
+/// The maximum number of shadow buckets whose clients for the migration source are cached.
 const KEPT_MAX: usize = 64;
 
 /// Connects shadow buckets to their migration sources ("old stores").
@@ -127,7 +127,8 @@ impl Connector for MigrationSources {
     }
 }
 
-/// Blocks metadata service addresses, and adds the header by which a shadow loop is detected.
+/// Restricts the migration source's endpoint: blocks the addresses of cloud metadata services, and adds the header by
+/// which a shadow loop is detected.
 fn guarded(endpoint: Endpoint, fingerprint: &str) -> s3_client::Result<Endpoint> {
     endpoint.within(Reach::Private).with_header(s3_wire::replica::SHADOW, fingerprint)
 }
@@ -147,7 +148,8 @@ async fn find_fit(store: &Store, name: &str, source: &Source) -> Result<Option<B
     };
     match store.shadows().source(&bucket).await? {
         Some(present) if present.bucket != source.bucket => Err(Error::OtherSource { bucket: present.bucket }),
-        // The metadata layer would also refuse this, but only after versioning has been enabled on the bucket.
+        // Refuse a bucket with objects now. The metadata layer would refuse it too, but only after versioning has been
+        // enabled on the bucket.
         None if 0 < store.buckets().usage(&bucket).await?.objects => Err(store::Error::BucketNotEmpty.into()),
         _ => Ok(Some(bucket)),
     }

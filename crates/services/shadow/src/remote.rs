@@ -17,9 +17,9 @@ use store::{Error, Etag, PutRequest, Result};
 
 use crate::error::failure;
 
-/// The timeout for a listing page, for response headers, and for each chunk of a body.
+/// The timeout for the migration source to send a listing page, response headers, or each chunk of a body.
 const TIMEOUT: Duration = Duration::from_secs(25);
-/// A page ends after the key with which it reaches this many versions.
+/// A page of the migration source's version listing ends after the key with which it reaches this many versions.
 const PAGE_VERSIONS_MAX: usize = 10_000;
 const MISMATCH: &str = "an object does not match its checksum or ETag. If the ETags of the migration source are not \
                         MD5 digests, start the server with --shadow-opaque-etags";
@@ -144,7 +144,7 @@ impl Verified {
     }
 }
 
-/// Awaits a response from the migration source, with a timeout that is shorter than that of clients.
+/// Awaits a response from the migration source, with a timeout that is shorter than that of this server's S3 clients.
 pub(crate) async fn in_time<T>(env: &Env, response: impl Future<Output = s3_client::Result<T>>) -> Result<T> {
     tokio::select! {
         biased;

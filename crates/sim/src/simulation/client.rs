@@ -24,7 +24,7 @@ use crate::oracle::{Violation, Written};
 use crate::rng::Rng;
 
 pub(super) const BUCKET: &str = "world";
-/// Number of keys in use at a time. It is small, so that clients conflict.
+/// Number of object keys in use at a time. It is small, so that the simulated clients conflict.
 const KEYS: u64 = 5;
 /// Body sizes around the boundaries of inline bodies, blocks and stripes. No body is empty, so all bodies differ.
 pub(super) const SIZES: [usize; 8] = [16, 900, 16_384, 16_385, 65_537, 200_000, 700_001, 1_500_000];
@@ -116,7 +116,7 @@ impl Client {
         Ok(())
     }
 
-    /// Picks a key whose history has space for more operations.
+    /// Picks an object key whose history has space for more operations in the linearizability check.
     fn key(&self) -> String {
         let has_shadow = self.machines[0].migration_source.get().is_some();
         let number = self.rng.below(KEYS) + if has_shadow { shadow::first_key(turmoil::elapsed()) } else { 0 };
@@ -362,7 +362,7 @@ pub(super) async fn sleep(span: Duration) {
     tokio::time::sleep(span).await;
 }
 
-/// The result of repeating the completion of an upload.
+/// The result of repeating the completion of a multipart upload.
 enum Completed {
     Known,
     Forgotten,

@@ -14,7 +14,8 @@ pub(super) const EPOCH_MILLIS: u64 = 1_767_225_600_000;
 #[derive(Default)]
 pub(super) struct SimClock {
     skew_millis: AtomicI64,
-    /// The last time read, in nanoseconds. It is returned to destructors that run when a machine crashes.
+    /// The last reading of the simulation time, in nanoseconds. It is returned to destructors that run when a machine
+    /// crashes.
     last: AtomicU64,
     /// The boot id, which combines the machine number and its boot count.
     boot: AtomicU64,
@@ -34,7 +35,7 @@ impl SimClock {
         timestamp.filter(|timestamp| *timestamp <= self.monotonic())
     }
 
-    /// Sets how far the wall clock is ahead.
+    /// Sets how far the machine's wall clock is ahead of the simulation time.
     pub(super) fn set_skew(&self, millis: i64) {
         self.skew_millis.store(millis, Ordering::Relaxed);
     }

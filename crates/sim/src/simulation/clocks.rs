@@ -11,7 +11,7 @@ use crate::rng::Rng;
 const ERROR_MILLIS: i64 = 20_000;
 const DAY_MILLIS: i64 = 24 * 3600 * 1000;
 
-/// Sets the machines' clocks.
+/// The clock fault injector, which sets the machines' clocks.
 pub(super) struct Clocks {
     rng: Rng,
     fault: Fault,
@@ -22,7 +22,7 @@ enum Fault {
     From(Duration),
     /// The next machine that boots gets a wrong clock.
     AtNextBoot,
-    /// This machine has a wrong clock until it reboots.
+    /// The machine with this index has a wrong clock until it reboots.
     Of(usize),
     Over,
 }
@@ -34,7 +34,7 @@ impl Clocks {
         Self { rng, fault }
     }
 
-    /// Injects the fault if it is due, and returns a description of the event.
+    /// Injects the clock fault if it is due, and returns a description of the event.
     pub(super) fn act(&mut self, now: Duration, machines: &[Arc<Machine>]) -> Option<String> {
         let Fault::From(from) = self.fault else { return None };
         if now < from {
@@ -44,7 +44,7 @@ impl Clocks {
         if self.rng.below(2) == 0 {
             return None;
         }
-        // Change the clock while the machine runs.
+        // Make a clock wrong while its machine runs, instead of at the next boot.
         let number = usize::try_from(self.rng.below(machines.len() as u64)).expect("an index fits");
         Some(self.spoil(number, &machines[number]))
     }

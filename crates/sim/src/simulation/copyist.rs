@@ -24,12 +24,12 @@ use super::{LOOK_PERIOD, references};
 use crate::oracle::Violation;
 use crate::rng::Rng;
 
-/// The name prefix of this workload's buckets.
+/// The name prefix of the copy workload's buckets.
 const PREFIX: &str = "copies-";
 const KEYS: [&str; 2] = ["a", "b"];
-/// Slightly too large to be stored inline in the metadata.
+/// A body size that is slightly too large to be stored inline in the metadata.
 const BODY_SIZE: usize = 17_000;
-/// Timeout for one step. The step may continue after it.
+/// Timeout for one step of the copy workload. The step may continue after the timeout.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
@@ -66,7 +66,7 @@ pub(super) struct Copyist {
 }
 
 impl Copyist {
-    /// Runs steps until virtual time `until`, and triggers garbage collection scans between them.
+    /// Runs steps of the copy workload until virtual time `until`, and triggers garbage collection scans between them.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
             let (step, rng) = (Step::draw(&self.rng), Rng::new(self.rng.below(u64::MAX)));
@@ -90,7 +90,7 @@ impl Copyist {
         Ok(())
     }
 
-    /// Verifies and deletes all remaining data of this workload after all faults have ended.
+    /// Verifies and deletes all remaining data of the copy workload after all faults have ended.
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         loop {
             match self.any_machine().door.visit(|node| async move { read_and_remove(&node.store).await }).await {
@@ -108,7 +108,8 @@ impl Copyist {
     }
 }
 
-/// Returns this workload's buckets, each preceded by its snapshots. Deleted buckets contribute only their snapshots.
+/// Returns the copy workload's buckets, each preceded by its snapshots. Deleted buckets contribute only their
+/// snapshots.
 async fn states(store: &Store) -> Result<Vec<Bucket>, Error> {
     let mut states = Vec::new();
     for prefix in [format!("{}{PREFIX}", deleted::PREFIX), PREFIX.to_owned()] {
@@ -120,7 +121,7 @@ async fn states(store: &Store) -> Result<Vec<Bucket>, Error> {
     Ok(states)
 }
 
-/// Runs a step in one of the buckets. If the bucket is missing, creates it instead.
+/// Runs a step of the copy workload in one of its buckets. If the bucket is missing, creates it instead.
 async fn take(store: &Store, step: Step, rng: &Rng) -> Result<(), Error> {
     let states = states(store).await?;
     let any = |is_wanted: &dyn Fn(&Bucket) -> bool| {

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use store::{Maintenance, Store};
 use tokio::sync::{mpsc, oneshot};
 
-/// The node that runs on a machine. Clones share all state.
+/// The node that runs on a simulated machine. Clones share all state.
 #[derive(Clone)]
 pub(super) struct Node {
     pub(super) cluster: Arc<Cluster>,
@@ -56,7 +56,7 @@ impl Door {
         let visit: Visit = Box::new(move |node| {
             let work = work(node);
             Box::pin(async move {
-                // The client may have timed out.
+                // Sending the result fails if the client has timed out.
                 let _ = sender.send(work.await);
             })
         });

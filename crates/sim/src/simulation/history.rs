@@ -8,15 +8,16 @@ use store::Etag;
 use super::linear::{Effect, OPERATIONS_MAX, Operation, Version, is_linearizable};
 use crate::oracle::{Violation, Written};
 
-/// Operations per key after which clients move to another key. The remainder is reserved for the final verification.
+/// Operations per key after which clients move to another key. The rest of the linearizability check's limit is
+/// reserved for the final verification.
 const OPERATIONS_WANTED: usize = OPERATIONS_MAX - 28;
 /// Operations without a response after which clients move to another key. Each one doubles the orderings to check.
 const UNANSWERED_WANTED: usize = 8;
 
-/// The history of a run, as seen by the clients.
+/// The history of a simulation run, as seen by the clients.
 pub(super) struct History {
     keys: BTreeMap<String, KeyHistory>,
-    /// Number of operations that are not recorded per key.
+    /// Number of client operations that are counted, but not recorded in the history of any key.
     pub(super) others: usize,
     events: u64,
     trace: blake3::Hasher,
@@ -30,7 +31,7 @@ struct KeyHistory {
     bodies: Vec<(Written, Etag)>,
 }
 
-/// A handle to an operation that has started.
+/// A handle to a client operation whose start is recorded in the history.
 #[derive(Clone)]
 pub(super) struct Begun {
     key: String,
@@ -60,12 +61,12 @@ impl History {
         }
     }
 
-    /// Returns the hash of all events.
+    /// Returns the hash of all events of the simulation run.
     pub(super) fn trace_hash(&self) -> String {
         self.trace.finalize().to_hex()[..32].to_owned()
     }
 
-    /// Takes the event lines, if they were kept.
+    /// Takes the text lines of the recorded events, if they were kept.
     pub(super) fn take_lines(&mut self) -> Vec<String> {
         self.lines.take().unwrap_or_default()
     }
@@ -140,7 +141,7 @@ impl History {
         self.events += 1;
         let now = self.events;
         let operation = &mut self.key_of(begun).operations[begun.number];
-        // The check ignores a read without a response.
+        // Turn the operation into a read without a response, which the linearizability check ignores.
         operation.effect = Effect::Read(None);
         operation.ended = None;
         operation.begun = now;

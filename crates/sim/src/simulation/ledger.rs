@@ -16,12 +16,12 @@ use crate::oracle::Violation;
 use crate::rng::Rng;
 
 const NAME: &str = "simulation/ledger";
-/// Maximum interval between two changes.
+/// Maximum interval between two changes to the ledger, the metadata document that this workload appends to.
 const INTERVAL_MILLIS: u64 = 20;
 /// Interval between attempts to read the ledger.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The only writer of the ledger.
+/// The workload that appends numbered changes to one metadata document, the ledger. It is the ledger's only writer.
 pub(super) struct Ledger {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
@@ -29,18 +29,18 @@ pub(super) struct Ledger {
     pub(super) reported: Mutex<Reported>,
 }
 
-/// The outcomes that the cluster reported, by change number.
+/// The outcomes that the cluster reported for changes to the ledger document, by change number.
 #[derive(Default)]
 pub(super) struct Reported {
     made: BTreeSet<u32>,
     refused: BTreeSet<u32>,
 }
 
-/// The version and content of the ledger.
+/// The version and content of the ledger document.
 type Page = (u64, Vec<u32>);
 
 impl Ledger {
-    /// Makes changes until virtual time `until`.
+    /// Appends changes to the ledger document until virtual time `until`.
     ///
     /// # Errors
     ///
@@ -71,7 +71,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Compares the ledger with the reported outcomes, retrying until a read succeeds.
+    /// Compares the ledger document with the reported outcomes of its changes, retrying until a read succeeds.
     ///
     /// # Errors
     ///
@@ -118,7 +118,7 @@ impl Ledger {
         match proposed.await {
             Ok(Ok(Ok(Reply::Version(version)))) => Set::Made(version),
             Ok(Ok(Err(_))) => Set::Refused,
-            // These errors guarantee that nothing changed.
+            // These errors of a proposal guarantee that the ledger document did not change.
             Ok(Err(meta::Error::Full | meta::Error::Overloaded | meta::Error::NoQuorum | meta::Error::Stopping)) => {
                 Set::Refused
             }
@@ -131,10 +131,10 @@ impl Ledger {
     }
 }
 
-/// The reported outcome of a change.
+/// The outcome that the cluster reported for a change to the ledger document.
 #[derive(Clone, Copy, Debug)]
 enum Set {
-    /// The change committed, and the ledger has this version.
+    /// The change committed, and the ledger document now has this version.
     Made(u64),
     Refused,
     Unknown,

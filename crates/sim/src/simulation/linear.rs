@@ -1,8 +1,8 @@
-//! Linearizability of one key (Wing & Gong, JPDC 1993; with the cache of Lowe, CCPE 2017).
+//! Checks the linearizability of the operations on one key (Wing & Gong, JPDC 1993; with the cache of Lowe, CCPE 2017).
 
 use std::collections::BTreeSet;
 
-/// Identifies a written body. Each write has its own.
+/// Identifies a written object body. Each write has its own number.
 pub(super) type Version = u32;
 
 /// The precondition of a write.
@@ -25,14 +25,14 @@ impl Condition {
     }
 }
 
-/// The effect of an operation.
+/// The effect of a client operation on its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// Puts a version, or deletes.
+    /// A write that puts `version`, or deletes the key if `version` is `None`.
     Write { version: Option<Version>, condition: Condition },
     /// A write whose precondition failed.
     Refused { condition: Condition },
-    /// A read with this result.
+    /// A read that returned this version, or found no object.
     Read(Option<Version>),
 }
 
@@ -40,12 +40,13 @@ pub(super) enum Effect {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Operation {
     pub(super) begun: u64,
-    /// `None` if there was no response. The operation may then take effect at any time after its start, or never.
+    /// The sequence number of the response, or `None` if there was none. The operation may then take effect at any time
+    /// after its start, or never.
     pub(super) ended: Option<u64>,
     pub(super) effect: Effect,
 }
 
-/// Maximum number of operations in one check.
+/// Maximum number of operations in one linearizability check.
 pub(super) const OPERATIONS_MAX: usize = 128;
 
 /// Returns whether some order of the operations respects real time and explains all responses.
@@ -82,7 +83,7 @@ pub(super) fn is_linearizable(operations: &[Operation]) -> bool {
     false
 }
 
-/// Returns the state after `operation`, or `None` if its result is impossible in `state`.
+/// Returns the key's state after `operation`, or `None` if the operation's result is impossible in `state`.
 fn apply(operation: &Operation, state: Option<Version>) -> Option<Option<Version>> {
     match operation.effect {
         Effect::Write { version, condition } => condition.holds(state).then_some(version),

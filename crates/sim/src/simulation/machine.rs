@@ -20,7 +20,7 @@ use super::shadow::MigrationSource;
 use super::sites::Front;
 use crate::rng::Rng;
 
-/// Small extents, so that sealing and compaction happen in every run.
+/// A small extent size, so that sealing and compaction happen in every simulation run.
 const EXTENT_SIZE: u64 = 4 << 20;
 
 /// Memory for a disk's index. It is so small that most of the index spills to disk in every run.
@@ -33,13 +33,13 @@ const SPACE: u64 = 1 << 50;
 const PORT: u16 = 7000;
 /// The shards of an absent disk are rebuilt on other disks after this time.
 const ABSENCE_MAX: Duration = Duration::from_secs(4);
-/// Interval between rereads of the log. It is no longer than the interval between disk checks.
+/// Interval between scrubs of the metadata log. It is no longer than the interval between disk checks.
 const LOG_REREAD_PERIOD: Duration = Duration::from_secs(1);
 /// Timeout for committing a command.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
 /// The name of the worker that flushes the metadata into trees.
 const FLUSHER: &str = "meta-worker";
-/// Interval at which a machine polls for its role.
+/// Interval at which a simulated machine checks whether the operator has assigned its role in the cluster.
 const ROLE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A simulated machine. A crash ends its process but keeps its files.
@@ -51,7 +51,7 @@ pub(super) struct Machine {
     /// The S3 endpoint for other sites, in runs with replication.
     pub(super) front: OnceLock<Arc<Front>>,
     pub(super) clock: Arc<SimClock>,
-    /// Number of address changes.
+    /// How many times the machine has changed its network address.
     moves: AtomicU16,
     disk_count: usize,
     /// The initial erasure coding profile.
@@ -62,9 +62,9 @@ pub(super) struct Machine {
     rng: Arc<Rng>,
     delays: Arc<Delays>,
     node: Mutex<Option<Node>>,
-    /// The time and reason of the last fatal error of its process.
+    /// The time and reason of the last fatal error of the machine's process.
     given_up: Mutex<Option<(Duration, String)>>,
-    /// The release for its next start.
+    /// The software release that the machine runs at its next start.
     release: Mutex<Release>,
 }
 
@@ -107,17 +107,17 @@ impl Machine {
         *self.role.lock() = Some(role);
     }
 
-    /// Installs a release for the next start.
+    /// Installs a software release for the machine's next start.
     pub(super) fn install(&self, release: Release) {
         *self.release.lock() = release;
     }
 
-    /// Returns the installed release.
+    /// Returns the software release that is installed on the machine.
     pub(super) fn release(&self) -> Release {
         *self.release.lock()
     }
 
-    /// Returns whether the profile has parity, so that a lost disk can be rebuilt.
+    /// Returns whether the erasure code has parity, so that a lost disk can be rebuilt.
     pub(super) fn has_redundancy(&self) -> bool {
         0 < self.profile.parity()
     }
@@ -179,8 +179,8 @@ impl Machine {
         *self.files.lock() = files;
     }
 
-    /// Changes the machine's address from its next start on. Its seeds are the machines that have moved before, because
-    /// neither side may know the other's new address.
+    /// Changes the machine's address from its next start on. Its seed addresses are those of the machines that have
+    /// moved before, because neither of two moved machines may know the other's new address.
     pub(super) fn move_away(&self, others: &[Arc<Self>]) {
         self.moves.fetch_add(1, Ordering::Relaxed);
         let moved = others.iter().filter(|other| other.name != self.name && 0 < other.moves.load(Ordering::Relaxed));
@@ -208,8 +208,8 @@ impl Machine {
         self.node().is_some_and(|node| node.cluster.health().is_mirrored())
     }
 
-    /// Returns whether the node has verified its log since simulation time `time`. Always true with a single disk,
-    /// whose log has no mirror to compare with and is never corrupted.
+    /// Returns whether the node has verified its metadata log since simulation time `time`. Always true with a single
+    /// disk, whose log has no mirror to compare with and is never corrupted.
     pub(super) fn has_reread_since(&self, time: Duration) -> bool {
         let reread_at = self.node().and_then(|node| node.cluster.health().log_reread_at);
         !self.has_other_disks() || reread_at.and_then(|at| self.clock.simulation_time(at)).is_some_and(|at| time < at)
@@ -231,7 +231,7 @@ impl Machine {
     /// Runs a node until the machine crashes or the node fails.
     pub(super) async fn serve(self: Arc<Self>) -> turmoil::Result {
         let error = self.run().await;
-        // Errors caused by a power cut are expected.
+        // Errors caused by a power cut are expected, so only other errors count as a failure of the node.
         if !self.files().has_crashed() {
             tracing::warn!(%error, machine = self.name, "node stopped with an error");
             *self.given_up.lock() = Some((turmoil::sim_elapsed().unwrap_or_default(), error.to_string()));
@@ -309,7 +309,8 @@ impl Machine {
     }
 }
 
-/// Returns small limits, so that every run has flushes, log purges and snapshot transfers to lagging nodes.
+/// Returns metadata settings with small limits, so that every run has flushes, log purges and snapshot transfers to
+/// lagging nodes.
 fn meta_config() -> MetaConfig {
     MetaConfig {
         overlay_bytes_min: 32 << 10,
@@ -322,17 +323,17 @@ fn meta_config() -> MetaConfig {
     }
 }
 
-/// Returns short periods, so that all background work happens in every run.
+/// Returns store settings with short periods, so that all background work happens in every run.
 fn store_config() -> StoreConfig {
     StoreConfig {
         epoch_period: Duration::from_millis(500),
         audit_period: Duration::from_secs(2),
         scrub_period: Duration::from_secs(6),
-        // Many stripes per object.
+        // Small shards, so that an object has many stripes.
         shard_unit: 64 << 10,
-        // Space for a few shards, so that reads come from both the cache and the disks.
+        // The cache holds only a few shards, so that reads come from both the cache and the disks.
         cache_size_max: 512 << 10,
-        // One hard disk seek per page, so that many operations overlap a garbage collection scan.
+        // Slow garbage collection scans down to one hard disk seek per page, so that many operations overlap a scan.
         scan_step_size: 8,
         scan_rest_min: Duration::from_millis(10),
         ..StoreConfig::default()

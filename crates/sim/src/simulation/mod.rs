@@ -58,7 +58,7 @@ use crate::oracle::Violation;
 use crate::rng::Rng;
 
 const CLIENTS: usize = 5;
-/// Tolerance of all guarantees about time.
+/// How far a node's confirmed time may be ahead of the true time before that counts as a violation.
 const ERROR_MILLIS: u64 = 60_000;
 /// Delay before a failed node is restarted.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -66,7 +66,7 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(240);
 /// Timeout for complete recovery after all faults have ended.
 const CONVALESCENCE: Duration = Duration::from_secs(240);
-/// Interval between recovery checks. One check costs as much as many steps.
+/// Interval between checks of whether the cluster has recovered. One check costs as much as many simulation steps.
 const LOOK_PERIOD: Duration = Duration::from_millis(100);
 
 /// The parameters of a simulation run.
@@ -92,9 +92,9 @@ pub struct Simulation {
 /// The result of a simulation run.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Hash of all events. Equal seeds give equal hashes.
+    /// Hash of all events of the run. Equal seeds give equal hashes.
     pub trace_hash: String,
-    /// One line per event, if requested.
+    /// The event trace, one line per event, if it was requested.
     pub trace: Vec<String>,
     /// Number of client operations.
     pub operations: usize,
@@ -102,7 +102,7 @@ pub struct Report {
     pub unanswered: usize,
     /// Virtual time from the first event to the last.
     pub elapsed: Duration,
-    /// The first violation, if any.
+    /// The first invariant violation that the run found, if any.
     pub result: Result<(), Violation>,
 }
 

@@ -17,7 +17,7 @@ use super::power::PowerNemesis;
 use super::release::Upgrading;
 use crate::rng::Rng;
 
-/// Maximum time that a disk hangs. It exceeds every disk timeout.
+/// Maximum duration of an injected disk hang. It exceeds every disk timeout.
 const HUNG_MILLIS: u64 = 20_000;
 
 /// The fault injector of a run.
@@ -53,13 +53,13 @@ enum Trouble {
     Rot,
     /// Every call fails.
     Errors,
-    /// All I/O is slow.
+    /// All I/O of the disk is slow.
     Slow,
     /// No I/O completes.
     Hung,
-    /// There is no space.
+    /// The disk has no free space.
     Full,
-    /// The directory is gone.
+    /// The disk's directory is gone.
     Missing,
     /// The disk is replaced by an empty one.
     Replaced,
@@ -112,7 +112,7 @@ impl Nemesis {
     }
 
     /// Returns whether another disk fault is tolerable. All machines must be repaired since `time` and have mirrored
-    /// metadata. The machine `rotten` must also have reread its log since then.
+    /// metadata. The machine `rotten`, which had bit rot, must also have reread its metadata log since then.
     fn bears_harm_since(&self, time: Duration, rotten: Option<usize>) -> bool {
         self.is_whole_since(time)
             && self.machines.iter().all(|machine| machine.is_mirrored())
@@ -136,7 +136,7 @@ impl Nemesis {
             Trouble::Hung,
             Trouble::Full,
             Trouble::Missing,
-            // A machine that loses its only working disk also loses its identity.
+            // Never replace a machine's only working disk, because the machine would also lose its identity.
             if machine.has_other_disks() && !self.power.fails_syncs_of(number) {
                 Trouble::Replaced
             } else {

@@ -11,11 +11,11 @@ use crate::rng::Rng;
 /// The kinds of fault on the links between one machine and others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Trouble {
-    /// Messages are lost in both directions.
+    /// The machine's messages are lost in both directions.
     Isolated,
-    /// Outgoing messages are lost.
+    /// The machine's outgoing messages are lost.
     Mute,
-    /// Incoming messages are lost.
+    /// The machine's incoming messages are lost.
     Deaf,
     /// Messages are held back and delivered when the fault ends.
     Held,
@@ -27,7 +27,7 @@ enum Trouble {
 const LATENESS_MILLIS: u64 = 4000;
 /// Range of the duration of a delay fault. It is short, so that later messages overtake the delayed ones.
 const LATE_MILLIS: (u64, u64) = (50, 600);
-/// Range of the normal latency.
+/// Range of the network latency without a fault.
 const LATENCY: [Duration; 2] = [Duration::from_millis(1), Duration::from_millis(10)];
 
 enum State {
@@ -58,7 +58,7 @@ impl NetworkNemesis {
         Self { machines, rng, state: State::Fine { until } }
     }
 
-    /// Starts or ends a fault if that is due, and returns a description of the event.
+    /// Starts or ends a network fault if that is due, and returns a description of the event.
     pub(super) fn act(&mut self, sim: &turmoil::Sim<'_>) -> Option<String> {
         let now = sim.elapsed();
         match &mut self.state {
@@ -106,9 +106,9 @@ impl NetworkNemesis {
         }
     }
 
-    /// Handles the start of machine `started`. Half of the time, repairs only its link to the affected machine. A node
-    /// that has lost contact with the majority then reaches a node that has just started. Returns a description of the
-    /// event.
+    /// Handles the start of machine `started` during a network fault. Half of the time, repairs only its link to the
+    /// affected machine. A node that has lost contact with the majority then reaches a node that has just started.
+    /// Returns a description of the event.
     pub(super) fn greet(&mut self, sim: &turmoil::Sim<'_>, started: usize) -> Option<String> {
         let is_lucky = self.rng.below(2) == 0;
         let State::Troubled { machine, others, trouble, .. } = &mut self.state else { return None };
@@ -120,7 +120,7 @@ impl NetworkNemesis {
         Some(format!("{} is no longer {trouble:?} for {}", self.machines[machine].name, self.machines[started].name))
     }
 
-    /// Ends the current fault, and returns a description of the event.
+    /// Ends the current network fault, and returns a description of the event.
     pub(super) fn relent(&mut self, sim: &turmoil::Sim<'_>) -> Option<String> {
         let fine = State::Fine { until: sim.elapsed() + self.rng.millis(300, 6000) };
         match std::mem::replace(&mut self.state, fine) {

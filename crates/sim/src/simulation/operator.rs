@@ -32,7 +32,7 @@ pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
         machine.take_role(Role::Member(Entry::Join { seeds: vec![first.address()], token: token.clone() }));
         wait_for(machine).await;
     }
-    // From now on, the disks of each machine identify its cluster.
+    // Later starts neither create nor join a cluster: the disks of each machine identify its cluster.
     machines.iter().for_each(|machine| machine.take_role(Role::Member(Entry::Member { seeds: Vec::new() })));
     Ok(())
 }
@@ -58,7 +58,7 @@ impl Operator {
             tokio::time::sleep(self.rng.millis(1000, 6000)).await;
             let Ok(disk) = self.order(None, DiskCommand::Drain).await else { continue };
             tokio::time::sleep(self.rng.millis(500, 8000)).await;
-            // The disk may have been replaced in the meantime.
+            // Retry the undrain unless the disk no longer exists: it may have been replaced in the meantime.
             while let Err(refused) = self.order(Some(disk.clone()), DiskCommand::Undrain).await
                 && !matches!(refused, Some(cluster::Error::NoSuchDisk { .. }))
             {
@@ -90,7 +90,8 @@ impl Operator {
     }
 }
 
-/// Repeatedly tries to finish the upgrade, until it succeeds or virtual time `until` is reached.
+/// The simulated operator that repeatedly tries to finish the rolling upgrade, until it succeeds or virtual time
+/// `until` is reached.
 pub(super) struct Upgrader {
     pub(super) machines: Arc<Vec<Arc<Machine>>>,
     pub(super) history: Arc<Mutex<History>>,
@@ -101,7 +102,7 @@ impl Upgrader {
     #[expect(clippy::disallowed_methods, reason = "tokio's time is simulated here")]
     pub(super) async fn work(self, until: Duration, seed: u64) -> Result<(), Violation> {
         let rng = Rng::new(seed);
-        // Some upgrades are never finished, so the cluster keeps running mixed releases.
+        // Some runs never finish the rolling upgrade, so that the cluster keeps running mixed releases.
         if !self.upgrading.is_under_way() || rng.below(3) == 0 {
             return Ok(());
         }

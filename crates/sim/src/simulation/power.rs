@@ -13,14 +13,14 @@ use super::network::NetworkNemesis;
 use super::release::{Release, Upgrading};
 use crate::rng::Rng;
 
-/// Upper bounds for the number of I/O calls before the machine stops.
+/// Upper bounds for the random number of I/O calls after which an injected crash stops the machine.
 const CALLS_MAX: [u64; 2] = [40, 400];
-/// Maximum time to wait for the chosen I/O call.
+/// Maximum time to wait for the I/O call at which the machine is to crash.
 const CALLS_SPAN: Duration = Duration::from_secs(2);
 /// A downtime too short for a leader election, in milliseconds.
 const SOON_MILLIS: u64 = 300;
 
-/// Stops machines, starts them, and sets their clocks.
+/// The fault injector that stops machines, starts them, and sets their clocks.
 pub(super) struct PowerNemesis {
     machines: Arc<Vec<Arc<Machine>>>,
     history: Arc<Mutex<History>>,
@@ -37,7 +37,7 @@ enum State {
     Gone { machine: usize, stop: Stop, until: Duration },
 }
 
-/// How a machine stops.
+/// The fault with which a simulated machine stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stop {
     /// The process is killed. The kernel keeps its unsynced writes.
@@ -68,7 +68,7 @@ impl PowerNemesis {
     }
 
     /// Stops or starts a machine if that is due. The machine `bereft` has just lost a disk permanently. Its syncs must
-    /// not fail too, or no copy of its log would be known to be complete.
+    /// not fail too, or no copy of its metadata log would be known to be complete.
     pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>, network: &mut NetworkNemesis, bereft: Option<usize>) {
         let now = sim.elapsed();
         match self.state {
@@ -130,7 +130,8 @@ impl PowerNemesis {
             self.rng.millis(10, 150)
         } else {
             files.fail_call(files.calls() + self.rng.below(self.rng.pick(&CALLS_MAX)), Failure::Crash);
-            // Do not always stop at an I/O call. By then, other nodes have usually learned of the previous write.
+            // Sometimes stop the machine at once instead of at an I/O call. By that call, other nodes have usually
+            // learned of the previous write.
             self.rng.pick(&[Duration::ZERO, CALLS_SPAN, CALLS_SPAN])
         };
         State::Going { machine, stop, until: now + span }

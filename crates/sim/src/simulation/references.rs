@@ -12,10 +12,11 @@ use meta::{BucketId, View};
 use super::door::Node;
 use crate::oracle::Violation;
 
-/// A listing limit that no run reaches.
+/// A page size for listings that no simulation run reaches.
 const ALL: usize = 100_000;
 
-/// Checks the invariant on the node's latest state. Read errors from failing disks are ignored.
+/// Checks the garbage collection invariant on the node's latest state: no referenced write is retired, and no
+/// unreferenced write is left behind. Read errors from failing disks are ignored.
 pub(super) fn check(node: &Node) -> Result<(), Violation> {
     if node.maintenance.reclaimer().is_faulty() {
         return Err(Violation("a garbage collection scan missed a reference".to_owned()));

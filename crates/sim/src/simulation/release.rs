@@ -12,7 +12,7 @@ use crate::rng::Rng;
 /// The release installed on a machine.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Release {
-    /// The highest feature level that it supports.
+    /// The highest feature level that the release supports.
     pub(super) highest: FeatureLevel,
     /// Whether this is the older release, reinstalled while the upgrade was being finished. The operator may have to
     /// replace it again.
@@ -24,7 +24,7 @@ impl Release {
     pub(super) const NEWEST: Self = Self { highest: HIGHEST, is_late: false };
 }
 
-/// The rolling upgrade of a run.
+/// The state of the rolling upgrade in a simulation run.
 pub(super) struct Upgrading {
     rng: Rng,
     /// The highest feature level of the initial release.
@@ -40,7 +40,7 @@ impl Upgrading {
         Self { rng, first, is_finishing: AtomicBool::new(false) }
     }
 
-    /// Returns the state of a run that has the newest feature level from the start.
+    /// Returns the upgrade state of a simulation run that has the newest feature level from the start.
     pub(super) fn finished() -> Self {
         Self { first: HIGHEST, ..Self::new(0) }
     }
@@ -55,7 +55,7 @@ impl Upgrading {
         if number == 1 { Release { highest: self.first, is_late: false } } else { self.next() }
     }
 
-    /// Picks the release for a machine's next start.
+    /// Picks the software release for a machine's next start.
     pub(super) fn next(&self) -> Release {
         let highest = self.rng.pick(&[self.first, HIGHEST, HIGHEST]);
         Release { highest, is_late: highest < HIGHEST && self.is_finishing.load(Ordering::Relaxed) }

@@ -28,22 +28,22 @@ use super::machine::Machine;
 use crate::oracle::{Violation, Written};
 use crate::rng::Rng;
 
-/// The key numbers of the source. They have two digits, so they sort like their names.
+/// The numbers of the keys in the migration source. They have two digits, so they sort like their names.
 const KEYS: Range<u64> = 10..40;
-/// Interval at which clients move on to the next key.
+/// Interval at which clients move on to the next key of the migration source.
 const KEY_PERIOD: Duration = Duration::from_millis(200);
-/// Maximum keys per page of an object listing, and per page of a version listing.
+/// Maximum keys per page of the migration source's object listing, and per page of its version listing.
 const PAGE_SIZES: (usize, usize) = (12, 2);
-/// No client has this number.
+/// The writer number in the bodies of the migration source. No client has this number.
 const WRITER: u64 = 99;
-/// The initial period in which the source fails intermittently.
+/// The initial period in which the migration source fails intermittently.
 const FAILING_SPAN: Duration = Duration::from_secs(6);
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// A version and its bytes.
+/// An object version in the migration source, and its content.
 type Stored = (SourceVersion, Bytes);
 
-/// The migration source. It is immutable, and clones share all state.
+/// The simulated migration source of a shadow bucket. It is immutable, and clones share all state.
 #[derive(Clone)]
 pub(super) struct MigrationSource {
     keys: Arc<BTreeMap<String, Vec<Stored>>>,
@@ -70,7 +70,7 @@ impl MigrationSource {
                 let effect = Effect::Write { version, condition: Condition::Always };
                 let begun = history.begin(&key, effect);
                 history.end(&begun, effect);
-                // Some versions have the same timestamp.
+                // Give some versions of a key the same timestamp, so that it does not determine their order.
                 let (id, modified) = (Some(rank.to_string()), UnixMillis(1000 + rank / 2));
                 let version = SourceVersion { id, modified, size: content.len() as u64, etag };
                 keys.entry(key.clone()).or_default().push((version, content));
@@ -79,7 +79,7 @@ impl MigrationSource {
         Self { keys: Arc::new(keys), is_versioned, rng }
     }
 
-    /// Connects a node to this source, and runs the background copy until its machine stops.
+    /// Connects a node to this migration source, and runs the background copy until its machine stops.
     pub(super) fn serve(&self, env: &Env, store: Store) {
         store.shadows().connect_by(Arc::new(self.clone()));
         drop(env.spawn.task("shadows", Box::pin(async move { store.shadows().sweep().await })));
@@ -154,7 +154,7 @@ pub(super) fn first_key(elapsed: Duration) -> u64 {
     (KEYS.end - 4).saturating_sub(passed)
 }
 
-/// Configures the shadow, in runs that have a migration source.
+/// Makes the bucket shadow the migration source, in runs that have one.
 pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
     let Some(&MigrationSource { is_versioned, .. }) = machines[0].migration_source.get() else { return };
     let set = move |store: Store| async move {
@@ -169,7 +169,7 @@ pub(super) async fn begin(machines: Arc<Vec<Arc<Machine>>>) {
     }
 }
 
-/// Waits until the shadow is complete and removed.
+/// Waits until the shadow bucket has copied its migration source, and the shadow is removed.
 pub(super) async fn end(machines: Arc<Vec<Arc<Machine>>>, deadline: Duration) -> Result<(), Violation> {
     while machines[0].migration_source.get().is_some() {
         let left = machines[0].door.visit(async |node| query::shadows(&*node.cluster.consensus().read().await?.view));

@@ -41,11 +41,12 @@ pub(super) struct Historian {
     kept: Mutex<Vec<Kept>>,
 }
 
-/// A snapshot or a fork.
+/// A snapshot or a fork that the snapshot workload tracks.
 struct Kept {
     name: String,
     is_fork: bool,
-    /// The expected content. `None` if it could not be listed, or if an operation on it had an unknown outcome.
+    /// The expected content of the snapshot or fork. `None` if it could not be listed, or if an operation on it had an
+    /// unknown outcome.
     content: Option<BTreeMap<String, Version>>,
 }
 
@@ -205,7 +206,8 @@ impl Historian {
 
     /// Deletes all objects of a fork, and restores them from its base snapshot.
     async fn empty_and_restore(&self, position: usize, undo: String) -> Result<(), Violation> {
-        // Without a response, neither the content nor the time at which the last command takes effect is known.
+        // Clear the fork's expected content until the restore responds. Without a response, neither the content nor the
+        // time at which the last command takes effect is known.
         let (name, content) = match &mut self.kept.lock()[position] {
             Kept { name, is_fork: true, content } => (name.clone(), content.take()),
             Kept { .. } => return Ok(()),
@@ -254,7 +256,7 @@ impl Historian {
             self.note(&format!("{name} is deleted"));
             self.kept.lock().retain(|kept| kept.name != name);
         } else {
-            // The deletion may still take effect at any time.
+            // The unconfirmed deletion may still take effect at any time, so the expected content is unknown.
             self.kept.lock()[position].content = None;
         }
     }

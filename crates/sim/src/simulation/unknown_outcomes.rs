@@ -21,17 +21,19 @@ use super::{LOOK_PERIOD, TIMEOUT, run_steps};
 use crate::oracle::Violation;
 use crate::rng::Rng;
 
-/// One in this many runs ends with a scenario, because the scenarios take seconds of virtual time.
+/// One in this many simulation runs ends with a scripted fault scenario, because the scenarios take seconds of virtual
+/// time.
 const RUNS: u64 = 4;
 const KEY: &str = "proposed-twice";
-/// Long enough for a command to commit, and too short for an election.
+/// How long messages are lost in a scripted scenario: long enough for a command to commit, and too short for an
+/// election.
 const MUTE_SPAN: Duration = Duration::from_millis(100);
-/// Long enough for the simulation to finish its current step.
+/// A delay that is long enough for the simulation to finish its current step.
 const STEP: Duration = Duration::from_millis(2);
 
 type PutResult = Result<Result<(), Error>, Missed>;
 
-/// In a random share of runs, plays the scenario that fits the number of machines.
+/// In a random share of simulation runs, plays the scripted fault scenario that fits the number of machines.
 ///
 /// # Errors
 ///

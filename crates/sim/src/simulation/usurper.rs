@@ -10,20 +10,22 @@ use std::time::Duration;
 use super::machine::Machine;
 use crate::rng::Rng;
 
-/// Number of machines that the scenario needs.
+/// Number of machines that the scenario of an overwritten log entry needs.
 pub(super) const MACHINES: usize = 5;
-/// Timeout for each election, after which all links are repaired.
+/// Timeout for each leader election of the scenario, after which all network links are repaired.
 const TIMEOUT: Duration = Duration::from_secs(6);
-/// Time for the usurper to overwrite the entries. It exceeds the timeout of a lost call.
+/// Time for the second leader (the usurper) to overwrite the first leader's newest log entries. It exceeds the timeout
+/// of a lost call.
 const HEAD_START: Duration = Duration::from_millis(1300);
 
-/// The state of the scenario in progress.
+/// The state of a running scenario in which a log entry commits after it was overwritten on its leader.
 pub(super) struct Usurpation {
     leader: usize,
-    /// The machine in the leader's partition: first the heir, then the usurper.
+    /// The machine in the first leader's partition: first the follower with its newest entries (the heir), then the
+    /// second leader (the usurper).
     companion: usize,
     has_usurper: bool,
-    /// The time until which the heir is isolated.
+    /// The time until which the follower with the first leader's newest entries (the heir) is isolated.
     heir_waits: Option<Duration>,
     until: Duration,
 }
@@ -38,7 +40,8 @@ impl Usurpation {
         Some(Self { leader, companion: heir, has_usurper: false, heir_waits: None, until: sim.elapsed() + TIMEOUT })
     }
 
-    /// Advances the scenario. Returns false once it is over and all links are repaired.
+    /// Advances the scenario of the overwritten log entry. Returns false once it is over and all network links are
+    /// repaired.
     pub(super) fn act(&mut self, sim: &turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> bool {
         if self.heir_waits.take_if(|until| *until <= sim.elapsed()).is_some() {
             part(sim, machines, &[self.leader, self.companion]);
@@ -64,7 +67,7 @@ impl Usurpation {
         }
     }
 
-    /// Describes the current partition.
+    /// Describes the current network partition.
     pub(super) fn describe(&self, machines: &[Arc<Machine>]) -> String {
         format!("{} and {} are isolated", machines[self.leader].name, machines[self.companion].name)
     }

@@ -41,7 +41,7 @@ pub struct SlotSeen {
     pub index: u8,
     /// The observed state.
     pub slot: Slot,
-    /// The group's epoch at that time.
+    /// The epoch of the placement group when the shard audit observed the slot.
     pub epoch: Epoch,
 }
 
@@ -187,7 +187,7 @@ impl Cluster {
         self.tables.change(move |view, table| Ok(settle(table, &still_counted(view, &slots)?))).await
     }
 
-    /// Returns whether this start admitted new disks.
+    /// Returns whether this node admitted new disks at its current start.
     pub fn has_new_disks(&self) -> bool {
         self.has_new_disks
     }

@@ -25,7 +25,7 @@ pub struct NodeConfig {
     pub address: String,
     /// The node's failure domain: the name of a rack, a room or a zone. Empty if it has none.
     pub rack: String,
-    /// The action to take when the storage directories are blank.
+    /// Whether the node creates or joins a cluster when its storage directories are blank.
     pub entry: Entry,
     /// Settings for cluster discovery, which runs on blank directories if `entry` is [`Entry::Member`].
     pub discovery: Option<Discovery>,
@@ -34,7 +34,7 @@ pub struct NodeConfig {
 /// Settings for cluster discovery, with which machines started by the same command form a cluster.
 #[derive(Clone, Debug)]
 pub struct Discovery {
-    /// The shared secret. It also admits machines that join later.
+    /// The cluster secret that all machines share. It also admits machines that join later.
     pub secret: ClusterSecret,
     /// The `HOST:PORT` of each machine. The first machine creates the cluster.
     pub listed: Vec<String>,
@@ -53,7 +53,7 @@ pub enum Entry {
     Init,
     /// The node joins an existing cluster.
     Join {
-        /// Addresses of members, `HOST:PORT`.
+        /// The addresses of cluster members to join through, as `HOST:PORT`.
         seeds: Vec<String>,
         /// The join token, in its printed form.
         token: String,
@@ -82,7 +82,8 @@ pub struct ClusterConfig {
     /// The erasure coding profile of a new cluster. `None` chooses it by the number of disks. Later starts may repeat
     /// the profile, but not change it.
     pub profile: Option<Profile>,
-    /// Asks the operator whether a store without parity may take the new directories. It may block.
+    /// A callback that asks the operator whether new storage directories may be added to a store without parity. It may
+    /// block.
     pub confirm_disks_without_parity: Option<fn() -> bool>,
     /// Largest size of a disk's extents, in bytes.
     pub extent_size_max: u64,
@@ -92,11 +93,11 @@ pub struct ClusterConfig {
     pub disk_queue_bytes: u32,
     /// Memory for the index of each disk, in bytes. What does not fit is kept on the disk.
     pub disk_index_bytes: usize,
-    /// When disks compact and checkpoint.
+    /// The settings that determine when disks compact and checkpoint.
     pub maintenance: Maintenance,
-    /// Settings of the metadata.
+    /// Settings of the metadata engine.
     pub meta: MetaConfig,
-    /// Timeout for committing a command.
+    /// Timeout for committing a metadata command.
     pub propose_deadline: Duration,
     /// Interval between disk checks.
     pub probe_interval: Duration,

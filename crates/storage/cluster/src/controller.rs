@@ -50,7 +50,7 @@ pub(crate) struct Controller {
 }
 
 impl Controller {
-    /// Runs until `stopping` is set.
+    /// Runs the controller until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         let mut documents = self.consensus.documents();
         loop {
@@ -72,8 +72,8 @@ impl Controller {
         }
     }
 
-    /// Runs the round that startup waits for. Raft errors are only logged: a leader change must not abort the startup,
-    /// and a Raft failure stops the node anyway.
+    /// Runs the round of the control loop that startup waits for. Raft errors are only logged: a leader change must not
+    /// abort the startup, and a Raft failure stops the node anyway.
     pub(crate) async fn work_at_start(&mut self) -> Result<()> {
         match self.work().await {
             Err(Error::Consensus { reason }) => {
@@ -84,7 +84,7 @@ impl Controller {
         }
     }
 
-    /// Runs one round.
+    /// Runs one round of the control loop.
     ///
     /// # Errors
     ///
@@ -149,7 +149,7 @@ impl Controller {
                 .replication
                 .iter()
                 .flatten()
-                // A node that has not yet responded to this leader may never do so.
+                // A node that has not yet responded to this leader counts as lagging, because it may never respond.
                 .filter_map(|(id, matched)| Some((NodeId(*id), matched.as_ref()?.index)))
                 .collect();
             let behind = move |node: &NodeId| matched.get(node).is_none_or(|matched| matched + LAG_MAX < last);
@@ -259,7 +259,8 @@ impl Controller {
     /// Removes leaving nodes once nothing references their disks.
     async fn dismiss(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> Result<()> {
         for (&id, _) in fleet.nodes.members.iter().filter(|(_, node)| node.leaving) {
-            // `fleet` dates from the start of the round, and the removal may have been cancelled since.
+            // Read the nodes again: `fleet` dates from the start of the controller's round, and the node's removal may
+            // have been cancelled since.
             let view = self.consensus.read().await?.view;
             let (version, mut nodes) = documents::read_versioned::<Nodes>(view.as_ref(), NODES)?;
             let current = Fleet::read(view.as_ref())?;
@@ -272,8 +273,8 @@ impl Controller {
                 self.consensus.remove_learner(NodeId(id)).await?;
             }
             self.needed_at.remove(&NodeId(id));
-            // The compare-and-swap fails after any change during the checks, even one that was undone. The next round
-            // then repeats the checks, or adds the learner again.
+            // The compare-and-swap fails after any change to the list of nodes during the checks, even one that was
+            // undone. The controller's next round then repeats the checks, or adds the learner again.
             let consensus: Arc<dyn Consensus> = self.consensus.clone();
             if documents::replace(&consensus, NODES, version, &nodes).await?.is_some() {
                 tracing::info!(node = id, "node left the cluster");

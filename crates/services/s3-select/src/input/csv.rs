@@ -9,30 +9,31 @@ use crate::memory::{RecordMeter, check_record_size};
 use crate::query::{CsvInput, Dialect, Header};
 use crate::sql::{Name, Projection, Statement, Step};
 
-/// The fields of one record.
+/// The fields of one CSV record.
 #[derive(Default)]
 pub(crate) struct Fields {
-    /// The concatenated fields. Each is followed by a comma, so that no UTF-8 sequence spans two fields.
+    /// The concatenated fields of a CSV record. Each is followed by a comma, so that no UTF-8 sequence spans two
+    /// fields.
     text: String,
     ends: Vec<usize>,
 }
 
-/// The names of the fields, and the fields that a statement refers to.
+/// The names of the CSV fields, and which of the fields the SQL statement refers to.
 pub(crate) struct Columns {
     header: Fields,
-    /// The field position for each column of the statement.
+    /// For each column of the SQL statement, the position of its field in a CSV record.
     pub(super) positions: Vec<usize>,
 }
 
 struct Reader<'a> {
     text: Text<'a>,
     format: &'a CsvInput,
-    /// For each byte value, whether it cannot start a special character.
+    /// For each byte value, whether it is ordinary text that cannot start a special CSV character.
     is_plain: [bool; 256],
     meter: RecordMeter<'a>,
 }
 
-/// The kind of delimiter that ends a field.
+/// The kind of delimiter that ends a CSV field.
 #[derive(PartialEq, Eq)]
 enum End {
     Field,
@@ -144,7 +145,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Reads one field. A quote is special only at the start of a field.
+    /// Reads one CSV field. A quote is special only at the start of a field.
     fn field(&mut self, bytes: &mut Vec<u8>) -> Result<End> {
         if self.text.eat(&self.format.dialect.quote)? {
             self.quoted(bytes)?;

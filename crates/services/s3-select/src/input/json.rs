@@ -19,13 +19,13 @@ struct Reader<'a> {
     depth: usize,
 }
 
-/// An object or array that is being read.
+/// A JSON object or array that is being read.
 struct Container {
     is_object: bool,
     count: usize,
 }
 
-/// The position of a value in its container.
+/// The position of a JSON value in its object or array.
 enum Key {
     Name(Rc<str>),
     Index(usize),
@@ -106,7 +106,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Enters the next value unless it is a scalar.
+    /// Enters the next JSON value if it is an object or an array. Returns `None` for a scalar.
     fn open(&mut self) -> Result<Option<Container>> {
         let Some(bracket @ (b'{' | b'[')) = self.next_byte()? else { return Ok(None) };
         self.text.skip(1);
@@ -117,7 +117,7 @@ impl Reader<'_> {
         Ok(Some(Container { is_object: bracket == b'{', count: 0 }))
     }
 
-    /// Advances to the next value of a container. Returns `None` at the end of the container.
+    /// Advances to the next value of a JSON object or array. Returns `None` at its end.
     fn next_key(&mut self, container: &mut Container) -> Result<Option<Key>> {
         if self.eat(if container.is_object { "}" } else { "]" })? {
             self.depth -= 1;
@@ -158,7 +158,7 @@ impl Reader<'_> {
     fn string(&mut self) -> Result<Value> {
         self.token.push(b'"');
         while !self.text.eat("\"")? {
-            // `copy_run` always copies its first byte, so an escaped quote or backslash does not end the run.
+            // `copy_run` always copies its first byte, so an escaped quote or backslash does not end the JSON string.
             self.token.extend(self.text.eat("\\")?.then_some(b'\\'));
             if !self.text.copy_run(&mut self.token, |byte| byte != b'"' && byte != b'\\')? {
                 return Err(self.expected("the end of a string"));

@@ -13,12 +13,12 @@ use crate::session::Session;
 use crate::sql::{Statement, Step, follow};
 use crate::value::Value;
 
-/// Whether more rows are wanted.
+/// Tells an input reader whether the query needs more rows.
 pub(crate) type Flow = ControlFlow<()>;
 
 type Sink<'a> = dyn FnMut(Row<'_>) -> Result<Flow> + 'a;
 
-/// The context of a scan: the session, the query and its statement.
+/// The context for reading an object's rows: the session, the query and its SQL statement.
 #[derive(Clone, Copy)]
 pub(crate) struct Scan<'a> {
     pub(crate) session: &'a Session<'a>,

@@ -27,7 +27,7 @@ pub(super) struct Text<'a> {
     unread: Range<usize>,
     /// The offset of the next byte in the decompressed object.
     position: u64,
-    /// The offset after the byte order mark, if there is one.
+    /// The offset at which the text starts: after the byte order mark, if there is one.
     first_position: u64,
     range: Range<u64>,
     _lease: Lease<'a>,
@@ -96,7 +96,8 @@ impl<'a> Text<'a> {
         self.position += count as u64;
     }
 
-    /// Consumes `mark` if it follows, and returns whether it did. An empty mark never matches.
+    /// Consumes the string `mark` if it comes next in the input, and returns whether it did. An empty string never
+    /// matches.
     #[inline]
     pub(super) fn eat(&mut self, mark: &str) -> Result<bool> {
         let follows = match (mark.as_bytes(), self.peek(mark.len())?) {
@@ -108,8 +109,8 @@ impl<'a> Text<'a> {
         Ok(follows)
     }
 
-    /// Moves the next byte to `target`, together with the buffered plain bytes after it. Returns false at the end of
-    /// the text.
+    /// Moves the next input byte to `target`, together with the buffered bytes after it that satisfy `is_plain`.
+    /// Returns false at the end of the text.
     pub(super) fn copy_run(&mut self, target: &mut Vec<u8>, is_plain: impl Fn(u8) -> bool) -> Result<bool> {
         let bytes @ [_, rest @ ..] = self.peek(1)? else { return Ok(false) };
         let count = 1 + rest.iter().position(|byte| !is_plain(*byte)).unwrap_or(rest.len());
@@ -125,7 +126,7 @@ impl<'a> Text<'a> {
         Ok(())
     }
 
-    /// Returns an error that includes the current offset.
+    /// Returns a parse error that includes the current offset in the input.
     pub(super) fn error(&self, code: Code, what: &str) -> Error {
         Error::with_message(code, format!("At byte {}: {what}.", self.position))
     }

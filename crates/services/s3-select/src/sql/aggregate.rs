@@ -1,4 +1,4 @@
-//! [`Accumulator`]: `COUNT`, `SUM`, `AVG`, `MIN` and `MAX`. They skip `NULL` and `MISSING`.
+//! [`Accumulator`]: the aggregates `COUNT`, `SUM`, `AVG`, `MIN` and `MAX`. They skip `NULL` and `MISSING`.
 
 use crate::error::Result;
 use crate::value::{Arithmetic, Number, Value};
@@ -21,7 +21,7 @@ pub(crate) struct Accumulator {
 
 impl Accumulator {
     pub(crate) fn new(aggregate: Aggregate) -> Self {
-        // The average of integers is a decimal, and their sum need not fit an integer.
+        // `AVG` sums in decimals: the average of integers is a decimal, and their sum need not fit an integer.
         let sum = if aggregate == Aggregate::Average { Number::Decimal(0.into()) } else { Number::Int(0) };
         Self { aggregate, count: 0, sum, extreme: Value::Null }
     }
@@ -39,7 +39,7 @@ impl Accumulator {
                 let is_beyond = match value.compare(&self.extreme) {
                     Some(order) if self.aggregate == Aggregate::Minimum => order.is_lt(),
                     Some(order) => order.is_gt(),
-                    // Any value replaces NULL and NaN.
+                    // Any value replaces a current minimum or maximum that is NULL or NaN.
                     None => self.extreme.compare(&self.extreme).is_none(),
                 };
                 if is_beyond {

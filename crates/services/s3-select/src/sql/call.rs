@@ -1,4 +1,4 @@
-//! Parses function calls. Several functions have their own syntax.
+//! Parses SQL function calls. Several functions have their own syntax.
 
 use std::ops::RangeInclusive;
 
@@ -107,7 +107,7 @@ impl Parser<'_> {
         let Some(target) = self.tokens.choose(&TYPES) else {
             return self.tokens.lacks(Code::ParseExpectedTypeName, "a type");
         };
-        // AWS ignores precision and scale, too.
+        // The precision and scale of a cast to `DECIMAL` are ignored, as on AWS.
         if target == Type::Decimal && self.tokens.eat("(") {
             for behind in [",", ")"] {
                 self.tokens.count::<u32>()?;

@@ -1,4 +1,4 @@
-//! [`Expression`], and its [`Parser`], which uses precedence climbing.
+//! [`Expression`], an SQL expression, and its [`Parser`], which uses precedence climbing.
 
 use std::cmp::Ordering;
 
@@ -13,7 +13,7 @@ use crate::value::{Arithmetic, Number, Timestamp, Value};
 
 pub(crate) enum Expression {
     Literal(Value),
-    /// One of the statement's columns.
+    /// A reference to one of the SQL statement's columns, by index.
     Column(usize),
     /// The result of one of the statement's aggregates.
     Total(usize),
@@ -33,7 +33,8 @@ pub(crate) enum Operator {
     Between,
     IsNull,
     IsMissing,
-    /// The operands are the subject, the pairs of `WHEN` and `THEN`, and the `ELSE` value.
+    /// A `CASE` expression. Its operands are the value to compare, the pairs of `WHEN` and `THEN`, and the `ELSE`
+    /// value.
     Case,
     Coalesce,
     NullIf,
@@ -54,11 +55,11 @@ enum Precedence {
     Product,
 }
 
-/// The clause that contains an expression.
+/// The SQL clause that contains an expression.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     SelectList,
-    /// In `WHERE` or inside an aggregate, where aggregates are not allowed.
+    /// The expression is in `WHERE` or inside an aggregate, where aggregates are not allowed.
     Row,
 }
 
@@ -72,8 +73,8 @@ pub(super) struct Parser<'a> {
 }
 
 impl Operator {
-    /// Builds an operation, and limits the height of the tree. A long chain of `+` is parsed in a loop, but is
-    /// evaluated and dropped recursively.
+    /// Builds an expression from the operator and its operands, and limits the height of the expression tree. A long
+    /// chain of `+` is parsed in a loop, but is evaluated and dropped recursively.
     pub(super) fn of(self, operands: Vec<Expression>) -> Result<Expression> {
         let below = |operand: &Expression| if let Expression::Operation { height, .. } = operand { *height } else { 0 };
         let height = 1 + operands.iter().map(below).max().unwrap_or(0);

@@ -14,7 +14,7 @@ pub(crate) enum Function {
     Equal,
     Unequal,
     Order(fn(Ordering) -> bool),
-    /// `IN` with a list value from the row.
+    /// The SQL operator `IN`, with a list value from the row as its right operand.
     InList,
     Like,
     Arithmetic(Arithmetic),
@@ -39,7 +39,7 @@ pub(crate) enum Ends {
 }
 
 impl Function {
-    /// Applies the function. Omitted arguments are `MISSING`. The others are never `NULL` or `MISSING`.
+    /// Applies the SQL function. Omitted arguments are `MISSING`. Given arguments are never `NULL` or `MISSING`.
     pub(super) fn apply(self, [first, second, third]: &[Value; 3]) -> Result<Value> {
         let third = Some(third).filter(|third| !third.is_unknown());
         let outside = || Error::with_message(Code::EvaluatorInvalidArguments, "The year must be from 1 to 9999.");
@@ -83,7 +83,7 @@ fn text(text: &str) -> Result<Value> {
     check_record_size(text.len()).map(|()| Value::Text(text.into()))
 }
 
-/// Returns a substring. Positions start at 1, and positions before 1 count towards the length.
+/// Evaluates SQL's `SUBSTRING`. Positions start at 1, and positions before 1 count towards the length.
 fn substring(whole: &str, start: i64, length: Option<i64>) -> Result<Value> {
     if length.is_some_and(i64::is_negative) {
         return refuse(Code::EvaluatorInvalidArguments, "The length of a substring cannot be negative.");

@@ -3,7 +3,8 @@
 use crate::error::{Code, Result, refuse};
 use crate::memory::RECORD_SIZE_MAX;
 
-/// The step limit of a match. The worst case is the product of both lengths, which could take minutes.
+/// The step limit of a `LIKE` match. The worst case is the text length times the pattern length, which could take
+/// minutes.
 const STEPS_MAX: usize = 16 * RECORD_SIZE_MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

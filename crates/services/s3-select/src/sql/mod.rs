@@ -1,4 +1,4 @@
-//! The dialect of S3 Select (Amazon S3 user guide, "SQL reference for Amazon S3 Select").
+//! The SQL dialect of S3 Select (Amazon S3 user guide, "SQL reference for Amazon S3 Select").
 //!
 //! `tokens`, `statement`, `expression` and `call` parse; `scope`, `function`, `like` and `aggregate` evaluate.
 

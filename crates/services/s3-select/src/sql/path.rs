@@ -5,7 +5,7 @@ use crate::error::{Code, Result, excerpt, refuse};
 use crate::memory::DEPTH_MAX;
 use crate::value::Value;
 
-/// Reserved words, which are names only in quotes or after a dot.
+/// Reserved SQL words, which are names only in quotes or after a dot.
 const RESERVED: &str = "AND AS BETWEEN CASE ELSE END ESCAPE FOR FROM IN IS LIKE LIMIT NOT OR THEN WHEN WHERE";
 
 /// SQL keywords that S3 Select does not support, or not in the position of a name.
@@ -39,7 +39,7 @@ impl Name {
         }
     }
 
-    /// Returns the position of the match among `names`. Fails if there are several.
+    /// Returns the position of the entry of `names` that matches this SQL name. Fails if several match.
     pub(crate) fn find<'a>(&self, names: impl Iterator<Item = &'a str>) -> Result<Option<usize>> {
         let mut matches = names.enumerate().filter(|(_, name)| self.matches(name)).map(|(index, _)| index);
         let first = matches.next();
@@ -67,7 +67,7 @@ pub(crate) fn follow(mut value: &Value, path: &[Step]) -> Result<Value> {
 }
 
 impl Tokens<'_> {
-    /// Consumes a name if one follows.
+    /// Consumes an SQL name if one follows.
     pub(super) fn name(&mut self) -> Result<Option<Name>> {
         self.check_supported()?;
         Ok(if RESERVED.split(' ').any(|word| self.is_any(&[word])) { None } else { self.any_name() })
@@ -88,7 +88,7 @@ impl Tokens<'_> {
         }
     }
 
-    /// Consumes a path if one follows. Otherwise returns an empty path.
+    /// Consumes a path to a column or a nested value if one follows. Otherwise returns an empty path.
     pub(super) fn path(&mut self) -> Result<Vec<Step>> {
         let Some(first) = self.name()? else { return Ok(Vec::new()) };
         let mut path = vec![Step::Field(first)];

@@ -32,7 +32,7 @@ impl Scope<'_> {
         }
     }
 
-    /// Evaluates an operation. The parser has checked the number of operands.
+    /// Evaluates an SQL operator on its operands. The parser has checked the number of operands.
     fn operate(&self, operator: Operator, operands: &[Expression]) -> Result<Value> {
         let values = |from: usize| operands[from..].iter().map(|operand| self.evaluate(operand));
         match operator {

@@ -22,7 +22,7 @@ pub(crate) struct Statement {
 }
 
 pub(crate) enum Projection {
-    /// All fields of one of [`Statement::columns`].
+    /// Selects all fields of one of [`Statement::columns`].
     All(usize),
     Items(Vec<(String, Expression)>),
 }
@@ -111,7 +111,7 @@ fn source(tokens: &mut Tokens<'_>, format: &InputFormat) -> Result<Vec<Step>> {
     }
 }
 
-/// Returns the names by which a statement can refer to its row.
+/// Returns the names by which an SQL statement can refer to its input row.
 fn row_names<'a>(source: &'a [Step], alias: Option<&'a Name>) -> Vec<&'a str> {
     match (alias, source.last()) {
         (Some(alias), _) => vec![&alias.text],

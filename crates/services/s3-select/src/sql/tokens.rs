@@ -7,7 +7,7 @@ use crate::error::{Code, Result, excerpt, refuse};
 #[derive(Clone, Copy)]
 pub(super) struct Tokens<'a> {
     statement: &'a str,
-    /// The offset of the next token.
+    /// The offset of the next token in the SQL statement.
     position: usize,
     pub(super) next: &'a str,
 }

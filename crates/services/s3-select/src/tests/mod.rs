@@ -17,7 +17,7 @@ fn select_text(query: &Query, object: impl AsRef<[u8]>) -> String {
     fuzzing::run(query, object.as_ref(), 1000).unwrap_or_else(|error| error.code().as_str().to_owned())
 }
 
-/// Returns the results for the two scan ranges that meet at `cut`.
+/// Returns the query results for the two scan ranges that meet at byte offset `cut`.
 fn halves(format: &str, object: &[u8], cut: usize) -> [String; 2] {
     let ranges = [(Some(0), Some(cut as u64 - 1)), (Some(cut as u64), None)];
     ranges.map(|(start, end)| {

@@ -9,7 +9,7 @@ fn sample(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/tests/samples/{name}.parquet", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
-/// Builds a file whose schema has a field inside `depth` groups, and whose only row group declares 2^34 rows.
+/// Builds a Parquet file whose schema has a field inside `depth` groups, and whose only row group declares 2^34 rows.
 fn forged(depth: u8, page: &[u8]) -> Vec<u8> {
     let size = u8::try_from(2 * page.len()).unwrap();
     let footer = [

@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// Checks each line of `table`, which is a case, `=>`, and the expected records separated by spaces.
+/// Checks each line of `table`, which consists of an input for `request`, `=>`, and the expected records separated by
+/// spaces.
 fn check(table: &str, request: impl Fn(&str) -> String) {
     let cases = table.trim().lines().map(|line| line.trim().split_once(" => ").unwrap());
     let responses = cases.map(|(case, expected)| (case, expected, request(case).trim_end().replace('\n', " ")));

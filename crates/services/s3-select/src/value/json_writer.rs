@@ -24,7 +24,7 @@ impl<'a> JsonWriter<'a> {
     pub(crate) fn value(&mut self, value: &Value) -> Result<()> {
         match value {
             Value::Missing | Value::Null => self.text.push_str("null"),
-            // JSON has no infinity or NaN.
+            // JSON has no infinity or NaN, so these floats are written as strings.
             Value::Number(Number::Float(number)) if !number.is_finite() => self.string(&value.to_text()?),
             Value::Bool(_) | Value::Number(_) | Value::Numeral(_) => self.text.push_str(&value.to_text()?),
             Value::Text(_) | Value::Timestamp(_) => self.string(&value.to_text()?),

@@ -18,12 +18,12 @@ use crate::error::{Code, Error, Result, excerpt};
 /// An SQL value. Clones share their content.
 #[derive(Clone, Debug)]
 pub(crate) enum Value {
-    /// The result of a path that does not exist.
+    /// SQL's `MISSING`: the value at a path that does not exist in the row.
     Missing,
     Null,
     Bool(bool),
     Number(Number),
-    /// A number in its source text, so that selecting it loses no digits.
+    /// A number that is kept as its source text, so that selecting it loses no digits.
     Numeral(Rc<str>),
     Text(Rc<str>),
     Timestamp(Timestamp),

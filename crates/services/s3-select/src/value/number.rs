@@ -35,7 +35,8 @@ impl Number {
         }
         let float: f64 = text.parse().ok()?;
         let is_plain = text.len() <= DECIMAL_LENGTH_MAX && !text.contains(['e', 'E']);
-        // Rounded to 28 places, a small number would keep fewer digits than a float does.
+        // Parse a small number as a decimal only if that is exact: rounded to 28 places, it would keep fewer digits
+        // than a float does.
         let read = if float.abs() < 1e-11 { Decimal::from_str_exact } else { str::parse::<Decimal> };
         Some(is_plain.then(|| read(text).ok()).flatten().map_or(Self::Float(float), Self::Decimal))
     }

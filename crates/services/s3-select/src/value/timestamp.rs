@@ -8,7 +8,7 @@ use time::{Date, Duration, Month, OffsetDateTime, UtcOffset};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timestamp {
     pub(super) date_time: OffsetDateTime,
-    /// The least significant part that is printed.
+    /// The least significant part of the timestamp that is printed, such as the day or the second.
     precision: DatePart,
     fraction_digits: u8,
 }

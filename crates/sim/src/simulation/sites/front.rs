@@ -1,4 +1,5 @@
-//! [`Front`]: the S3 endpoint and replication service of a machine, behind a link that loses requests and responses.
+//! [`Front`]: the S3 endpoint and replication service of a machine, behind a network link that loses requests and
+//! responses.
 
 use std::error::Error;
 use std::io;
@@ -30,12 +31,12 @@ pub(in crate::simulation) struct Front {
     rng: Rng,
     pair_failures_max: usize,
     pub(super) link: Mutex<Link>,
-    /// Whether a second scheduler runs intermittently, like that of a stale leader.
+    /// Whether a second replication scheduler runs intermittently, like that of a stale leader.
     pub(super) has_rival: AtomicBool,
     sites: Mutex<Option<Arc<Sites>>>,
 }
 
-/// The state of the link between the sites.
+/// The state of the network link between the two sites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Link {
     Sound,
@@ -98,7 +99,7 @@ impl Front {
                     io::Result::Ok(response)
                 }
             });
-            // The `Date` header would use the real clock.
+            // Omit the `Date` header, which would use the real clock.
             let connection =
                 http1::Builder::new().auto_date_header(false).serve_connection(TokioIo::new(stream), service);
             drop(env.spawn.task("s3 connection", Box::pin(async move { drop(connection.await) })));

@@ -27,9 +27,9 @@ use super::{CONVALESCENCE, Simulation, TIMEOUT, run_steps};
 use crate::oracle::Violation;
 use crate::rng::Rng;
 
-/// The name of the bucket on both sides, and of the site.
+/// The name of the replicated bucket in both clusters, and of the remote site.
 const NAME: &str = "travels";
-/// The indexes of the side that runs the replication and of the remote site.
+/// The indexes of the cluster that runs the replication and of the remote site.
 const HOME: usize = 0;
 const SITE: usize = 1;
 
@@ -41,7 +41,7 @@ enum Mode {
     LastWriterWins,
 }
 
-/// The state shared by the users and the nemesis.
+/// The two simulated clusters, with the state that the workload and the fault injector share.
 struct Sides {
     mode: Mode,
     machines: Vec<Arc<Machine>>,
@@ -69,7 +69,8 @@ pub(super) fn run(
     let rng = Rng::new(simulation.seed);
     let mode =
         [Mode::OneWay, Mode::Versioned, Mode::LastWriterWins][usize::try_from(simulation.seed % 3).expect("below 3")];
-    // A pass with more failures needs a return pass.
+    // The number of failed versions that a pass of two-way replication tolerates. With more, it needs a return pass in
+    // the opposite direction (decision 0037).
     let failures_max = [0, 1000, 0, 1, 2][usize::try_from(simulation.seed / 3 % 5).expect("below 5")];
     let mut machines = Vec::new();
     for side in [HOME, SITE] {

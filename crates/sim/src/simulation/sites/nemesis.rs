@@ -1,4 +1,4 @@
-//! [`Nemesis`]: injects faults into either side or the link, one after another.
+//! [`Nemesis`]: injects faults into either of the two replicating clusters or the network link, one after another.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -10,11 +10,11 @@ use super::front::Link;
 use super::{HOME, Mode, SITE, Sides};
 use crate::rng::Rng;
 
-/// Injects faults into the two sides and their link.
+/// Injects faults into the two replicating clusters and the network link between them.
 pub(super) struct Nemesis {
     sides: Arc<Sides>,
     rng: Rng,
-    /// Whether old disk images are restored. In the other runs, no deleted version may reappear.
+    /// Whether this run restores old disk images. In runs that do not, no deleted version may reappear.
     restores: bool,
     images: [Vec<SimFiles>; 2],
     down: Option<usize>,
@@ -43,7 +43,8 @@ impl Nemesis {
                 self.images[side].push(self.sides.machines[side].files().image(self.rng.below(u64::MAX)));
                 format!("the disks of side {side} are copied")
             }
-            // The source of a one-way replication stops permanently once it is older than its target.
+            // Never restore the source of a one-way replication, which stops permanently once the source is older than
+            // its target.
             3 | 4 if !self.images[side].is_empty() && (side, self.sides.mode) != (HOME, Mode::OneWay) => {
                 self.restore(sim, side)
             }
@@ -77,7 +78,8 @@ impl Nemesis {
         side.inspect(|side| sim.bounce(self.sides.machines[*side].name.as_str())).is_some()
     }
 
-    /// Restores a random disk image of a side. The image may belong to a history that an earlier restore abandoned.
+    /// Restores a random disk image of one of the two clusters. The image may belong to a history that an earlier
+    /// restore abandoned.
     fn restore(&mut self, sim: &mut turmoil::Sim<'_>, side: usize) -> String {
         self.stop(sim, side);
         let image = self.rng.pick(&Vec::from_iter(&self.images[side])).image(self.rng.below(u64::MAX));
@@ -86,7 +88,7 @@ impl Nemesis {
         let mut watch = self.sides.watch.lock();
         let only_there = &watch.bodies(side) - &watch.bodies(1 - side);
         watch.gone_with_disks.extend(only_there);
-        // The side's contents are unknown until it runs again.
+        // The contents of the restored cluster's bucket are unknown until it runs again.
         watch.forget(side);
         format!("side {side} is restored from an old disk image")
     }

@@ -26,22 +26,22 @@ use crate::simulation::LOOK_PERIOD;
 use crate::simulation::client::{read, sleep};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
-/// The key of an object whose tag is toggled. The tag changes only while both sides agree on it.
+/// The key of an object whose tag is toggled. The tag changes only while both sites agree on it.
 const FLAG: &str = "flag";
-/// How long a user waits for a replication pass to race with.
+/// How long the workload waits for a replication pass to race with.
 const RACE_TIMEOUT: Duration = Duration::from_millis(1500);
 const UNANSWERED: &str = "no response";
-/// Timeout for a status request during the workload.
+/// Timeout for a request for the replication status during the workload.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The workload that writes to both buckets.
+/// The workload that writes to the replicated bucket at both sites.
 pub(super) struct Users {
     sides: Arc<Sides>,
     rng: Rng,
     reported: Mutex<Reported>,
 }
 
-/// The outcomes reported to the users. Bodies are identified by ETag.
+/// The outcomes that the clusters reported for the workload's writes. Object bodies are identified by ETag.
 #[derive(Default)]
 struct Reported {
     written: BTreeSet<String>,
@@ -49,9 +49,9 @@ struct Reported {
     given_up: BTreeSet<String>,
     /// Bodies whose replacement or deletion was acknowledged.
     ended: BTreeSet<String>,
-    /// Bodies whose tags may have changed. A tag change wins over a deletion on the other side.
+    /// Bodies whose tags may have changed. A tag change wins over a deletion at the other site.
     tagged: BTreeSet<String>,
-    /// The tag of the flag object, or `None` if its last change was not acknowledged.
+    /// The value of the tag that the workload toggles, or `None` if its last change was not acknowledged.
     flag: Option<String>,
 }
 
@@ -91,7 +91,7 @@ impl Users {
         }
     }
 
-    /// Runs steps in bursts until virtual time `until`, and queries the status after each.
+    /// Runs steps of the workload in bursts until virtual time `until`, and queries the replication status after each.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
             let side = if self.sides.mode == Mode::OneWay { HOME } else { self.rng.pick(&[HOME, SITE]) };
@@ -113,7 +113,8 @@ impl Users {
         Ok(())
     }
 
-    /// Requires that both sides converge, that no live body is lost, and that no deleted body reappears.
+    /// Checks that the buckets at both sites converge, that no live object body is lost, and that no deleted body
+    /// reappears.
     pub(super) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         for side in [HOME, SITE] {
             while self.set_quota(side, None).await.is_err() && turmoil::elapsed() < deadline {
@@ -125,7 +126,8 @@ impl Users {
         let (reported, watch) = (self.reported.lock(), self.sides.watch.lock());
         let (there, has_lost_base) = (watch.bodies(HOME), self.sides.has_lost_base.load(Ordering::Relaxed));
         let excuses = [&there, &reported.given_up, &losers, &watch.gone_with_disks];
-        // A restored disk image also rolls back conflicts and the snapshots that preserve them.
+        // With last writer wins, bodies may be lost after a restored disk image: it also rolls back conflicts and the
+        // snapshots that preserve them.
         let is_sure = !has_lost_base || self.sides.mode != Mode::LastWriterWins;
         if let Some(lost) =
             reported.written.iter().find(|body| is_sure && excuses.iter().all(|all| !all.contains(*body)))
@@ -152,14 +154,14 @@ impl Users {
         }
     }
 
-    /// Queries the status, and checks it against the contents of both sides during the query.
+    /// Queries the replication status, and checks it against the contents of both buckets during the query.
     async fn status(&self, timeout: Duration) -> Result<Option<TargetStatus>, Violation> {
         self.agreed_flag()?;
         self.sides.watch.lock().mark();
         let front = self.sides.front(HOME);
         let pending = self.at(HOME, async move |_, bucket| front.sites().status(&bucket).await);
         let Ok(Ok(mut status)) = tokio::time::timeout(timeout, pending).await else { return Ok(None) };
-        // The watch updates only between simulation steps.
+        // Wait for a simulation step, because the observed bucket contents are updated only between steps.
         sleep(Duration::from_millis(2)).await;
         let (status, [home, site]) = (status.targets.pop(), &self.sides.watch.lock().seen);
         let is_true = |status: &TargetStatus| {
@@ -174,8 +176,9 @@ impl Users {
         }
     }
 
-    /// Writes on the other side, then races with the pass that replicates the write. It acts just before the pass
-    /// writes, or just after it with the link cut. Random timing would rarely hit these few milliseconds.
+    /// Writes at the other site, then races with the replication pass that copies the write. The racing step runs just
+    /// before the pass writes, or just after it with the network link cut. Random timing would rarely hit these few
+    /// milliseconds.
     async fn race(&self, side: usize) -> Outcome<()> {
         let key = self.rng.pick(&KEYS);
         self.put(1 - side, key).await?;
@@ -255,7 +258,7 @@ impl Users {
         Ok(())
     }
 
-    /// Returns the flag object's tag if both sides are running and agree on it. It must be the last value set.
+    /// Returns the value of the toggled tag if both sites are running and agree on it. It must be the last value set.
     fn agreed_flag(&self) -> Result<Option<String>, Violation> {
         let shown = |side: usize| {
             self.sides.machines[side].node()?;
@@ -279,7 +282,8 @@ impl Users {
         self.at(side, async move |store, bucket| store.buckets().set_quota(&bucket, quota).await).await
     }
 
-    /// Returns the ETags of the bodies that lost a conflict. Each is read from the snapshot that should preserve it.
+    /// Returns the ETags of the object bodies that lost a replication conflict. Each is read from the snapshot that
+    /// should preserve it.
     async fn losers(&self) -> Result<BTreeSet<String>, Violation> {
         let (front, mut losers) = (self.sides.front(HOME), BTreeSet::new());
         let listed = self.at(HOME, async move |_, bucket| front.sites().conflicts(&bucket).await).await;
@@ -320,7 +324,7 @@ impl Users {
         }
     }
 
-    /// Runs `work` on the bucket of `side`.
+    /// Runs `work` on the replicated bucket in the cluster with index `side`.
     async fn at<T, E, F>(&self, side: usize, work: impl FnOnce(Store, Bucket) -> F + Send + 'static) -> Outcome<T>
     where
         T: Send + 'static,

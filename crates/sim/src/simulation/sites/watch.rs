@@ -1,4 +1,5 @@
-//! [`Watch`]: records the contents of both buckets between steps. It reads the metadata without the replication code.
+//! [`Watch`]: records the contents of the replicated bucket at both sites between simulation steps. It reads the
+//! metadata without the replication code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,21 +20,22 @@ pub(super) type Contents = Vec<Version>;
 pub(super) struct Version {
     pub(super) key: String,
     pub(super) name: VersionName,
-    /// `None` for a delete marker.
+    /// The version's ETag, or `None` for a delete marker.
     pub(super) etag: Option<Etag>,
     pub(super) tags: BTreeMap<String, String>,
 }
 
-/// The observed contents of both buckets.
+/// The observed contents of the replicated bucket at both sites.
 #[derive(Default)]
 pub(super) struct Watch {
-    /// All contents of each side since [`Watch::mark`]. The last entry is the most recent observation.
+    /// All contents that each site's bucket has had since [`Watch::mark`]. The last entry is the most recent
+    /// observation.
     pub(super) seen: [Vec<Contents>; 2],
-    /// The replication round of each side, which changes when a pass starts.
+    /// The replication round of each site's bucket, which changes when a replication pass starts.
     pub(super) rounds: [Option<u64>; 2],
-    /// The effects hash of each side's metadata at the last observation.
+    /// The hash of the effects of each site's applied metadata commands, at the last observation.
     effects: [Option<[u8; 32]>; 2],
-    /// The bodies that existed on only one side when its old disk image was restored.
+    /// The object bodies that existed at only one site when its old disk image was restored.
     pub(super) gone_with_disks: BTreeSet<String>,
 }
 
@@ -53,13 +55,13 @@ impl Watch {
         }
     }
 
-    /// Treats a side as empty until it is observed again.
+    /// Treats one site's bucket as empty until it is observed again.
     pub(super) fn forget(&mut self, side: usize) {
         self.seen[side].push(Contents::new());
         self.effects[side] = None;
     }
 
-    /// Discards all observations except the latest.
+    /// Discards all observations of the buckets' contents except the latest.
     pub(super) fn mark(&mut self) {
         self.seen.iter_mut().for_each(|seen| drop(seen.drain(..seen.len().saturating_sub(1))));
     }
@@ -68,7 +70,7 @@ impl Watch {
         self.seen[side].last().cloned().unwrap_or_default()
     }
 
-    /// Returns the ETags of a side's objects.
+    /// Returns the ETags of the objects in one site's bucket.
     pub(super) fn bodies(&self, side: usize) -> BTreeSet<String> {
         self.now(side).into_iter().filter_map(|version| Some(version.etag?.to_string())).collect()
     }

@@ -15,7 +15,7 @@ use crate::documents;
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 
-/// Maximum attempts of a command when the roster changes during its checks.
+/// Maximum attempts of a disk command when the node's list of disks (the roster) changes during the safety checks.
 const ATTEMPTS_MAX: usize = 4;
 
 /// An operator command for a disk.
@@ -36,7 +36,7 @@ pub enum DiskCommand {
 impl DiskCommand {
     fn change(self, entry: &mut Entry) {
         entry.state = entry.state.after(self);
-        // Clearing the flag keeps later starts from opening the directory of a removed disk.
+        // Clearing `is_added` keeps later starts from opening the directory of a removed disk.
         entry.is_added &= self != Self::Remove;
     }
 }
@@ -67,12 +67,14 @@ impl Cluster {
             let mut roster = before.clone();
             let entry = roster.disks.get_mut(&id).filter(|_| fleet.rosters.contains_key(&node));
             command.change(entry.ok_or(Error::DiskChanged { disk: id })?);
-            // An earlier attempt may have been committed although its proposal appeared to fail.
+            // The roster may already have the change: an earlier attempt may have been committed although its proposal
+            // appeared to fail.
             let is_done = roster == before;
             if attempt == 0 || !is_done {
                 self.refuse_command(&fleet, node, id, command).await?;
             }
-            // The version also reveals a change that was undone during the checks.
+            // The compare-and-swap on the roster's version also detects a change that was undone during the safety
+            // checks.
             if is_done || documents::replace(&consensus, &name, version, &roster).await?.is_some() {
                 return Ok(id.to_string());
             }
@@ -105,10 +107,10 @@ impl Cluster {
             self.refuse_last_prepared(disk).await?;
         }
         if self.topology().disk(disk).is_none() {
-            // The shards on an absent disk count as lost, and are rebuilt from the other shards.
+            // An absent disk can be removed: its shards count as lost, and are rebuilt from the other shards.
             return Ok(());
         }
-        // A disk that is not draining can be assigned slots at any time.
+        // Only a draining disk can be removed, because any other disk can be assigned slots at any time.
         if !fleet.rosters[&node].disks[&disk].state.is_draining() {
             return Err(Error::NotDrained { disk });
         }
@@ -119,8 +121,8 @@ impl Cluster {
         }
     }
 
-    /// Refuses unless the disk hook succeeds for another disk of this node. A single node has its keys only in the
-    /// files that the hook writes.
+    /// Refuses to take away `disk` unless the hook that prepares disks succeeds for another disk of this node. A single
+    /// node has its keys only in the files that the hook writes.
     async fn refuse_last_prepared(&self, disk: DiskId) -> Result<()> {
         let Some(hook) = self.disk_hook.lock().clone() else { return Ok(()) };
         let topology = self.topology();

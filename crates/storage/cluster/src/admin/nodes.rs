@@ -66,7 +66,7 @@ impl Cluster {
     async fn set_leaving(&self, node: u64, leaving: bool) -> Result<()> {
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
         documents::change(&consensus, NODES, |nodes: &mut Nodes| {
-            // The controller may have completed the removal since the caller's check.
+            // The node may be gone: the controller may have completed its removal since the caller's check.
             nodes.members.get_mut(&node).ok_or(Error::NoSuchNode { node })?.leaving = leaving;
             Ok(())
         })

@@ -26,7 +26,7 @@ pub struct Overview {
     pub cluster: String,
     /// The erasure coding profile.
     pub profile: String,
-    /// The largest further failure that is tolerated, as a phrase.
+    /// The largest further failure of disks or nodes that the cluster tolerates, as a phrase.
     pub survives: &'static str,
     /// The node that produced this overview.
     pub answered_by: u64,
@@ -38,11 +38,11 @@ pub struct Overview {
     pub disks: Vec<DiskOverview>,
     /// The number of placement groups.
     pub groups: usize,
-    /// Slots whose shards are being copied to another disk.
+    /// The number of slots whose shards are being copied to another disk.
     pub slots_moving: usize,
-    /// Slots whose shards are being rebuilt.
+    /// The number of slots whose shards are being rebuilt.
     pub slots_rebuilding: usize,
-    /// Slots that no disk holds.
+    /// The number of slots that no disk holds.
     pub slots_vacant: usize,
     /// The lag of confirmed time behind the current time, which delays expiry. `None` while too few nodes report their
     /// clocks.
@@ -54,16 +54,16 @@ pub struct Overview {
 pub struct NodeOverview {
     /// The node ID.
     pub id: u64,
-    /// The address at which other nodes reach it.
+    /// The address at which other nodes reach this node.
     pub address: String,
-    /// The name of its failure domain.
+    /// The name of the node's failure domain.
     pub rack: String,
-    /// Whether it is a Raft voter rather than a learner.
+    /// Whether the node is a Raft voter rather than a learner.
     pub votes: bool,
-    /// `up`, `down` (as seen by the responding node) or `leaving`.
+    /// The node's state: `up`, `down` (as seen by the responding node) or `leaving`.
     pub state: &'static str,
-    /// How far its clock is ahead of the majority's. `None` if it does not respond, or shares its machine with another
-    /// node.
+    /// How far the node's clock is ahead of the majority's. `None` if the node does not respond, or shares its machine
+    /// with another node.
     pub clock_offset_seconds: Option<i64>,
 }
 
@@ -74,16 +74,16 @@ pub struct DiskOverview {
     pub id: String,
     /// Its node.
     pub node: u64,
-    /// Its storage directory on that node.
+    /// The disk's storage directory on its node.
     pub path: String,
-    /// `in`, `suspect`, `absent`, `offline`, `draining`, `empty` (drained),
-    /// `out` (declared lost) or `removed`.
+    /// The disk's state: `in`, `suspect`, `absent`, `offline`, `draining`, `empty` (drained), `out` (declared lost) or
+    /// `removed`.
     pub state: &'static str,
-    /// Whether it is too full to accept new shards.
+    /// Whether the disk is too full to accept new shards.
     pub full: bool,
-    /// Its relative share of the data: its size in GiB when it joined.
+    /// The disk's relative share of the data: its size in GiB when it joined.
     pub weight: u64,
-    /// The number of slots that it holds or is receiving.
+    /// The number of slots that the disk holds or is receiving.
     pub slots: usize,
 }
 
@@ -158,7 +158,7 @@ impl Cluster {
     }
 }
 
-/// Returns the state of a disk, combining the documents with this node's own observations.
+/// Returns the state of a disk, combining the state recorded in the metadata with this node's own observations.
 fn disk_state(fleet: &Fleet, topology: &Topology, node: NodeId, id: DiskId, entry: &Entry) -> DiskState {
     let state = fleet.state(node, entry, &BTreeSet::new());
     topology.disks().get(&id).map_or(state, |cluster_disk| state.also_seen(cluster_disk.state().observed()))

@@ -25,14 +25,14 @@ impl Taken {
 }
 
 impl Cluster {
-    /// Refuses if fewer disks would remain than a stripe has shards.
+    /// Refuses an operator command if fewer disks would remain than a stripe has shards.
     pub(super) fn refuse_too_few(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
         let left = staying(fleet, taken).len();
         let profile = self.topology().table().profile();
         if left < profile.shards() { Err(Error::TooFewLeft { profile, left }) } else { Ok(()) }
     }
 
-    /// Refuses a drain if the remaining disks lack space for the shards of these disks and of all others that are
+    /// Refuses a drain if the remaining disks lack space for the shards of the drained disks and of all others that are
     /// leaving.
     pub(super) async fn refuse_no_space(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
         let staying = staying(fleet, taken);

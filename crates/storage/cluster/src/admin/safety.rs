@@ -15,14 +15,14 @@ use crate::membership::fleet::Fleet;
 pub struct Safety {
     /// The node.
     pub node: u64,
-    /// Whether clients would be unaffected.
+    /// Whether stopping the node would leave clients unaffected.
     pub safe: bool,
-    /// Why it would not be safe.
+    /// Why it would not be safe to stop the node.
     pub reasons: Vec<String>,
 }
 
 impl Safety {
-    /// Marks the stop as unsafe, and adds `reason`.
+    /// Records that stopping the node is unsafe, and adds `reason`.
     pub fn object(&mut self, reason: String) {
         self.safe = false;
         self.reasons.push(reason);

@@ -12,7 +12,7 @@ pub struct TableOverview {
     pub version: u32,
     /// The erasure coding profile.
     pub profile: String,
-    /// The groups in order of their numbers.
+    /// The placement groups in order of their numbers.
     pub groups: Vec<GroupOverview>,
 }
 
@@ -21,18 +21,18 @@ pub struct TableOverview {
 pub struct GroupOverview {
     /// Its number.
     pub group: u32,
-    /// The table version at which the group last changed.
+    /// The version of the placement table at which the group last changed.
     pub epoch: u32,
-    /// Its slots by shard index.
+    /// The placement group's slots, by shard index.
     pub slots: Vec<SlotOverview>,
 }
 
 /// One slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SlotOverview {
-    /// `stable`, `moving`, `rebuilding` or `vacant`.
+    /// The slot's state: `stable`, `moving`, `rebuilding` or `vacant`.
     pub state: &'static str,
-    /// The hexadecimal ID of the disk that receives new shards.
+    /// The hexadecimal ID of the disk that receives the slot's new shards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<String>,
     /// For a moving slot, the disk that has the older shards.

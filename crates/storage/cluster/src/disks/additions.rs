@@ -18,7 +18,7 @@ use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 /// Timeout for a remote node to add a disk.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Maximum number of requests queued for the monitor.
+/// Maximum number of requests to add a directory that are queued for the disk monitor.
 const QUEUE_LENGTH: usize = 16;
 
 /// A request to add a directory, with the channel for its result.
@@ -30,17 +30,17 @@ pub(crate) struct Addition {
 /// The ID of the added disk, or an error message for the operator.
 type Outcome = std::result::Result<DiskId, String>;
 
-/// Sends requests to add a directory to this node's monitor.
+/// Sends requests to add a directory to this node's disk monitor.
 pub(crate) struct Additions(mpsc::Sender<Addition>);
 
-/// The head of [`Method::AddDisk`]. The response is an [`Outcome`].
+/// The request head of the RPC [`Method::AddDisk`], which adds a directory as a disk. The response is an [`Outcome`].
 #[derive(Serialize, Deserialize)]
 struct Request {
     path: PathBuf,
 }
 
 impl Additions {
-    /// Creates the queue. The receiver is for the monitor.
+    /// Creates the queue of requests to add a directory. The receiver is for the disk monitor.
     pub(crate) fn queue() -> (Self, mpsc::Receiver<Addition>) {
         let (sender, receiver) = mpsc::channel(QUEUE_LENGTH);
         (Self(sender), receiver)
@@ -68,7 +68,7 @@ impl Monitor {
     pub(crate) async fn handle_addition(&mut self, addition: Addition) {
         let Addition { path, outcome } = addition;
         let added = self.add(path).await.map_err(|error| reason(&error));
-        // The requester may have timed out. An added disk stays added.
+        // Sending the result fails if the requester has timed out. An added disk stays added.
         drop(outcome.send(added));
     }
 
@@ -77,7 +77,7 @@ impl Monitor {
             return Err(Error::RelativePath { path });
         }
         let view = self.consensus.read().await?.view;
-        // A monitor round first releases any disk that was just removed.
+        // Run a round of disk monitoring first, which releases any disk that was just removed.
         self.look().await?;
         let (env, named, start) = (self.env.clone(), path.clone(), self.disks.start());
         let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));

@@ -12,9 +12,9 @@ use crate::disks::state::{DesiredState, DiskState, ObservedState};
 /// A disk of the cluster.
 #[derive(Clone)]
 pub struct ClusterDisk {
-    /// The node that it belongs to.
+    /// The node that the disk belongs to.
     pub node: NodeId,
-    /// Its storage directory on that node.
+    /// The disk's storage directory on its node.
     pub path: PathBuf,
     state: DiskState,
     reason: String,
@@ -22,20 +22,20 @@ pub struct ClusterDisk {
 }
 
 impl ClusterDisk {
-    /// Creates the member for a local disk that was just opened. `node` is this node.
+    /// Creates the topology entry for a local disk that was just opened. `node` is this node.
     pub(crate) fn open(node: NodeId, disk: Arc<Disk>) -> Self {
         let path = disk.path().to_path_buf();
         let disk = Some(DiskHandle::Local(disk));
         Self { node, path, state: DiskState::default(), reason: String::new(), disk }
     }
 
-    /// Creates the member for a local disk that is absent.
+    /// Creates the topology entry for a local disk that is absent.
     pub(crate) fn absent(node: NodeId, path: PathBuf, reason: String) -> Self {
         let state = DiskState::default().seen(ObservedState::Absent);
         Self { node, path, state, reason, disk: None }
     }
 
-    /// Creates the member for a disk of another node. `disk` is `None` if the disk is out of service.
+    /// Creates the topology entry for a disk of another node. `disk` is `None` if the disk is out of service.
     pub(crate) fn remote(node: NodeId, path: PathBuf, state: DiskState, disk: Option<DiskHandle>) -> Self {
         Self { node, path, state, reason: String::new(), disk }
     }
@@ -65,12 +65,12 @@ impl ClusterDisk {
         self.state.is_responsive()
     }
 
-    /// Sets the desired state.
+    /// Sets the disk's desired state, which operators have requested.
     pub(crate) fn want(&mut self, desired: DesiredState) {
         self.state = self.state.wanted(desired);
     }
 
-    /// Sets the observed state, and the reason if the disk is suspect or absent.
+    /// Sets the disk's observed state, and the reason if the disk is suspect or absent.
     pub(crate) fn see(&mut self, observed: ObservedState, reason: String) {
         (self.state, self.reason) = (self.state.seen(observed), reason);
     }

@@ -20,7 +20,7 @@ const FULL: u8 = 32;
 const REMOVED: u8 = 64;
 const ADDED: u8 = 128;
 
-/// Returns the flags byte of `entry`.
+/// Returns the flags byte that stores the state and attributes of the disk `entry` in the roster.
 pub(super) fn encode(entry: &Entry) -> u8 {
     let desired = match entry.state.desired() {
         DesiredState::InService => 0,
@@ -41,7 +41,7 @@ pub(super) fn encode(entry: &Entry) -> u8 {
     place.into_iter().filter(|(is_set, _)| *is_set).fold(desired | observed, |flags, (_, flag)| flags | flag)
 }
 
-/// Returns `entry` with the state and attributes that `flags` encodes.
+/// Returns the disk `entry` with the state and attributes that the roster's flags byte `flags` encodes.
 pub(super) fn decode(flags: u8, entry: Entry) -> Entry {
     let has = |flag| flags & flag != 0;
     let desired = match (has(REMOVED), has(OFFLINE), has(DRAINING)) {
@@ -64,14 +64,15 @@ pub(super) fn decode(flags: u8, entry: Entry) -> Entry {
 mod tests {
     use super::*;
 
-    /// Returns the label shown by releases that used the bits directly. The first bit that is set determines it.
+    /// Returns the disk state that was shown by releases that used the flag bits directly. The first bit that is set
+    /// determines it.
     fn shown_by_bits(flags: u8) -> &'static str {
         let order =
             [(REMOVED, "removed"), (LOST, "out"), (OFFLINE, "offline"), (ABSENT, "absent"), (DRAINING, "draining")];
         order.into_iter().find(|(flag, _)| flags & flag != 0).map_or("in", |(_, shown)| shown)
     }
 
-    /// Normalizes `flags` by clearing the bits that other bits override.
+    /// Normalizes a disk's `flags` by clearing the bits that other bits override.
     fn meant(flags: u8) -> u8 {
         let without = |ignored: u8| flags & !ignored;
         match () {

@@ -25,7 +25,7 @@ pub enum ShardError {
     /// The disk no longer holds the shard's slot. Write to the target in the newer placement table.
     #[error("the slot is no longer assigned to the disk as of epoch {}", epoch.0)]
     StaleEpoch {
-        /// The group's epoch on the disk's node.
+        /// The epoch of the shard's placement group, as the disk's node knows it.
         epoch: placement::Epoch,
     },
     /// The disk or its node is unavailable. A write may or may not have been stored.

@@ -15,11 +15,12 @@ use crate::error::{Error, Result};
 
 const NAME: &str = "joined";
 
-/// Each start increments the number twice, and finishes the first increment on all disks before the second. An
-/// interrupted start leaves disks one apart, whereas a disk that missed a whole start is two behind.
+/// Each start of the node increments the start number on its disks twice, and finishes the first increment on all disks
+/// before the second. An interrupted start leaves disks one apart, whereas a disk that missed a whole start is two
+/// behind.
 const STEPS: u64 = 2;
 
-/// Returns whether the disk has a marker, which shows that the metadata exists. Blocks.
+/// Returns whether the disk has a marker file, which shows that the cluster's metadata exists. Blocks.
 ///
 /// # Errors
 ///
@@ -29,17 +30,19 @@ pub(crate) fn is_marked(env: &Env, disk: &Path) -> Result<bool> {
     env.files.exists(&path).map_err(|source| Error::Io { operation: "existence check", path, source })
 }
 
-/// Returns the highest start number on any of `disks`, or 0 if there is none. Blocks.
+/// Returns the number of the node's latest start that any of `disks` records, or 0 if there is none. Blocks.
 pub(crate) fn newest_start(env: &Env, disks: &[PathBuf]) -> u64 {
     disks.iter().filter_map(|disk| last_start(env, disk)).max().unwrap_or(0)
 }
 
-/// Returns whether the disk has certainly missed a start. `newest` is the latest start number. Blocks.
+/// Returns whether the disk has certainly missed a start of its node. `newest` is the number of the latest start.
+/// Blocks.
 pub(crate) fn has_missed_start(env: &Env, disk: &Path, newest: u64) -> bool {
     last_start(env, disk).is_some_and(|last| last + STEPS <= newest)
 }
 
-/// Writes the marker for the start after `newest` to all `disks`, and returns its number. Durable on return. Blocks.
+/// Writes the marker file for the node's start after `newest` to all `disks`, and returns the number of that start.
+/// Durable on return. Blocks.
 ///
 /// # Errors
 ///
@@ -51,7 +54,7 @@ pub(crate) fn begin_start(env: &Env, disks: &[PathBuf], newest: u64) -> Result<u
     Ok(newest + STEPS)
 }
 
-/// Writes the marker with the start number `start` to the disk. Durable on return. Blocks.
+/// Writes the marker file to the disk, with `start` as the number of the node's start. Durable on return. Blocks.
 ///
 /// # Errors
 ///
@@ -66,7 +69,8 @@ pub(crate) fn mark(env: &Env, disk: &Path, start: u64) -> Result<()> {
     made.map_err(|source| Error::Io { operation: "create", path, source })
 }
 
-/// Returns the start number in the disk's marker: 0 if it has none, `None` if the marker is unreadable.
+/// Returns the number of the node's start that the disk's marker file records: 0 if there is none, `None` if the file
+/// is unreadable.
 fn last_start(env: &Env, disk: &Path) -> Option<u64> {
     let file = match env.files.open(&disk.join(NAME), OpenMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Some(0),

@@ -42,7 +42,7 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(30);
 /// Free space above the reserve that a full disk needs to accept shards again. A disk grows in steps of this size.
 const SPACE_MIN: u64 = 16 << 20;
 
-/// Prepares the directory of a disk that enters service.
+/// A callback that prepares the directory of a disk that enters service.
 pub(crate) type DiskHook = Arc<dyn Fn(&Path) -> std::io::Result<()> + Send + Sync>;
 
 /// The task that watches this node's disks.
@@ -64,11 +64,11 @@ pub(crate) struct Monitor {
     pub(crate) reread_at: Duration,
     /// Runs probes on directories whose disks may hang.
     pub(crate) probes: DiskProbes,
-    /// The backoff of each directory with a failed attempt.
+    /// The retry backoff of each directory whose disk or mirror failed to return to service.
     pub(crate) retries: BTreeMap<PathBuf, Retry>,
 }
 
-/// The backoff before the next attempt.
+/// The backoff before the next attempt to return a disk or a mirror to service.
 #[derive(Clone, Copy)]
 pub(crate) struct Retry {
     until: Duration,
@@ -77,7 +77,7 @@ pub(crate) struct Retry {
 }
 
 impl Monitor {
-    /// Runs until `stopping` is set.
+    /// Runs the disk monitor until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         loop {
             if let Err(error) = self.look().await {
@@ -93,7 +93,7 @@ impl Monitor {
         }
     }
 
-    /// Runs one monitoring round.
+    /// Runs one round of monitoring this node's disks.
     pub(crate) async fn look(&mut self) -> Result<()> {
         let view = self.consensus.engine().view();
         self.disks.refresh(view.as_ref())?;
@@ -283,7 +283,7 @@ impl Monitor {
                 _ => BTreeMap::new(),
             };
             match self.disks.perform(step, &mut open).await {
-                // A failure is logged, and a later round tries again.
+                // A failure to take the disk into service is logged, and a later monitoring round tries again.
                 Ok((id, cluster_disk)) => drop(self.take_in(id, cluster_disk).await),
                 Err(Error::Disk(error)) => {
                     tracing::warn!(path = %path.display(), %error, "cannot put the disk into service");
@@ -407,7 +407,8 @@ impl Monitor {
         self.retries.get(path).is_some_and(|retry| self.env.clock.monotonic() < retry.until)
     }
 
-    /// Doubles the backoff of `path`. The backoff is reset if the directory has not failed for a long time.
+    /// Doubles the retry backoff of the storage directory `path`. The backoff is reset if the directory has not failed
+    /// for a long time.
     fn back_off(&mut self, path: &PathBuf) {
         let now = self.env.clock.monotonic();
         let recent = self.retries.get(path).filter(|retry| now < retry.until + BACKOFF_MAX);

@@ -14,7 +14,7 @@ use crate::config::ClusterConfig;
 use crate::disks::{Found, Site, is_marked, meta_directory, open_known, survey};
 use crate::error::{Error, Result};
 
-/// Disks that are open.
+/// The open disks of this node, by ID.
 pub(crate) type OpenDisks = BTreeMap<DiskId, Arc<Disk>>;
 
 /// Inspects all storage directories without changing them.
@@ -38,7 +38,7 @@ pub(crate) async fn open_disks(env: &Env, sites: &mut [Site], config: &DiskConfi
         let (sender, receiver) = oneshot::channel();
         let (open_env, path, config) = (env.clone(), site.path.clone(), config.clone());
         env.spawn.blocking(Box::new(move || {
-            // The receiver is gone if the startup was cancelled.
+            // Sending the opened disk fails if the startup was cancelled.
             let _ = sender.send(open_known(&open_env, &path, &config));
         }));
         pending.push(Some(receiver));

@@ -15,7 +15,7 @@ pub(crate) struct DiskProbes {
     under_way: Arc<Mutex<BTreeSet<PathBuf>>>,
 }
 
-/// Marks a probe as running until it is dropped.
+/// Marks a disk probe as running until this guard is dropped.
 struct UnderWay {
     place: PathBuf,
     all: Arc<Mutex<BTreeSet<PathBuf>>>,
@@ -32,7 +32,8 @@ impl DiskProbes {
         Self { env, under_way: Arc::default() }
     }
 
-    /// Runs the blocking `probe` for `place`. Returns `None` if it times out, or if an earlier probe is still running.
+    /// Runs the blocking `probe` for the directory `place`. Returns `None` if it times out, or if an earlier probe is
+    /// still running.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         place: &Path,
@@ -60,7 +61,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_disk_that_hangs_holds_one_thread() {
-        // Timers of this clock expire immediately.
+        // Timers of the manual clock expire immediately, so a hung probe times out at once.
         let env = Env { clock: Arc::new(ManualClock::new(UnixMillis(0))), ..Env::real() };
         let probes = DiskProbes::new(env);
         let (begun, (sender, hangs)) = (Arc::new(AtomicUsize::new(0)), std::sync::mpsc::sync_channel::<()>(0));

@@ -1,4 +1,5 @@
-//! Compares the storage directories with the roster and returns the steps that reconcile them. Performs no I/O.
+//! Compares the storage directories with the node's recorded list of disks (the roster), and returns the steps that
+//! reconcile them. Performs no I/O.
 
 use std::path::PathBuf;
 
@@ -8,21 +9,21 @@ use super::roster::{Entry, Roster};
 use super::survey::{Found, Site};
 use crate::error::{Error, Result};
 
-/// The action for one directory or one disk.
+/// An action that reconciles one storage directory or one disk with the node's recorded list of disks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// A known disk was found at `path` and stays in use.
     Keep {
         /// The disk.
         disk: DiskId,
-        /// Its current directory, which may have changed.
+        /// The disk's current directory, which may have changed.
         path: PathBuf,
     },
     /// A disk joins the node.
     Admit {
         /// Its directory.
         path: PathBuf,
-        /// Its ID, if it is already formatted.
+        /// The disk's ID, if its directory is already formatted.
         formatted: Option<DiskId>,
         /// The missing disk that was last seen in this directory. Its shards must be rebuilt.
         replaces: Option<DiskId>,
@@ -31,7 +32,7 @@ pub(crate) enum Step {
     Miss {
         /// The disk.
         disk: DiskId,
-        /// The reason, for the operator.
+        /// Why the disk is missing, as a message for the operator.
         reason: String,
     },
 }
@@ -50,7 +51,8 @@ pub(crate) fn refuse(roster: &Roster, sites: &[Site]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the steps for all sites and all disks in the roster. Removed disks and their directories are ignored.
+/// Returns the reconciliation steps for all storage directories and all disks in the roster. Removed disks and their
+/// directories are ignored.
 pub(crate) fn reconcile(roster: &Roster, sites: &[Site]) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut gone = Vec::new();
@@ -94,7 +96,7 @@ pub(crate) fn reconcile(roster: &Roster, sites: &[Site]) -> Vec<Step> {
     steps
 }
 
-/// Returns the disk that was last seen at `site`, if it is now in none of `sites`.
+/// Returns the disk that was last seen in the directory `site`, if it is now in none of the directories `sites`.
 fn lost_at<'a>(roster: &'a Roster, sites: &[Site], site: &Site) -> Option<(DiskId, &'a Entry)> {
     roster.at(&site.path).filter(|(disk, _)| !is_present(sites, *disk))
 }

@@ -14,21 +14,21 @@ use crate::disks::state::DiskState;
 use crate::documents::{self, Document};
 use crate::error::{Error, Result};
 
-/// Format version that this program writes and reads.
+/// The version of the roster format that this program writes and reads.
 const FORMAT_VERSION: u8 = 1;
 
 /// One disk of the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Entry {
-    /// The directory in which it was last seen.
+    /// The directory in which the disk was last seen.
     pub(crate) path: PathBuf,
-    /// Whether the directory was a mount point. If so, an empty unmounted directory there is not a new disk.
+    /// Whether the disk's directory was a mount point. If so, an empty unmounted directory there is not a new disk.
     pub(crate) is_mount_point: bool,
-    /// Whether an operator added it at run time. Its directory is then treated as configured.
+    /// Whether an operator added the disk at run time. Its directory is then treated as configured.
     pub(crate) is_added: bool,
-    /// Its relative share of the data: its size in GiB when it joined.
+    /// The disk's relative share of the data: its size in GiB when it joined.
     pub(crate) weight: u64,
-    /// The desired state, and the state observed by its node and the controller.
+    /// The disk's desired state, and the state observed by its node and the controller.
     pub(crate) state: DiskState,
 }
 
@@ -111,7 +111,7 @@ pub(crate) struct RosterKeeper {
     consensus: Arc<dyn Consensus>,
     name: String,
     roster: Roster,
-    /// The document version of `roster`.
+    /// The version of the metadata document from which `roster` was read.
     version: u64,
 }
 
@@ -147,7 +147,8 @@ impl RosterKeeper {
         &self.roster
     }
 
-    /// Applies `change` and commits the result, unless nothing changed. Durable on return.
+    /// Applies `change` to this node's roster of disks and commits the result, unless nothing changed. Durable on
+    /// return.
     ///
     /// # Errors
     ///
@@ -226,7 +227,7 @@ mod tests {
         assert!(roster().at(Path::new("/srv/c")).is_none());
     }
 
-    /// A consensus that commits every command immediately.
+    /// A mock consensus that commits every command immediately.
     struct LocalConsensus(Mutex<MemoryView>);
 
     impl Consensus for LocalConsensus {

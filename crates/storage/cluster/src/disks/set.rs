@@ -23,9 +23,9 @@ pub(crate) const OFFLINE: &str = "taken offline by an operator";
 /// How the directory of a joining disk was specified.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
-    /// In the node's settings.
+    /// The directory is listed in the node's settings.
     Named,
-    /// By an operator, at run time.
+    /// An operator added the directory at run time.
     Added,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct DiskSet {
     config: DiskConfig,
     node: NodeId,
     keeper: RosterKeeper,
-    /// The number of the node's current start.
+    /// The sequence number of the node's current start, which the marker files on its disks record.
     start: u64,
 }
 
@@ -52,8 +52,8 @@ impl DiskSet {
         self.node
     }
 
-    /// Performs `step` and returns the resulting member. `open` holds the disks that are already open. The roster is
-    /// committed on return.
+    /// Performs a reconciliation `step` and returns the disk's resulting topology entry. `open` holds the disks that
+    /// are already open. The roster is committed on return.
     ///
     /// # Errors
     ///
@@ -152,12 +152,12 @@ impl DiskSet {
         self.keeper.change(change).await
     }
 
-    /// Returns the number of the current start, or 0 before it is assigned.
+    /// Returns the sequence number of the node's current start, or 0 before it is assigned.
     pub(crate) fn start(&self) -> u64 {
         self.start
     }
 
-    /// Assigns the number of this start, and writes the marker file to the disks at `paths`.
+    /// Assigns the sequence number of the node's current start, and writes the marker file to the disks at `paths`.
     ///
     /// # Errors
     ///

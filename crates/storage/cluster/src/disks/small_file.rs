@@ -5,7 +5,7 @@ use std::path::Path;
 
 use env::{Env, OpenMode};
 
-/// Read limit, far above the size of any such file.
+/// Read limit for the small files in a disk's directory, far above the size of any of them.
 const SIZE_MAX: u64 = 1 << 20;
 
 /// Returns the content of the file `name` on the disk at `disk`, or `None` if it does not exist. Blocks.

@@ -34,7 +34,7 @@ pub enum DesiredState {
 }
 
 impl DesiredState {
-    /// Returns the desired state after `command`.
+    /// Returns the disk's desired state after the operator's `command`.
     pub(crate) fn after(self, command: DiskCommand) -> Self {
         match (command, self) {
             (DiskCommand::Remove, _) | (_, Self::Removed) => Self::Removed,
@@ -58,19 +58,19 @@ impl DesiredState {
 /// The observed state of a disk, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ObservedState {
-    /// Reads and writes work.
+    /// The disk's reads and writes work.
     InService {
-        /// New shards do not fit.
+        /// Whether the disk has no space for new shards.
         full: bool,
     },
     /// The last write failed, but the disk is still used. Only its own node sees this state.
     Suspect {
-        /// New shards do not fit.
+        /// Whether the disk has no space for new shards.
         full: bool,
     },
-    /// Its node does not respond.
+    /// The disk's node does not respond.
     Unreachable {
-        /// New shards did not fit when the node last reported.
+        /// Whether the disk had no space for new shards when its node last reported.
         full: bool,
     },
     /// The disk is out of service until it returns or is replaced.
@@ -93,43 +93,46 @@ impl Default for DiskState {
 }
 
 impl DiskState {
-    /// Creates a state. A removed disk always counts as lost, because its slots were reassigned before the removal.
+    /// Creates a disk state. A removed disk always counts as lost, because its slots were reassigned before the
+    /// removal.
     pub(crate) fn new(desired: DesiredState, observed: ObservedState) -> Self {
         let observed = if desired == DesiredState::Removed { ObservedState::Lost } else { observed };
         Self { desired, observed }
     }
 
-    /// Returns the state after `command`.
+    /// Returns the disk's state after the operator's `command`.
     pub(crate) fn after(self, command: DiskCommand) -> Self {
         self.wanted(self.desired.after(command))
     }
 
-    /// Returns the state with the desired state `desired`.
+    /// Returns the disk's state with its desired state replaced by `desired`.
     pub(crate) fn wanted(self, desired: DesiredState) -> Self {
         Self::new(desired, self.observed)
     }
 
-    /// Returns the state with the observed state `observed`. A lost disk stays lost until it joins again.
+    /// Returns the disk's state with its observed state replaced by `observed`. A lost disk stays lost until it joins
+    /// again.
     pub(crate) fn seen(self, observed: ObservedState) -> Self {
         if self.is_lost() { self } else { Self::new(self.desired, observed) }
     }
 
-    /// Merges a second observation into the state. The worse observation takes precedence.
+    /// Merges a second observation into the disk's state. The worse observation takes precedence.
     pub(crate) fn also_seen(self, observed: ObservedState) -> Self {
         self.seen(self.observed.max(observed))
     }
 
-    /// Returns the desired state.
+    /// Returns the state that operators have requested for the disk.
     pub fn desired(self) -> DesiredState {
         self.desired
     }
 
-    /// Returns the observed state.
+    /// Returns the disk's observed state.
     pub fn observed(self) -> ObservedState {
         self.observed
     }
 
-    /// Returns the label for a disk that holds `slots` slots. See the table in the module documentation.
+    /// Returns the state label that operators see for a disk that holds `slots` slots. See the table in the module
+    /// documentation.
     pub(crate) fn shown(self, slots: usize) -> &'static str {
         match (self.desired, self.observed) {
             (DesiredState::Removed, _) => "removed",
@@ -143,7 +146,8 @@ impl DiskState {
         }
     }
 
-    /// Returns the state for the placement planner. An absent disk keeps its slots until it is declared lost.
+    /// Returns the disk's state as input for the placement planner. An absent disk keeps its slots until it is declared
+    /// lost.
     pub(crate) fn planned(self) -> placement::DiskState {
         match (self.desired, self.observed) {
             (DesiredState::Removed, _) | (_, ObservedState::Lost) => placement::DiskState::Out,

@@ -37,7 +37,7 @@ impl Assembler<'_> {
         }
     }
 
-    /// Reads one occurrence of a field that is present.
+    /// Reads one occurrence of a Parquet field that is not absent from the record.
     fn content(&mut self, field: &Field) -> Result<Value> {
         match field.shape {
             Shape::Leaf => self.columns[field.leaves.start].take(&mut self.meter),
@@ -63,8 +63,8 @@ impl Assembler<'_> {
         Ok(items.into())
     }
 
-    /// Skips a field if it is absent, and returns whether it was. An absent field has one entry without a value in each
-    /// of its columns.
+    /// Skips a Parquet field if it is absent, and returns whether it was. An absent field has one entry without a value
+    /// in each of its columns.
     fn skip_absent(&mut self, field: &Field) -> Result<bool> {
         let columns = &mut self.columns[field.leaves.clone()];
         let is_absent = columns[0].peek()?.is_some_and(|next| next.definition < field.levels.definition);

@@ -1,4 +1,5 @@
-//! [`Column`]: reads the entries of one column chunk. Each entry has two levels and an optional value.
+//! [`Column`]: reads the entries of one Parquet column chunk. Each entry has a definition level, a repetition level and
+//! an optional value.
 
 use bytes::Bytes;
 
@@ -18,9 +19,9 @@ pub(super) struct Column<'a> {
     pages: Pages<'a>,
     dictionary: (Dictionary, Lease<'a>),
     page: Option<(DataPage, Lease<'a>)>,
-    /// The levels of the entry that was peeked but not yet consumed.
+    /// The definition and repetition levels of the column entry that was peeked but not yet consumed.
     next: Option<Levels>,
-    /// The last value in plain encoding.
+    /// The most recently decoded value of the column, in Parquet's plain encoding.
     plain: (Vec<u8>, Lease<'a>),
 }
 
@@ -38,7 +39,7 @@ impl<'a> Column<'a> {
         Self { leaf, pages: Pages::new(session, chunk), dictionary, page: None, next: None, plain }
     }
 
-    /// Returns the levels of the next entry, or `None` at the end.
+    /// Returns the definition and repetition levels of the column's next entry, or `None` at the end.
     pub(super) fn peek(&mut self) -> Result<Option<Levels>> {
         while self.next.is_none() {
             if let Some((page @ DataPage { left: 1.., .. }, _)) = &mut self.page {
@@ -52,8 +53,8 @@ impl<'a> Column<'a> {
         Ok(self.next)
     }
 
-    /// Checks that the next entry starts a row. Columns that disagree about a list would otherwise mix the values of
-    /// several rows.
+    /// Checks that the column's next entry starts a row. Columns that disagree about a list would otherwise mix the
+    /// values of several rows.
     pub(super) fn check_row_begins(&mut self) -> Result<()> {
         if self.peek()?.is_some_and(|next| next.repetition == 0) { Ok(()) } else { Err(unreadable(self.leaf)) }
     }

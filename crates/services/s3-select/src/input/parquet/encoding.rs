@@ -1,4 +1,4 @@
-//! [`Values`]: decodes the values of a page from any encoding to the bytes of their plain encoding.
+//! [`Values`]: decodes the values of a Parquet page from any encoding to the bytes of their plain encoding.
 
 use bytes::{Buf, Bytes};
 
@@ -25,12 +25,13 @@ pub(super) enum Values {
     Split { input: Bytes, count: usize, index: usize },
 }
 
-/// The values that [`Values::Indexes`] refer to.
+/// The dictionary of a Parquet column chunk: the values that [`Values::Indexes`] refer to.
 #[derive(Default)]
 pub(super) struct Dictionary {
     page: Bytes,
     size: Option<usize>,
-    /// The offset of each value, if values have variable size. It is never larger than the page.
+    /// The offset of each value in the dictionary page, if values have variable size. This list is never larger than
+    /// the page.
     starts: Vec<u32>,
 }
 
@@ -60,7 +61,7 @@ impl Values {
         })
     }
 
-    /// Replaces `value`, which holds the previous value, with the next one.
+    /// Decodes the page's next value into `value`, which must still hold the previous value.
     pub(super) fn next(&mut self, dictionary: &Dictionary, value: &mut Vec<u8>) -> Option<()> {
         let kept = if let Self::Strings { prefixes: Some(prefixes), .. } = self { prefixes.next_size()? } else { 0 };
         value.truncate(value.get(..kept)?.len());

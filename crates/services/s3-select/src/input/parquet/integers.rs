@@ -55,7 +55,7 @@ pub(super) struct Deltas {
     input: Bytes,
     miniblock_count: usize,
     miniblock_length: u64,
-    /// The number of deltas after the current miniblock.
+    /// The number of delta-encoded integers that remain after the current miniblock.
     left: u64,
     last: i64,
     has_begun: bool,
@@ -65,7 +65,8 @@ pub(super) struct Deltas {
 }
 
 impl Packed {
-    /// Consumes `count` integers from `input`. Some writers omit the final padding.
+    /// Consumes `count` bit-packed integers from `input`. The final padding may be missing, because some Parquet
+    /// writers omit it.
     pub(super) fn new(input: &mut Bytes, width: u8, count: u64) -> Option<Self> {
         let size = usize::try_from(count.checked_mul(width.into())?.div_ceil(8)).ok()?;
         (width <= 64).then(|| Self {
@@ -111,7 +112,7 @@ impl Runs {
 }
 
 impl Deltas {
-    /// Creates a decoder, and consumes all its blocks from `input`.
+    /// Creates a decoder of delta-encoded integers, and consumes all their blocks from `input`.
     pub(super) fn new(input: &mut Bytes) -> Option<Self> {
         let (block_length, miniblock_count) = (unsigned(input)?, unsigned(input)?);
         let deltas = Self {

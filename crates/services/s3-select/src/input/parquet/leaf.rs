@@ -1,4 +1,4 @@
-//! [`Leaf`]: the type of a column, and the conversion of its values to SQL values (`LogicalTypes.md`).
+//! [`Leaf`]: the type of a Parquet column, and the conversion of its values to SQL values (`LogicalTypes.md`).
 
 use std::rc::Rc;
 
@@ -19,15 +19,15 @@ const UNIX_EPOCH_DAY: i128 = 2_440_588;
 
 pub(super) struct Leaf {
     pub(super) name: Rc<str>,
-    /// The index among all columns of the file.
+    /// The column's index among all columns of the Parquet file.
     pub(super) position: usize,
-    /// The levels of a value that is present.
+    /// The definition and repetition levels of a value that is present in this column.
     pub(super) levels: Levels,
     pub(super) physical: Physical,
     logical: Logical,
 }
 
-/// The physical type of a column, with its size in bytes.
+/// The physical type of a Parquet column, with the size of a value in bytes.
 #[derive(Clone, Copy)]
 pub(super) enum Physical {
     Boolean,
@@ -38,7 +38,7 @@ pub(super) enum Physical {
     Bytes(Option<usize>),
 }
 
-/// The logical type of a column, with its number of fractional digits.
+/// The logical type of a Parquet column, with its number of fractional digits.
 #[derive(Clone, Copy)]
 enum Logical {
     Plain,
@@ -67,7 +67,7 @@ impl Leaf {
         Some(Self { name, position, levels, physical, logical: Logical::read(element).unwrap_or(Logical::Unsupported) })
     }
 
-    /// Converts the plain-encoded `bytes` to a value.
+    /// Converts `bytes`, in Parquet's plain encoding, to an SQL value.
     pub(super) fn value(&self, bytes: &[u8]) -> Option<Value> {
         let float = |number| Value::Number(Number::Float(number));
         Some(match (self.physical, self.logical) {
@@ -80,7 +80,7 @@ impl Leaf {
                 let midnight = (integer(day.iter().rev())? - UNIX_EPOCH_DAY) * 86_400_000_000_000;
                 Value::Timestamp(Timestamp::from_unix(midnight + integer(nanoseconds.iter().rev())?, 9)?)
             }
-            // The conversion through text keeps 1.1 from becoming 1.100000023841858.
+            // Widening the 32-bit float through text keeps 1.1 from becoming 1.100000023841858.
             (Physical::Float, _) => float(f32::from_le_bytes(bytes.try_into().ok()?).to_string().parse().ok()?),
             (Physical::Double, _) => float(f64::from_le_bytes(bytes.try_into().ok()?)),
             (Physical::Bytes(_), Logical::Decimal(_)) => self.of_integer(integer(bytes.iter())?)?,
@@ -127,7 +127,7 @@ impl Physical {
 }
 
 impl Logical {
-    /// Reads the `LogicalType` of an element, or else the older `ConvertedType`.
+    /// Reads the `LogicalType` of a Parquet schema element, or else the older `ConvertedType`.
     fn read(element: &Struct<'_>) -> Option<Self> {
         let digits = |time: Struct<'_>| time.variant(2).and_then(|(unit, _)| [0, 3, 6, 9].get(unit).copied());
         Some(match (element.variant(LOGICAL_TYPE), element.int(CONVERTED_TYPE)) {

@@ -32,7 +32,7 @@ const ROW_GROUPS: usize = 4;
 const COLUMNS: usize = 1;
 const NUM_ROWS: usize = 3;
 
-/// The memory that is reserved for each schema element, including the reader of its column.
+/// The memory that is reserved for each Parquet schema element, including the reader of its column.
 const ELEMENT_SIZE: usize = 1024;
 
 pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
@@ -41,7 +41,8 @@ pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
     let _lease = scan.session.memory.lease(file.list(SCHEMA).count().saturating_mul(ELEMENT_SIZE))?;
     let is_needed = |name: &str| {
         let reads = |path: &Vec<Step>| !matches!(path.first(), Some(Step::Field(first)) if !first.matches(name));
-        // The schema and the statement's columns may both be long, so check for cancellation.
+        // Matching a long schema against many columns of the statement is slow, so check whether the query was
+        // cancelled.
         !scan.session.host.is_abandoned() && scan.statement.columns.iter().any(reads)
     };
     let schema = Schema::read(&mut file.list(SCHEMA), &is_needed).ok_or_else(|| damaged("the schema"))?;
@@ -61,7 +62,7 @@ fn read_footer<'a>(session: &'a Session<'a>) -> Result<(Vec<u8>, Lease<'a>)> {
     };
     let size = u32::from_le_bytes(*size);
     let start = end.checked_sub(size.into()).ok_or_else(|| damaged("the footer"))?;
-    // Twice the size is reserved, because names are copied out of the footer.
+    // Twice the size of the Parquet footer is reserved, because names are copied out of it.
     let lease = session.memory.lease((size as usize).saturating_mul(2))?;
     let mut footer = Vec::with_capacity(size as usize);
     session.read_into(start..end, &mut footer)?;

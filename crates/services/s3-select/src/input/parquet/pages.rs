@@ -1,4 +1,4 @@
-//! [`Pages`]: fetches, verifies and decompresses the pages of a column chunk.
+//! [`Pages`]: fetches, verifies and decompresses the pages of a Parquet column chunk.
 
 use std::io::Read;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use crate::error::{Code, Result};
 use crate::memory::Lease;
 use crate::session::Session;
 
-/// Fields of `ColumnChunk`, and of its `ColumnMetaData`.
+/// Thrift field numbers of Parquet's `ColumnChunk`, and of its `ColumnMetaData`.
 const META_DATA: usize = 3;
 const CODEC: usize = 4;
 const TOTAL_COMPRESSED_SIZE: usize = 7;
@@ -39,7 +39,7 @@ const READ_AHEAD: usize = 32 << 10;
 /// The maximum size of a page header, which may contain the minimum and maximum value of its page.
 const HEADER_SIZE_MAX: usize = 4 << 20;
 
-/// The window that every decoder of zstd should support (RFC 8878, 3.1.1.1.2).
+/// The window size that every decoder of zstd should support (RFC 8878, 3.1.1.1.2).
 const ZSTD_WINDOW_SIZE: usize = 8 << 20;
 
 /// The byte range and the codec of one column in a row group.
@@ -51,7 +51,7 @@ pub(super) struct Chunk {
 
 pub(super) struct Pages<'a> {
     session: &'a Session<'a>,
-    /// The part of the chunk after `buffer`.
+    /// The part of the column chunk that has not been fetched into `buffer` yet.
     rest: Chunk,
     buffer: Bytes,
     lease: Lease<'a>,
@@ -65,7 +65,7 @@ pub(super) struct Page<'a> {
 
 pub(super) enum Kind {
     Dictionary,
-    /// Repetition levels, definition levels, and the values of `count` entries.
+    /// A data page: the repetition levels, definition levels and values of `count` column entries.
     Data {
         count: usize,
         encoding: i64,
@@ -75,9 +75,9 @@ pub(super) enum Kind {
 
 #[derive(Clone, Copy)]
 pub(super) enum LevelLayout {
-    /// A version 1 page specifies the encoding.
+    /// The encoding of the definition or repetition levels, which a version 1 data page specifies.
     Encoded(i64),
-    /// A version 2 page specifies the size.
+    /// The size of the definition or repetition levels, which a version 2 data page specifies.
     Sized(usize),
 }
 
@@ -85,7 +85,7 @@ struct Header {
     kind: Kind,
     size: usize,
     stored_size: usize,
-    /// The number of uncompressed bytes at the start of the page.
+    /// The number of bytes at the start of the Parquet page that are stored without compression.
     plain_size: usize,
     crc: Option<i64>,
 }
@@ -93,7 +93,7 @@ struct Header {
 impl Chunk {
     pub(super) fn read(chunk: &Struct<'_>, file_size: u64) -> Option<Self> {
         let chunk = chunk.child(META_DATA)?;
-        // Some writers use offset 0 for a page that does not exist.
+        // Ignore page offset 0, which some Parquet writers use for a page that does not exist.
         let offsets = [DICTIONARY_PAGE_OFFSET, DATA_PAGE_OFFSET].into_iter().filter_map(|field| chunk.size(field));
         let start = offsets.filter(|offset| 0 < *offset).min().unwrap_or(0) as u64;
         let end = start + chunk.size(TOTAL_COMPRESSED_SIZE)? as u64;
@@ -139,12 +139,13 @@ impl<'a> Pages<'a> {
         Err(damaged("a page header"))
     }
 
-    /// Fills the buffer to at least `size` bytes, unless the chunk ends first.
+    /// Fills the read buffer to at least `size` bytes, unless the column chunk ends first.
     fn fetch(&mut self, size: usize) -> Result<()> {
         if size <= self.buffer.len() { Ok(()) } else { self.refill(size.saturating_add(READ_AHEAD)) }
     }
 
-    /// Moves to a new buffer of up to `size` bytes, which frees the pages that were taken from the old one.
+    /// Replaces the read buffer with a new one of up to `size` bytes, which frees the pages that were taken from the
+    /// old one.
     fn refill(&mut self, size: usize) -> Result<()> {
         let Range { start, end } = self.rest.range;
         let more = (size - self.buffer.len()).min((end - start).try_into().unwrap_or(usize::MAX));
@@ -164,7 +165,8 @@ impl<'a> Pages<'a> {
             SNAPPY => snap::raw::Decoder::new().decompress(source, target).ok(),
             GZIP => {
                 let mut decoder = flate2::bufread::MultiGzDecoder::new(source);
-                // The decoder verifies the checksum only on a read at the end of the stream.
+                // Read past the expected end, because the gzip decoder verifies the checksum only on a read at the end
+                // of the stream.
                 decoder.read_exact(target).and_then(|()| decoder.read(&mut [0])).ok().map(|more| target.len() + more)
             }
             ZSTD => {

@@ -1,4 +1,4 @@
-//! [`Schema`]: the tree of those fields that a statement needs.
+//! [`Schema`]: the tree of those Parquet fields that an SQL statement needs.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -22,14 +22,14 @@ const REPEATED: i64 = 2;
 /// of a record.
 const NAME_SIZE_MAX: usize = 4096;
 
-/// The schema elements in preorder.
+/// The elements of a Parquet schema in preorder.
 type Elements<'a, 'b> = &'b mut dyn Iterator<Item = Struct<'a>>;
 
 #[derive(Default)]
 pub(super) struct Schema {
     pub(super) fields: Vec<Field>,
     pub(super) leaves: Vec<Leaf>,
-    /// The number of columns in the file, including those that are not needed.
+    /// The number of columns in the Parquet file, including those that the statement does not need.
     pub(super) column_count: usize,
 }
 
@@ -47,9 +47,9 @@ pub(super) struct Field {
 pub(super) enum Shape {
     Leaf,
     Struct,
-    /// A group that is replaced by its only child, like the two outer levels of a list.
+    /// A Parquet group that yields the value of its only child, like the two outer levels of a list.
     Wrapper,
-    /// A group whose only child is a repeated pair of key and value.
+    /// A Parquet map: a group whose only child is a repeated pair of key and value.
     Map,
 }
 
@@ -96,7 +96,8 @@ impl Schema {
     }
 }
 
-/// Follows the "backward-compatibility rules" of `LogicalTypes.md`, which also decide the shape of a list's child.
+/// Determines whether a Parquet field is a list, a map or another shape. It follows the "backward-compatibility rules"
+/// of `LogicalTypes.md`, which also decide the shape of a list's child.
 fn shape(element: &Struct<'_>, name: &str, children: &mut [Field]) -> Shape {
     let annotation = (element.variant(LOGICAL_TYPE).map(|(variant, _)| variant), element.int(CONVERTED_TYPE));
     let is_map = matches!(annotation, (Some(2), _) | (_, Some(1 | 2)));

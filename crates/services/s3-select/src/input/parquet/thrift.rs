@@ -13,15 +13,15 @@ const LIST: u8 = 9;
 const SET: u8 = 10;
 const STRUCT: u8 = 12;
 
-/// The maximum nesting depth, which is twice that of Parquet's own structures.
+/// The maximum nesting depth of Thrift values, which is twice that of Parquet's own structures.
 const DEPTH_MAX: usize = 16;
 
-/// The type and the bytes of each field, by its number. Fields with higher numbers are not needed.
+/// A Thrift struct: the type and the bytes of each field, by field number. Numbers above 15 are not needed.
 #[derive(Default)]
 pub(super) struct Struct<'a>([Option<(u8, &'a [u8])>; 16]);
 
 impl<'a> Struct<'a> {
-    /// Consumes a struct from `input`, and checks that all its content is well-formed.
+    /// Consumes a Thrift struct from `input`, and checks that all its content is well-formed.
     pub(super) fn read(input: &mut &'a [u8]) -> Option<Self> {
         Self::read_at(input, 0)
     }
@@ -65,14 +65,14 @@ impl<'a> Struct<'a> {
         Self::read(&mut bytes)
     }
 
-    /// Returns the number and the content of the variant that a union holds.
+    /// Returns the field number and the content of the variant that a Thrift union holds.
     pub(super) fn variant(&self, number: usize) -> Option<(usize, Self)> {
         let union = self.child(number)?;
         let variant = union.0.iter().position(Option::is_some)?;
         Some((variant, union.child(variant)?))
     }
 
-    /// Returns the items of a list of structs. A field of any other type yields nothing.
+    /// Returns the items of a Thrift field that is a list of structs. A field of any other type yields nothing.
     pub(super) fn list(&self, number: usize) -> impl Iterator<Item = Self> {
         let structs = |(kind, mut bytes)| (kind == LIST && list_head(&mut bytes)?.0 == STRUCT).then_some(bytes);
         let mut bytes = self.0[number].and_then(structs).unwrap_or_default();
@@ -80,13 +80,14 @@ impl<'a> Struct<'a> {
     }
 }
 
-/// Reads the type and the number of a list's items.
+/// Reads the header of a Thrift list: the type and the number of its items.
 fn list_head(input: &mut &[u8]) -> Option<(u8, u64)> {
     let head = *input.split_off_first()?;
     Some((head & 15, if head >> 4 == 15 { unsigned(input)? } else { (head >> 4).into() }))
 }
 
-/// Skips one value. It consumes at least one byte, so the input length bounds the loop for any declared count.
+/// Skips one Thrift value. It consumes at least one byte, so the input length bounds a loop over any declared item
+/// count.
 fn skip(input: &mut &[u8], kind: u8, depth: usize) -> Option<()> {
     let size = match kind {
         _ if DEPTH_MAX < depth => return None,
