@@ -10,10 +10,10 @@ use crate::summary::{Summarize, Summary};
 const BOUNDARY_CONTEXT: &str = "stonecrop 2026 prolly boundary v1";
 const PARAMS_CONTEXT: &str = "stonecrop 2026 prolly params v1";
 
-/// Format of pages, root references and the boundary rule.
+/// Format version of pages, root references and the page boundary rule.
 pub(crate) const FORMAT: u8 = 1;
 
-/// Maximum number of levels. A level has at most half the pages of the one below, so 2^63 records fit.
+/// Maximum number of levels of a tree. A level has at most half the pages of the one below, so 2^63 records fit.
 pub(crate) const LEVEL_COUNT_MAX: u8 = 64;
 
 /// The secret key of the boundary hash. An attacker who knows it can choose keys that make pages large, nothing worse.
@@ -39,12 +39,14 @@ pub struct Params {
 }
 
 impl Params {
-    /// Returns the default widths, chosen by measurement: 8 in leaves (17 records per page), 16 above (33 children).
+    /// Returns parameters with the default boundary widths, chosen by measurement: 8 in leaves (17 records per page),
+    /// 16 above (33 children).
     pub fn new(key: TreeKey) -> Self {
         Params { key, leaf_width: 8, inner_width: 16 }
     }
 
-    /// Overrides the widths, for trees with scattered updates. Returns `None` if a width is 0.
+    /// Overrides the boundary widths, which set the page size, for trees with scattered updates. Returns `None` if a
+    /// width is 0.
     #[must_use]
     pub fn with_widths(self, leaf_width: u8, inner_width: u8) -> Option<Self> {
         let valid = 0 < leaf_width && 0 < inner_width;
@@ -52,7 +54,7 @@ impl Params {
     }
 }
 
-/// The boundary and summary rules of a lineage. It is created once and shared by all its trees.
+/// The page boundary and summary rules of a lineage of trees. The schema is created once and shared by all of them.
 pub struct Schema {
     widths: [usize; 2],
     params_hash: ParamsHash,
@@ -70,7 +72,7 @@ enum Boundary {
 }
 
 impl Schema {
-    /// Derives the keys of all levels from `params`.
+    /// Creates a schema, deriving the boundary hash keys of all tree levels from `params`.
     pub fn new(params: Params, summarize: Arc<dyn Summarize>) -> Arc<Self> {
         Arc::new(Schema {
             widths: [usize::from(params.leaf_width), usize::from(params.inner_width)],
@@ -104,7 +106,7 @@ impl Schema {
         self.params_hash
     }
 
-    /// Returns how many neighbours on each side a boundary at `level` must exceed.
+    /// Returns how many neighbours on each side a key's boundary hash must exceed for the key to end a page at `level`.
     pub(crate) fn width(&self, level: u8) -> usize {
         self.widths[usize::from(0 < level)]
     }

@@ -22,7 +22,7 @@ pub(crate) struct Path {
     pages: Arc<dyn PageStore>,
     root: RootRef,
     level: u8,
-    /// From the root to `level`. An inner step's index is that of the child in the next step.
+    /// The pages on the path from the root to `level`. An inner step's index is that of the child in the next step.
     steps: Vec<Step>,
 }
 
@@ -101,7 +101,7 @@ impl Path {
         self.steps.last_mut().expect("the root is always on the path")
     }
 
-    /// Steps down to the child at the lowest step's index.
+    /// Extends the path by one level, to the child that the index of its lowest step selects.
     fn descend(&mut self) -> Result<()> {
         let Step { page, index } = self.lowest();
         let page = read_child(&*self.pages, page, *index)?;

@@ -15,12 +15,12 @@ enum Point<'a> {
     After(&'a [u8]),
 }
 
-/// The position of a point within a page.
+/// The position of a key range's bound within a page.
 #[derive(Clone, Copy)]
 enum Place {
-    /// Just before this record (or child).
+    /// The bound lies just before the record (or child) with this index.
     Between(usize),
-    /// Within the subtree of this child.
+    /// The bound lies within the subtree of the child with this index.
     Inside(usize),
 }
 

@@ -20,7 +20,7 @@ pub struct RootRef {
     pub location: Location,
     /// Whether a leaf of the tree has spilled values.
     pub spills: bool,
-    /// Summary of all records.
+    /// Summary of all records of the tree.
     pub summary: Summary,
 }
 
@@ -39,7 +39,7 @@ impl RootRef {
         self.hash == Hash::ZERO
     }
 
-    /// Appends the canonical encoding, at most 114 bytes.
+    /// Appends the canonical encoding of the root reference, at most 114 bytes.
     pub fn encode(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&[FORMAT, self.level]);
         out.extend_from_slice(&self.params_hash.0);

@@ -66,10 +66,10 @@ pub trait PageSink {
 pub struct Written {
     /// Pages written.
     pub pages: u64,
-    /// Bytes of these pages, including trailers but not frame headers.
+    /// Bytes of the written pages, including trailers but not frame headers.
     pub page_bytes: u64,
     /// Blobs written.
     pub blobs: u64,
-    /// Bytes of these blobs.
+    /// Bytes of the written blobs.
     pub blob_bytes: u64,
 }

@@ -13,15 +13,16 @@ pub struct Summary {
     pub bytes: u64,
     /// Bytes that are stored but not live, such as noncurrent versions.
     pub other_bytes: u64,
-    /// Oldest modification time, in seconds since 1970; `u32::MAX` when there is none.
+    /// Oldest modification time of the summarized records, in seconds since 1970; `u32::MAX` when there is none.
     pub oldest: u32,
-    /// Newest hybrid logical clock; 0 when there is none.
+    /// Newest hybrid logical clock timestamp of the summarized records; 0 when there is none.
     pub newest: u64,
 }
 
 /// The caller's rule for summarizing one record. It must be a pure function of its arguments.
 pub trait Summarize: Send + Sync {
-    /// Returns the rule's version. It is part of the parameters hash, because the root hash covers summaries.
+    /// Returns the version of the summary rule. It is part of the parameters hash, because the root hash covers
+    /// summaries.
     fn version(&self) -> u32;
 
     /// Returns the summary of one record. `value` is the whole value, even if it is spilled.
@@ -33,10 +34,11 @@ impl Summary {
     pub const EMPTY: Summary =
         Summary { records: 0, objects: 0, bytes: 0, other_bytes: 0, oldest: u32::MAX, newest: 0 };
 
-    /// Longest encoding in bytes: four varints, then 4 and 8 bytes.
+    /// Maximum size of an encoded summary in bytes: four varints, then 4 and 8 bytes.
     pub(crate) const SIZE_MAX: usize = 4 * 10 + 12;
 
-    /// Returns the summary of both sets together. Sums wrap, which keeps the operation associative for any input.
+    /// Returns the summary of two sets of records together. Sums wrap, which keeps the operation associative for any
+    /// input.
     #[must_use]
     pub fn plus(&self, other: &Summary) -> Summary {
         Summary {
@@ -49,7 +51,7 @@ impl Summary {
         }
     }
 
-    /// Appends the canonical encoding.
+    /// Appends the canonical encoding of the summary to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         for sum in [self.records, self.objects, self.bytes, self.other_bytes] {
             varint::encode(sum, out);

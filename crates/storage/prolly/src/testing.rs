@@ -14,11 +14,11 @@ use crate::{Edit, PackId, Packs, PacksConfig, Params, Schema, SealedPack, Summar
 /// A bug injected into the editor, to check that the tests detect it (P19).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mutation {
-    /// The editor uses a width that is one too small when it checks an old boundary.
+    /// Injected bug: the tree editor uses a width that is one too small when it checks an old page boundary.
     WidthOffByOne,
-    /// The editor treats every page as a whole natural chunk.
+    /// Injected bug: the tree editor treats every page as a whole chunk between two natural boundaries.
     DropNaturalEnd,
-    /// When a tree grows a level, the editor loses an old root that reappears unchanged as a child.
+    /// Injected bug: when a tree grows a level, the editor loses an old root that reappears unchanged as a child.
     DropReappearingRoot,
 }
 
@@ -40,7 +40,7 @@ impl Random {
         z ^ z >> 31
     }
 
-    /// Returns a number below `end`.
+    /// Returns a random number below `end`.
     pub(crate) fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
@@ -84,7 +84,7 @@ pub(crate) struct MemoryStorage {
     /// The damage reports: pack, copy, offset, and whether intact bytes were supplied.
     pub(crate) damages: Mutex<Vec<(PackId, usize, u64, bool)>>,
     pub(crate) reads: AtomicU64,
-    /// The number of writes that succeed before one fails.
+    /// The number of pack writes that succeed before an injected failure.
     pub(crate) writes_left: AtomicU64,
 }
 
@@ -98,7 +98,7 @@ impl MemoryStorage {
         })
     }
 
-    /// Flips bits of one byte of one copy.
+    /// Flips bits of one byte in one copy of a pack.
     pub(crate) fn flip(&self, pack: PackId, copy: usize, offset: usize) {
         self.copies[copy].lock().get_mut(&pack).expect("the pack is there")[offset] ^= 0x55;
     }
@@ -215,7 +215,7 @@ impl World {
         Arc::clone(&self.packs) as Arc<dyn crate::PageStore>
     }
 
-    /// Runs `write` with a writer and seals it.
+    /// Runs `write` with a new pack writer, and seals the writer's packs.
     pub(crate) fn write<T>(&self, write: impl FnOnce(&mut crate::PackWriter) -> crate::Result<T>) -> T {
         let mut writer = self.packs.writer();
         let result = write(&mut writer).expect("the storage does not fail");
@@ -233,7 +233,7 @@ impl World {
     }
 }
 
-/// Applies a batch to the model.
+/// Applies a batch of edits to the sorted map that models a tree.
 pub(crate) fn apply_to_model(model: &mut Model, batch: &Batch) {
     for (key, value) in batch {
         match value {
@@ -281,7 +281,7 @@ fn value_of(random: &mut Random) -> Vec<u8> {
     random.bytes(length)
 }
 
-/// Returns a random batch over the keys below `key_space`.
+/// Returns a random batch of edits over the keys below `key_space`.
 pub(crate) fn random_batch(
     random: &mut Random,
     habit: Habit,

@@ -25,12 +25,12 @@ pub struct Tree {
     root: RootRef,
 }
 
-/// One edit: `None` deletes the key.
+/// One edit of a tree: a key and its new value, or `None` to delete the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edit<'a> {
-    /// The key, at most 4096 bytes.
+    /// The key to set or delete, at most 4096 bytes.
     pub key: &'a [u8],
-    /// The new value, at most 8 MiB.
+    /// The new value of the key, at most 8 MiB.
     pub value: Option<&'a [u8]>,
 }
 
@@ -226,7 +226,7 @@ impl Tree {
     ///
     /// Any error from the page store.
     pub fn last_key(&self) -> Result<Option<Vec<u8>>> {
-        // On every level, a page's last key is the last key of its subtree.
+        // The root page is enough: on every level, a page's last key is the last key of its subtree.
         Ok(self.root_page()?.map(|page| page.last_key()))
     }
 }

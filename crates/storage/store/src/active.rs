@@ -39,13 +39,13 @@ impl ActiveWrites {
         ActiveWrite { write_id, intent_epoch, writes: self.clone() }
     }
 
-    /// Raises the epoch of new writes to `epoch`. The epoch never decreases.
+    /// Raises the intent epoch of new writes to `epoch`. The epoch never decreases.
     pub(crate) fn advance(&self, epoch: IntentEpoch) {
         let mut state = self.state.lock();
         state.epoch = state.epoch.max(epoch);
     }
 
-    /// Returns the epoch in which new writes start.
+    /// Returns the intent epoch in which new writes start.
     pub(crate) fn epoch(&self) -> IntentEpoch {
         self.state.lock().epoch
     }
@@ -58,7 +58,8 @@ impl ActiveWrites {
         unpinned.map(|(id, begun)| (*id, begun.epoch)).collect()
     }
 
-    /// Marks a write as pinned. Returns `false` if it has already ended, in which case the caller must unpin it.
+    /// Marks a write as pinned, so that it can commit after its intent epoch. Returns `false` if it has already ended,
+    /// in which case the caller must unpin it.
     pub(crate) fn set_pinned(&self, write_id: WriteId) -> bool {
         match self.state.lock().begun.get_mut(&write_id) {
             Some(begun) => {
@@ -109,7 +110,7 @@ pub(crate) struct ActiveRead {
 }
 
 impl ActiveReads {
-    /// Registers a reader of views at or after `index`. Call it before taking the view.
+    /// Registers a reader of metadata views at or after the log index `index`. Call it before taking the view.
     pub(crate) fn begin(&self, index: u64) -> ActiveRead {
         *self.readers.lock().entry(index).or_insert(0) += 1;
         ActiveRead { index, reads: self.clone() }

@@ -44,7 +44,7 @@ impl BodyStore {
         self.metadata.begin_write()
     }
 
-    /// Returns the stripe from the current manifest if its shard locations have changed.
+    /// Returns the stripe as the current manifest describes it, if its shard locations differ from those in `stripe`.
     pub(crate) async fn newer_stripe(&self, stripe: &Stripe) -> Result<Option<Stripe>> {
         let write_id = stripe.write_id;
         let segment = self.metadata.query(move |view| query::segment_of(view, write_id)).await?;

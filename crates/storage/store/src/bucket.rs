@@ -21,40 +21,41 @@ use crate::events::Cause;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
 
-/// Maximum page size when a filtered listing skips buckets, unless the requested limit is larger.
+/// Maximum number of buckets that a filtered bucket listing reads in one step, unless the requested limit is larger.
 const PASSED_OVER_MAX: usize = 1000;
 
 /// A bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bucket {
-    /// Its unique id. A bucket that is created again under the same name gets a new id.
+    /// The bucket's unique id. A bucket that is created again under the same name gets a new id.
     pub id: BucketId,
     /// Its name.
     pub name: String,
-    /// When it was created.
+    /// The time at which the bucket was created.
     pub created: UnixMillis,
-    /// The location constraint that it was created with; `None` is the default region.
+    /// The location constraint that the bucket was created with; `None` is the default region.
     pub region: Option<String>,
-    /// Canonical id of the account that owns it.
+    /// Canonical id of the account that owns the bucket.
     pub owner: String,
-    /// When any of its configurations was last set or removed. They are unchanged as long as this value is.
+    /// The time at which any configuration of the bucket was last set or removed. The configurations are unchanged as
+    /// long as this value is.
     pub configured: Hlc,
-    /// Its versioning state. `None` if versioning was never enabled.
+    /// The bucket's versioning state. `None` if versioning was never enabled.
     pub versioning: Option<Versioning>,
-    /// Object lock; `None` if its versions cannot be locked.
+    /// The bucket's Object Lock configuration; `None` if its versions cannot be locked.
     pub lock: Option<BucketLock>,
-    /// Its quota. `None` means unlimited.
+    /// The bucket's quota. `None` means unlimited.
     pub quota: Option<Quota>,
-    /// The start time of its migration from another store. `None` if it has no migration source.
+    /// The start time of the bucket's migration from another store. `None` if it has no migration source.
     pub shadow: Option<Hlc>,
-    /// Whether it has notification rules or a change feed.
+    /// Whether the bucket has notification rules or a change feed.
     pub has_consumers: bool,
     /// The details of the current request, to include in events. The caller sets it only if `has_consumers` is true.
     pub cause: Option<Arc<Cause>>,
     /// For a snapshot, the bucket that it was taken of. A snapshot is read-only.
     pub snapshot_of: Option<BucketId>,
-    /// The root of its lineage of snapshots and forks, which can be the bucket itself. The encryption keys of its
-    /// objects are bound to that id.
+    /// The bucket from which this bucket descends through snapshots and forks, which can be itself. The encryption keys
+    /// of its objects are bound to that id.
     pub origin: BucketId,
     /// The log index of the view in which the bucket was looked up. Reads in the bucket use a view at least as new.
     pub found_at: u64,
@@ -65,9 +66,9 @@ pub struct Bucket {
 pub struct NewBucket {
     /// Its name.
     pub name: String,
-    /// Canonical id of the account that will own it.
+    /// Canonical id of the account that will own the new bucket.
     pub owner: String,
-    /// Location constraint; `None` is the default region.
+    /// Location constraint of the new bucket; `None` is the default region.
     pub region: Option<String>,
     /// Whether Object Lock is enabled, which also enables versioning.
     pub has_lock: bool,
@@ -86,9 +87,9 @@ impl NewBucket {
 /// The usage of one bucket or of all. It is exact for one view, and comes from the summaries in the metadata tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// Number of objects, each key once.
+    /// Number of objects. A key counts once, regardless of its versions.
     pub objects: u64,
-    /// Sum of the sizes of all their versions.
+    /// Total size of all versions of the objects, in bytes.
     pub bytes: u64,
 }
 
@@ -136,7 +137,7 @@ impl Bucket {
         self.name.starts_with(deleted::PREFIX)
     }
 
-    /// Returns the bucket's name without the snapshot suffix or the marks of a deleted bucket.
+    /// Returns the bucket's name without the snapshot suffix, and without the additions that mark a deleted bucket.
     pub fn plain_name(&self) -> &str {
         let of_snapshot = self.snapshot_of.and_then(|_| self.name.rsplit_once(SNAPSHOT_SEPARATOR));
         let name = of_snapshot.map_or(self.name.as_str(), |(bucket, _)| bucket);
@@ -170,8 +171,8 @@ impl Buckets<'_> {
     ///
     /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`; `InvalidBucketState` during a migration.
     pub async fn delete(self, bucket: &Bucket) -> Result<()> {
-        // Report the migration first. The command would report `BucketNotEmpty`, and the client would delete the
-        // objects only to fail again.
+        // Report a running migration first. The delete command would report `BucketNotEmpty`, and the client would
+        // delete the objects only to fail again.
         if bucket.shadow.is_some() {
             return Err(meta::Refusal::Shadowing.into());
         }

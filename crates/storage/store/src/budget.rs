@@ -17,21 +17,23 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use crate::error::{Error, Result};
 
-/// The semaphores count KiB, because a request for permits is limited to 32 bits.
+/// Bytes per permit of the memory semaphores. They count KiB, because a request for permits is limited to 32 bits.
 const GRAIN: usize = 1024;
 
-/// Requests up to this size use the share for small requests.
+/// Reservations up to this size, in bytes, use the share of the memory budget for small requests.
 const SMALL_SIZE_MAX: usize = 256 * 1024;
 
-/// Maximum number of uploads that spill concurrently. Hundreds of slow uploads that start together also spill together.
-/// Without a limit, they would take all working memory and fill the disk queues ahead of other requests.
+/// Maximum number of uploads that spill their buffers to disk concurrently. Hundreds of slow uploads that start
+/// together also spill together. Without a limit, they would take all working memory and fill the disk queues ahead of
+/// other requests.
 const SPILLS_MAX: usize = 16;
 
 /// How often a waiting request tries to reclaim idle memory.
 const RECLAIM_PERIOD: Duration = Duration::from_millis(10);
 
-/// How many times longer an upload in progress may wait than a new request. The queue is first in, first out, so an
-/// overloaded server refuses the new requests first. The default of 40 seconds is below boto3's timeout of 60 seconds.
+/// How many times longer an upload in progress may wait for memory than a new request. The queue is first in, first
+/// out, so an overloaded server refuses the new requests first. The default of 40 seconds is below boto3's timeout of
+/// 60 seconds.
 const IN_PROGRESS_TIMEOUT_FACTOR: u32 = 2;
 
 /// A bound on the bytes that all uploads and downloads buffer together.
@@ -48,13 +50,13 @@ struct Shares {
     small: Share,
     /// Buffers for the received bytes of slow uploads.
     held: Share,
-    /// Data that was passed to connections, which cannot be reclaimed.
+    /// Memory for data that was passed to client connections, which cannot be reclaimed.
     sent: Share,
     spills: Semaphore,
-    /// The number of uploads that are waiting for `held`.
+    /// The number of uploads that are waiting for buffer memory (the share `held`).
     wanting: AtomicUsize,
     reclaimables: Mutex<Vec<Weak<dyn Reclaimable>>>,
-    /// Wakes the waiters when `reclaimables` gets its first entry.
+    /// Wakes the requests that wait for memory when the first holder of reclaimable memory registers.
     first_reclaimable: Notify,
     reclaimed_at_millis: AtomicU64,
 }
@@ -118,7 +120,8 @@ impl MemoryBudget {
         Self { shares: Arc::new(shares), timeout, clock }
     }
 
-    /// Reserves `bytes`, waiting in FIFO order. A request that is larger than its share gets the whole share.
+    /// Reserves `bytes` of memory, waiting in FIFO order. A request that is larger than its share of the budget gets
+    /// the whole share.
     ///
     /// # Errors
     ///
@@ -127,7 +130,7 @@ impl MemoryBudget {
         self.within(self.timeout, self.reserve_without_timeout(bytes)).await
     }
 
-    /// Waits for `bytes` for an upload in progress, which has a longer timeout than a new request.
+    /// Waits for `bytes` of memory for an upload in progress, which has a longer timeout than a new request.
     ///
     /// # Errors
     ///
@@ -136,7 +139,8 @@ impl MemoryBudget {
         self.within(self.in_progress_timeout(), self.reserve_without_timeout(bytes)).await
     }
 
-    /// Waits for `bytes` for work that cannot fail with `SlowDown`: a repair, or a download whose status has been sent.
+    /// Waits for `bytes` of memory for work that cannot fail with `SlowDown`: a repair, or a download whose status has
+    /// been sent.
     ///
     /// # Errors
     ///
@@ -148,7 +152,8 @@ impl MemoryBudget {
         let mut turn = std::pin::pin!(self.share_for(bytes).take(bytes));
         loop {
             self.reclaim();
-            // Created before the check, so that an entry that is added after the check is not missed.
+            // Subscribe before the check, so that a holder of reclaimable memory that registers after the check is not
+            // missed.
             let first_reclaimable = self.shares.first_reclaimable.notified();
             let has_reclaimables = !self.shares.reclaimables.lock().is_empty();
             tokio::select! {
@@ -160,8 +165,8 @@ impl MemoryBudget {
         }
     }
 
-    /// Runs consecutive waits of an upload under one timeout. `stalled` is the time for which the upload has already
-    /// waited since it last read from its client.
+    /// Runs an upload's consecutive waits for memory under one timeout. `stalled` is the time for which the upload has
+    /// already waited since it last read from its client.
     ///
     /// # Errors
     ///
@@ -183,23 +188,25 @@ impl MemoryBudget {
         self.timeout.saturating_mul(IN_PROGRESS_TIMEOUT_FACTOR)
     }
 
-    /// Reserves `bytes` if they are available now.
+    /// Reserves `bytes` of memory if they are available now.
     pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
         if self.is_short() {
             self.reclaim();
         }
         let taken = self.share_for(bytes).try_take(bytes);
-        // Small requests can borrow from the large share while it is not short.
+        // Small requests can borrow from the memory share for large requests while at least a quarter of it is free.
         taken.or_else(|| if self.is_short() { None } else { self.shares.large.try_take(bytes) })
     }
 
-    /// Returns whether less than a quarter of the large share is free. Callers should then use less memory.
+    /// Returns whether less than a quarter of the memory share for large requests is free. Callers should then use less
+    /// memory.
     pub(crate) fn is_short(&self) -> bool {
         let large = &self.shares.large;
         large.free.available_permits() < large.grains / 4
     }
 
-    /// Returns whether more than half of the large share is free. Callers may then use more memory for speed.
+    /// Returns whether more than half of the memory share for large requests is free. Callers may then use more memory
+    /// for speed.
     pub(crate) fn is_plentiful(&self) -> bool {
         let large = &self.shares.large;
         large.grains / 2 < large.free.available_permits()
@@ -238,7 +245,7 @@ impl MemoryBudget {
 
     /// Reserves `bytes` for data that is being sent to a client, if they are available now.
     pub(crate) fn try_send(&self, bytes: usize) -> Option<Reservation> {
-        // Unlike other reservations, one that exceeds the share is refused.
+        // Unlike other reservations, one that exceeds the whole memory share for sent data is refused.
         (bytes <= self.shares.sent.grains * GRAIN).then(|| self.shares.sent.try_take(bytes))?
     }
 
@@ -279,14 +286,14 @@ impl MemoryBudget {
         if bytes <= SMALL_SIZE_MAX { &self.shares.small } else { &self.shares.large }
     }
 
-    /// Returns the bytes in use.
+    /// Returns the bytes of the memory budget that are reserved.
     pub(crate) fn used(&self) -> usize {
         let Shares { large, small, held, sent, .. } = &*self.shares;
         [large, small, held, sent].map(Share::used).iter().sum()
     }
 }
 
-/// A guard that counts one waiter until it is dropped.
+/// A guard that counts one upload as waiting for buffer memory until it is dropped.
 struct Wanting<'a>(&'a AtomicUsize);
 
 impl<'a> Wanting<'a> {

@@ -11,15 +11,15 @@ use twox_hash::{XxHash3_64, XxHash3_128, XxHash64};
 /// The client's checksum declaration for a body.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ChecksumRequest {
-    /// No declaration: compute and store CRC64NVME.
+    /// The client declared no checksum, so CRC64NVME is computed and stored.
     #[default]
     Unspecified,
-    /// An algorithm without a value: compute and store it.
+    /// The client named an algorithm without a value, so that checksum is computed and stored.
     Compute(ChecksumAlgorithm),
-    /// A value in a request header: compute, compare, store.
+    /// The client sent a checksum in a request header. The body's checksum is computed, compared with it, and stored.
     Expect(Checksum),
-    /// An algorithm whose value [`crate::Body::trailer`] supplies: compute, compare, store. A missing trailer is
-    /// [`crate::BodyError::Malformed`].
+    /// The client sends the checksum in a trailer, which [`crate::Body::trailer`] supplies. The body's checksum is
+    /// computed, compared with it, and stored. A missing trailer is [`crate::BodyError::Malformed`].
     Trailer(ChecksumAlgorithm),
 }
 
@@ -34,7 +34,7 @@ fn crc(algorithm: ChecksumAlgorithm) -> Option<CrcAlgorithm> {
 }
 
 impl ChecksumRequest {
-    /// Returns the algorithm that the client chose.
+    /// Returns the checksum algorithm that the client chose.
     pub fn algorithm(&self) -> Option<ChecksumAlgorithm> {
         match self {
             Self::Unspecified => None,
@@ -84,7 +84,7 @@ impl Hasher {
         }
     }
 
-    /// Returns whether this is a CRC, which runs at about 20 GB/s.
+    /// Returns whether the hasher computes a CRC, which runs at about 20 GB/s.
     pub(crate) fn is_crc(&self) -> bool {
         matches!(self, Self::Crc(..))
     }

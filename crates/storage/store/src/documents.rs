@@ -12,13 +12,14 @@ use crate::store::Store;
 pub struct Document {
     /// Its name.
     pub name: String,
-    /// Its version, which increases with each change. 0 if the document does not exist.
+    /// The document's version, which increases with each change. 0 if the document does not exist.
     pub version: u64,
-    /// Its content, in a format that its owner defines. An empty value means that the document does not exist.
+    /// The document's content, in a format that its owner defines. An empty value means that the document does not
+    /// exist.
     pub value: Bytes,
 }
 
-/// Reads and replaces documents.
+/// Reads and replaces documents, which are named values in the cluster's metadata.
 #[derive(Clone, Copy)]
 pub struct Documents<'a> {
     store: &'a Store,

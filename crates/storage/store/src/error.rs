@@ -28,7 +28,7 @@ pub enum Error {
     /// The requested version is a delete marker: `MethodNotAllowed`.
     #[error("the version is a delete marker")]
     IsDeleteMarker(DeleteMarker),
-    /// The upload was never created, or has been completed or aborted.
+    /// The multipart upload was never created, or has been completed or aborted.
     #[error("the upload does not exist")]
     NoSuchUpload,
     /// A bucket or a snapshot of this name already exists.
@@ -40,7 +40,7 @@ pub enum Error {
     /// The bucket has snapshots that would become inaccessible: `BucketNotEmpty`, with that reason.
     #[error("the bucket has snapshots")]
     HasSnapshots,
-    /// The bucket is a snapshot: `MethodNotAllowed`.
+    /// The request would change a snapshot, which is read-only: `MethodNotAllowed`.
     #[error("snapshots are read-only")]
     IsSnapshot,
     /// The limit on the number of snapshots is reached: `TooManyBuckets`.
@@ -52,13 +52,13 @@ pub enum Error {
     /// The bucket has no snapshot of this name: `NoSuchBucket`.
     #[error("the snapshot does not exist")]
     NoSuchSnapshot,
-    /// A part listed in a completion does not exist, or has a different ETag or checksum.
+    /// A part listed in CompleteMultipartUpload does not exist, or has a different ETag or checksum.
     #[error("part {number} does not exist, or has a different ETag or checksum")]
     InvalidPart {
         /// The part's number.
         number: u16,
     },
-    /// The parts listed in a completion are not in ascending order.
+    /// The parts listed in CompleteMultipartUpload are not in ascending order.
     #[error("the parts are not in ascending order")]
     InvalidPartOrder,
     /// A part that is not the last is smaller than 5 MiB.
@@ -69,7 +69,7 @@ pub enum Error {
         /// Its size.
         size: u64,
     },
-    /// The body, or the object that a completion creates, is larger than S3 allows.
+    /// The body, or the object that CompleteMultipartUpload would create, is larger than S3 allows.
     #[error("the size of {size} bytes exceeds the limit of {limit} bytes")]
     EntityTooLarge {
         /// The requested size.
@@ -89,10 +89,10 @@ pub enum Error {
         /// The number.
         number: u16,
     },
-    /// A condition does not hold.
+    /// A precondition of the request does not hold.
     #[error("the precondition {condition} failed")]
     PreconditionFailed {
-        /// The name of the request header (`If-Match`, ...).
+        /// The name of the request header whose precondition failed, such as `If-Match`.
         condition: &'static str,
     },
     /// The client's cached copy is still valid (304). Contains the metadata for the response headers.
@@ -130,7 +130,7 @@ pub enum Error {
     /// The offset of an append differs from the object's size: `InvalidWriteOffset`.
     #[error("the write offset does not match the object's size")]
     InvalidWriteOffset,
-    /// The object has the maximum number of parts: `TooManyParts`.
+    /// The object already has the maximum number of parts, so nothing can be appended: `TooManyParts`.
     #[error("the object has the maximum number of parts")]
     TooManyParts,
     /// The object's encryption differs from the requested one: `EncryptionTypeMismatch`.
@@ -140,7 +140,7 @@ pub enum Error {
     /// retry.
     #[error("a concurrent request changed the object or the configuration")]
     ConcurrentChange,
-    /// The client has used its token for another request: `IdempotencyParameterMismatch`.
+    /// The client has used its idempotency token for another request: `IdempotencyParameterMismatch`.
     #[error("the idempotency token was already used for a different request")]
     TokenReused,
     /// The write would exceed the bucket's quota: `XMinioAdminBucketQuotaExceeded`.
@@ -171,7 +171,7 @@ pub enum Error {
     /// The migration source failed or sent an invalid response: `ServiceUnavailable`.
     #[error("migration source error: {0}")]
     MigrationSource(String),
-    /// Too many requests at once: `SlowDown`, try again later.
+    /// The server is handling too many requests at once: `SlowDown`. The client can retry later.
     #[error("overloaded")]
     SlowDown,
     /// The disks are full: `XMinioStorageFull` (507). Reads and deletes still work.
@@ -199,7 +199,7 @@ impl Error {
         Self::Unavailable { reason: "the metadata service returned an unexpected response".to_owned() }
     }
 
-    /// Logs a failure of the metadata and converts it to `Unavailable`.
+    /// Logs a failed access to the metadata and converts its error to `Unavailable`.
     pub(crate) fn metadata(error: &dyn std::error::Error) -> Self {
         tracing::error!(%error, "metadata is unavailable");
         Self::Unavailable { reason: error.to_string() }
@@ -210,7 +210,7 @@ impl Error {
 pub(crate) const NO_APPENDING_TO_VERSIONS: &str =
     "Data can be appended only to objects in buckets that have never had versioning enabled";
 
-/// The reason why a proposal failed.
+/// The reason why proposing a metadata command failed.
 #[derive(Debug)]
 pub(crate) enum ProposeError {
     /// The state machine rejected the command. It has had no effect and never will.
@@ -319,7 +319,7 @@ impl From<Refusal> for Error {
             Refusal::VersioningLocked => Self::InvalidBucketState(
                 "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.",
             ),
-            // The state changed during the write, so a retry can succeed.
+            // These refusals mean that the metadata changed during the write, so a retry can succeed.
             Refusal::IntentEpochPassed { .. }
             | Refusal::WriteIdUsed
             | Refusal::StaleGroup { .. }

@@ -11,21 +11,22 @@ use crate::bucket::Bucket;
 use crate::error::{ProposeError, Result};
 use crate::store::Store;
 
-/// Days for which a feed retains its events, and stays open without a reader. This is enough for a weekly reader.
+/// Days for which a bucket's change feed retains its events, and stays open without a reader. This is enough for a
+/// weekly reader.
 const FEED_DAYS: u64 = 8;
-/// Maximum number of events that a feed retains.
+/// Maximum number of events that a bucket's change feed retains.
 const FEED_LENGTH_MAX: u64 = 10_000_000;
-/// How many times a day readers renew a feed.
+/// How many times a day readers renew a change feed to keep it open.
 const RENEWALS_A_DAY: u64 = 24;
-/// Keys of a restore that one command compares. All other commands wait for it.
+/// Number of keys that one command compares to generate the events of a bucket restore. All other commands wait for it.
 const RESTORE_STEP: u16 = 250;
 
 /// The position at which to start reading a feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// At the oldest retained event.
+    /// Reading starts at the oldest event that the change feed retains.
     Oldest,
-    /// After all events so far.
+    /// Reading starts after the newest event in the change feed.
     Now,
     /// After this position.
     After(Position),
@@ -36,18 +37,18 @@ pub enum Start {
 pub struct FeedPage {
     /// The events, in order.
     pub events: Vec<(Position, Event)>,
-    /// The position from which to continue.
+    /// The position in the change feed from which the next read continues.
     pub cursor: Position,
-    /// Whether this read opened the feed.
+    /// Whether the change feed was closed, and this read opened it.
     pub has_begun: bool,
 }
 
 /// The undelivered events of a notification target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// The number of events.
+    /// The number of undelivered events.
     pub count: u64,
-    /// The timestamp of the oldest event.
+    /// The timestamp of the oldest undelivered event.
     pub oldest: Option<UnixMillis>,
     /// The error of the last delivery attempt.
     pub error: Option<String>,
@@ -98,7 +99,7 @@ impl Events<'_> {
         self.store.metadata().query(read).await
     }
 
-    /// Opens or renews the feed as needed. Returns whether it was closed.
+    /// Opens or renews the change feed of a bucket as needed. Returns whether the feed was closed before.
     async fn keep_open(self, bucket: &Bucket) -> Result<bool> {
         let (metadata, queue) = (self.store.metadata(), Queue::Feed(bucket.id));
         let reading = metadata.read_since(bucket.found_at).await?;
@@ -209,8 +210,8 @@ impl Events<'_> {
         self.store.metadata().query_on(self.store.cluster().consensus().newest(), query).await
     }
 
-    /// Proposes the commands and returns whether there were any. A refusal means that the state has changed, and the
-    /// next round plans again.
+    /// Proposes the event queue commands and returns whether there were any. A refusal means that the state has
+    /// changed, and the caller's next run plans again.
     async fn propose_all(self, commands: Vec<QueueCommand>) -> Result<bool> {
         let has_work = !commands.is_empty();
         for command in commands {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Tokens that a hedged read or write costs. Each regular one earns one token.
 const PRICE: u64 = 10;
 
-/// The capacity of the token bucket. It covers one second of requests, until a failed node is detected.
+/// The capacity of the token bucket for hedging. It covers one second of requests, until a failed node is detected.
 const TOKENS_MAX: u64 = 1024 * PRICE;
 
 /// A token bucket for either hedged reads or hedged writes.

@@ -1,4 +1,4 @@
-//! The encryption keys of objects: their sources and access checks.
+//! The encryption keys of objects: creating and unwrapping data keys, and checking SSE-C keys.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -39,7 +39,7 @@ impl ObjectKeys {
     /// Sets the provider that wraps data keys. Until then, encrypted objects can be neither read nor written. Later
     /// calls have no effect.
     pub fn unlock(&self, envelopes: Arc<Envelopes>) {
-        // Ignoring a second value is the documented behavior.
+        // Ignore the error of a second call: the first key provider stays in place, as documented.
         let _ = self.envelopes.set(envelopes);
     }
 

@@ -31,7 +31,7 @@ impl Latency {
         self.estimate_nanos.store((after as u64).max(1_000), Ordering::Relaxed);
     }
 
-    /// Returns the current estimate.
+    /// Returns the current estimate of the latency quantile.
     pub(crate) fn quantile(&self) -> Duration {
         Duration::from_nanos(self.estimate_nanos.load(Ordering::Relaxed))
     }

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use meta::record::Segment;
 
-/// Shape of one segment.
+/// The division of one segment into stripes and shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Layout {
     size: u64,
@@ -21,7 +21,7 @@ pub(crate) struct Layout {
 pub(crate) struct StripeRange {
     /// Number of the stripe in its segment.
     pub(crate) number: u32,
-    /// The bytes, counted from the start of the stripe.
+    /// The byte range, counted from the start of the stripe.
     pub(crate) bytes: Range<usize>,
     /// Length of each of the stripe's shards.
     pub(crate) shard_size: usize,
@@ -32,7 +32,7 @@ pub(crate) struct StripeRange {
 pub(crate) struct ShardRange {
     /// Index of the shard in its stripe.
     pub(crate) index: u8,
-    /// The bytes, counted from the start of the shard.
+    /// The byte range, counted from the start of the shard.
     pub(crate) bytes: Range<usize>,
 }
 
@@ -87,8 +87,8 @@ pub(crate) fn shard_size(stripe_size: usize, data_count: usize) -> usize {
 }
 
 impl StripeRange {
-    /// Rounds the end down to a block boundary of its shard, unless that would empty the range. Shards are read in
-    /// whole blocks, so the partial block is left to the next range.
+    /// Rounds the end of the range down to a block boundary of its shard, unless that would empty the range. Shards are
+    /// read in whole blocks, so the partial block is left to the next range.
     pub(crate) fn end_with_a_block(&mut self, block_size: usize) {
         let in_shard = self.bytes.end % self.shard_size;
         let end = self.bytes.end - in_shard % block_size;

@@ -14,7 +14,7 @@ use crate::store::Store;
 /// The parameters of an object listing.
 #[derive(Clone, Debug, Default)]
 pub struct ListRequest {
-    /// Only keys that start with it.
+    /// Lists only keys that start with this prefix.
     pub prefix: String,
     /// Groups keys into common prefixes at the first delimiter after the prefix. Never empty.
     pub delimiter: Option<String>,
@@ -33,11 +33,11 @@ pub struct ListedObject {
     pub key: String,
     /// Its size.
     pub size: u64,
-    /// When it was committed.
+    /// The time at which the object was committed.
     pub modified: UnixMillis,
     /// Its ETag.
     pub etag: Etag,
-    /// Algorithm and kind of its checksum.
+    /// Algorithm and kind of the object's checksum.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumKind)>,
     /// Storage class; `None` is `STANDARD`.
     pub storage_class: Option<String>,
@@ -50,7 +50,7 @@ pub struct ListPage {
     pub objects: Vec<ListedObject>,
     /// Common prefixes in order.
     pub common_prefixes: Vec<String>,
-    /// `after` for the next page, which is the last entry of this one; `None` when nothing follows.
+    /// The value of `after` for the next page, which is the last entry of this page; `None` when nothing follows.
     pub next: Option<String>,
 }
 
@@ -68,7 +68,7 @@ impl ListedObject {
 }
 
 impl ListPage {
-    /// Reads a page from one view.
+    /// Reads a page of an object listing from one view of the metadata.
     pub(crate) fn read(view: &dyn View, bucket: BucketId, request: &ListRequest) -> meta::Result<Self> {
         let request = query::ListObjects {
             prefix: &request.prefix,

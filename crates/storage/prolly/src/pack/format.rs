@@ -11,11 +11,11 @@ const MAGIC_END: [u8; 8] = *b"SCPEND\r\n";
 const VERSION: u16 = 1;
 
 pub(super) const HEADER_SIZE: usize = 64;
-/// Offset of the first frame.
+/// Offset of the first frame in a pack, in bytes.
 pub(super) const FRAMES_AT: u32 = 64;
 pub(super) const FRAME_HEADER_SIZE: usize = 40;
 pub(super) const TAIL_SIZE: usize = 16;
-/// Bytes of a footer entry.
+/// Size of one entry in a pack's footer, in bytes.
 const ENTRY_SIZE: usize = 12;
 /// Exclusive upper bound of a frame's length, which has 24 bits.
 pub(super) const FRAME_LENGTH_END: u32 = 1 << 24;
@@ -37,7 +37,7 @@ pub(super) struct Frame {
     pub(super) body: Bytes,
 }
 
-/// Maps a hash prefix to the offset of its frame.
+/// An entry in a pack's footer, which maps a hash prefix to the offset of its frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FooterEntry {
     pub(super) hash64: u64,
@@ -87,7 +87,7 @@ pub(super) fn check_header(header: &[u8], pack: PackId, lineage_id: &[u8; 16]) -
     }
 }
 
-/// Appends a frame and returns its length; `body` must be short enough.
+/// Appends a pack frame to `out` and returns its length, which must stay below `FRAME_LENGTH_END`.
 pub(super) fn encode_frame(kind: Kind, hash: &Hash, body: &[u8], out: &mut Vec<u8>) -> u32 {
     let length =
         u32::try_from(FRAME_HEADER_SIZE + body.len()).expect("pages and blobs are far below the frame size limit");
@@ -147,7 +147,7 @@ pub(super) fn footer_length(count: usize) -> usize {
     count * ENTRY_SIZE + TAIL_SIZE
 }
 
-/// Returns the size of the footer that ends with `tail`, or `None` if `tail` is invalid.
+/// Returns the size of the pack footer that ends with `tail`, or `None` if `tail` is invalid.
 pub(super) fn footer_size(tail: &[u8]) -> Option<usize> {
     let (count, rest) = tail.split_first_chunk()?;
     let is_tail = tail.len() == TAIL_SIZE && rest[4..] == MAGIC_END;

@@ -12,7 +12,7 @@ use super::packs::{Packs, SealedPack};
 use crate::error::{Error, Result};
 use crate::location::{FrameRef, Location, PackId};
 
-/// Bytes of an entry, in a list and in memory.
+/// Size of one forwarding entry in bytes, both in a stored list and in memory.
 const ENTRY_SIZE: usize = 12;
 /// Maximum size of one forwarding list, in bytes.
 pub(super) const LIST_SIZE_MAX: usize = ENTRY_SIZE << 16;
@@ -20,9 +20,9 @@ pub(super) const LIST_SIZE_MAX: usize = ENTRY_SIZE << 16;
 /// The forwarding table: the current locations of frames from emptied packs. Clones share their unchanged parts.
 #[derive(Clone, Default)]
 pub(super) struct Forwards {
-    /// The stored lists from which the table was loaded.
+    /// The stored forwarding lists from which the forwarding table was loaded.
     lists: Vec<FrameRef>,
-    /// The moves of each emptied pack, sorted by original offset.
+    /// The frames that were moved out of each emptied pack, sorted by original offset.
     moves: BTreeMap<PackId, Arc<Vec<Move>>>,
 }
 

@@ -21,7 +21,7 @@ use crate::store::PageStore;
 /// Settings of [`Packs`].
 #[derive(Clone, Copy, Debug)]
 pub struct PacksConfig {
-    /// Identity of the store, written into every pack.
+    /// Identity of the page store, written into every pack.
     pub lineage_id: [u8; 16],
     /// Memory for decoded pages and blobs, in bytes.
     pub cache_bytes: usize,
@@ -34,7 +34,7 @@ pub struct PacksConfig {
 pub struct SealedPack {
     /// Its number.
     pub id: PackId,
-    /// Its length in bytes.
+    /// The length of the pack in bytes.
     pub length: u64,
 }
 
@@ -75,13 +75,13 @@ impl Packs {
         Ok(Arc::new(packs))
     }
 
-    /// Returns a store with the same packs and cache but another forwarding table.
+    /// Returns a page store with the same packs and cache but another forwarding table.
     pub(super) fn with_forwards(&self, forwards: Forwards) -> Arc<Self> {
         let (storage, cached, writing) = (self.storage.clone(), self.cached.clone(), self.writing.clone());
         Arc::new(Self { storage, config: self.config, forwards, cached, writing })
     }
 
-    /// Checks that a listed pack is ours and was sealed at the listed length.
+    /// Checks that a pack listed in the root record belongs to this store and was sealed at the listed length.
     fn check_ends(&self, pack: &SealedPack) -> Result<()> {
         let piece = |offset, length| Piece { pack: pack.id, offset, length };
         self.read_checked(piece(0, format::HEADER_SIZE), |header| {
@@ -100,7 +100,8 @@ impl Packs {
     ///
     /// `Io` at the first failure. Packs removed before it stay removed.
     pub fn discard_unlisted(&self, listed: &[SealedPack]) -> Result<Vec<PackId>> {
-        // A pack below `end` that is not open is sealed or abandoned. Packs started later have higher numbers.
+        // Packs below `end` that are not open are sealed or abandoned, so the unlisted ones can be removed. Packs
+        // started later have higher numbers.
         let (end, open) = {
             let writing = self.writing.lock();
             (writing.next, writing.open.clone())
@@ -144,7 +145,7 @@ impl Packs {
         Ok(None)
     }
 
-    /// Returns the footer's entries. If no copy of the footer is intact, rebuilds them from the frames.
+    /// Returns the entries of a pack's footer. If no copy of the footer is intact, rebuilds them from the frames.
     pub(super) fn footer(&self, pack: &SealedPack) -> Result<Vec<FooterEntry>> {
         self.read_footer(pack).or_else(|_| self.walk_frames(pack))
     }
@@ -197,7 +198,7 @@ impl Packs {
         self.read_frame(wanted.address, |frame| FrameRef::new(&frame.hash, wanted.address) == wanted, Ok)
     }
 
-    /// Reads the frame at `location`, which must be the wanted one, and decodes it.
+    /// Reads and decodes the frame at `location`. Fails unless `is_wanted` accepts the frame.
     fn read_frame<T>(
         &self,
         location: Location,
@@ -223,7 +224,8 @@ impl Packs {
         self.read_frame(location, holds(Kind::Page, hash), |frame| Page::decode(*hash, frame.body)).map(Arc::new)
     }
 
-    /// Reads a piece from the first copy that `check` accepts, and reports the rejected copies to the storage.
+    /// Reads a byte range of a pack from the first copy that `check` accepts, and reports the rejected copies to the
+    /// storage.
     pub(super) fn read_checked<T>(&self, piece: Piece, check: impl Fn(&Bytes) -> Result<T>) -> Result<T> {
         let Piece { pack, offset, length } = piece;
         let mut failure: Option<Error> = None;
@@ -249,7 +251,8 @@ impl Packs {
         Err(failure.unwrap_or_else(|| io_error("read", pack, io::ErrorKind::NotFound.into())))
     }
 
-    /// Reads a piece from every copy. Returns the number of bad copies, and whether any copy passed `check`.
+    /// Reads a byte range of a pack from every copy. Returns the number of bad copies, and whether any copy passed
+    /// `check`.
     pub(super) fn check_copies(&self, piece: Piece, check: impl Fn(&Bytes) -> bool) -> (usize, bool) {
         let Piece { pack, offset, length } = piece;
         let mut intact = None;

@@ -12,11 +12,11 @@ use crate::page::Page;
 /// The result of scrubbing one pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubReport {
-    /// Frames checked, each in every copy.
+    /// Number of frames that the scrub checked, each in every copy of the pack.
     pub frames: u64,
-    /// Bytes read, all copies together.
+    /// Bytes that the scrub read, from all copies of the pack together.
     pub bytes: u64,
-    /// Damaged pieces, counted per copy. Each was reported to the storage.
+    /// Number of damaged byte ranges, counted per copy of the pack. Each was reported to the storage.
     pub damaged: u64,
     /// Offsets of the frames that have no intact copy.
     pub lost: Vec<u32>,
@@ -60,7 +60,7 @@ impl Packs {
         self.scrub_piece(footer, report, |bytes| format::decode_footer(bytes).is_some());
     }
 
-    /// Checks all copies of a piece, and returns whether any is intact.
+    /// Checks all copies of a byte range of a pack, and returns whether any is intact.
     fn scrub_piece(&self, piece: Piece, report: &mut ScrubReport, check: impl Fn(&Bytes) -> bool) -> bool {
         let (bad_count, any_intact) = self.check_copies(piece, check);
         report.bytes += piece.length as u64 * self.storage.copies() as u64;

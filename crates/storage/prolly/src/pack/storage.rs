@@ -8,10 +8,10 @@ use crate::location::PackId;
 
 /// Storage for packs, with one copy per mirror. All calls block.
 pub trait PackStorage: Send + Sync {
-    /// Returns the number of copies. Copies are numbered from 0.
+    /// Returns the number of copies of each pack. Copies are numbered from 0.
     fn copies(&self) -> usize;
 
-    /// Reads exactly `length` bytes at `offset` of one copy.
+    /// Reads exactly `length` bytes at `offset` of one copy of a pack.
     ///
     /// # Errors
     ///
@@ -39,8 +39,8 @@ pub trait PackStorage: Send + Sync {
     /// Any file system error.
     fn list(&self) -> io::Result<Vec<PackId>>;
 
-    /// Reports a copy that was unreadable or failed verification. The implementation may repair it, count it, or take
-    /// its mirror out of service.
+    /// Reports a copy of a pack that was unreadable or failed verification. The implementation may repair it, count it,
+    /// or take its mirror out of service.
     fn damaged(&self, damage: Damage<'_>);
 }
 
@@ -53,7 +53,7 @@ pub trait PackFile: Send {
     /// Fails if too few copies can be written. The pack is then abandoned, never retried.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Makes the contents and the directory entry durable. A pack dropped unsealed is abandoned and may be removed.
+    /// Makes the pack's contents and directory entry durable. A pack dropped unsealed is abandoned and may be removed.
     ///
     /// # Errors
     ///
@@ -66,10 +66,10 @@ pub trait PackFile: Send {
 pub struct Damage<'a> {
     /// The pack.
     pub pack: PackId,
-    /// Number of the bad copy.
+    /// Index of the damaged copy of the pack.
     pub copy: usize,
     /// Offset of the damaged range, in bytes.
     pub offset: u64,
-    /// The correct bytes, if another copy is intact.
+    /// The correct bytes of the damaged range, if another copy of the pack is intact.
     pub intact: Option<&'a [u8]>,
 }

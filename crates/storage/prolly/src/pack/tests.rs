@@ -217,7 +217,7 @@ fn the_cache_keeps_its_budget_and_prefers_inner_pages() {
 fn what_was_read_once_is_answered_from_memory() {
     let world = World::new();
     let tree = reopen(&world, &world.build(&model()));
-    // One inline value, one spilled value, and one missing key.
+    // Look up one inline value, one value spilled to a blob, and one missing key.
     for (key, expected) in [("key/000001", Some(30)), ("key/000050", Some(3000)), ("key/000999x", None)] {
         let key = key.as_bytes();
         let size = |value: Option<bytes::Bytes>| value.map(|value| value.len());

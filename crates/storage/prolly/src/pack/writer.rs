@@ -12,7 +12,7 @@ use crate::location::{FrameRef, Location, PackId};
 use crate::page::Page;
 use crate::store::PageSink;
 
-/// Bytes buffered before they are written to the storage.
+/// Bytes of a pack that are buffered before they are written to the storage.
 const BUFFER_SIZE: usize = 1 << 18;
 
 /// Writes pages and blobs to new packs. If dropped before [`PackWriter::seal`], it leaves unreferenced packs behind.
@@ -28,11 +28,11 @@ pub struct PackWriter {
 struct OpenPack {
     id: PackId,
     file: Box<dyn PackFile>,
-    /// Length so far, including the bytes still in `buffer`.
+    /// Length of the open pack so far, including the bytes still in `buffer`.
     length: u32,
     buffer: Vec<u8>,
     footer: Vec<FooterEntry>,
-    /// The encoded addresses of the frames that were moved here.
+    /// The pack's forwarding list: the encoded original addresses of the frames that were moved into it.
     forwards: Vec<u8>,
 }
 
@@ -99,7 +99,7 @@ impl PackWriter {
         Ok((self.sealed.clone(), self.lists.clone()))
     }
 
-    /// Adds a frame that keeps its `address`.
+    /// Adds a frame from another pack, with a forwarding entry that keeps its original `address` valid.
     pub(super) fn put_moved(&mut self, address: Location, frame: &Frame) -> Result<()> {
         let here = self.put(frame.kind, &frame.hash, &frame.body)?;
         let open = self.open.as_mut().expect("writing the frame opened a pack");

@@ -45,7 +45,7 @@ impl PageBuilder {
         PageBuilder { out, trailer, prefix_length, count: count_field, pushed: 0, heads_at, ends_at, records_at }
     }
 
-    /// Adds the next record.
+    /// Adds the next record to the page, in key order.
     pub(crate) fn push(&mut self, key: &[u8], record: RawRecord<'_>) {
         let suffix = &key[self.prefix_length..];
         let suffix_length = u16::try_from(suffix.len()).expect("keys have at most 4096 bytes");

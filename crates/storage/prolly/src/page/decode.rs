@@ -28,7 +28,7 @@ fn malformed(reason: &'static str) -> Error {
     Error::Malformed { what: "page", reason }
 }
 
-/// Checks the header and finds the areas.
+/// Checks the header of a page, and computes the offsets of the page's sections.
 fn frame(hash: Hash, bytes: Bytes) -> Result<Page> {
     let header: &[u8; HEADER_SIZE] = bytes.first_chunk().ok_or(malformed("shorter than its header"))?;
     let [format, level, flags, reserved, c0, c1, p0, p1, l0, l1, l2, l3] = *header;
@@ -54,7 +54,7 @@ fn frame(hash: Hash, bytes: Bytes) -> Result<Page> {
     Ok(Page { hash, bytes, page_length, level, flags, count, ends_at, records_at, touched, children })
 }
 
-/// Checks that the records exactly fill their area, and that every payload is valid.
+/// Checks that the records exactly fill their section of the page, and that every payload is valid.
 fn check_records(page: &Page) -> std::result::Result<(), &'static str> {
     let records_length = (page.page_length - page.records_at) as usize;
     let mut start = 0;

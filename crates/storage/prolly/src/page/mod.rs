@@ -18,22 +18,22 @@ use crate::hash::Hash;
 use crate::location::Location;
 use crate::summary::Summary;
 
-/// Bytes before the prefix.
+/// Size of a page's header in bytes. The common prefix of the page's keys follows it.
 const HEADER_SIZE: usize = 12;
-/// Bytes of a suffix that are kept in `heads`.
+/// Size of a head in bytes: the start of a key's suffix (the key without the page's common prefix), kept in `heads`.
 const HEAD_SIZE: usize = 4;
-/// Bytes of an entry of `ends`.
+/// Size in bytes of an entry of a page's `ends` array, which delimits its records.
 const END_SIZE: usize = 4;
-/// Flag in a suffix length that marks the value as spilled.
+/// Flag in the length of a record's key suffix that marks the value as spilled to a blob.
 const SPILLED: u16 = 1 << 15;
-/// Longest value that is kept in a leaf.
+/// Maximum length of a value that is stored inline in a leaf, in bytes.
 pub(crate) const INLINE_LENGTH_MAX: usize = 1024;
 /// Maximum key and payload bytes of a page with more than one record. It keeps record offsets within 16 bits.
 pub(crate) const WEIGHT_MAX: usize = u16::MAX as usize;
 
-/// The page begins at a natural boundary or at the start of its level.
+/// Page flag: the page begins at a natural (content-defined) boundary or at the start of its level.
 const NATURAL_START: u8 = 2;
-/// The page ends at a natural boundary or at the end of its level.
+/// Page flag: the page ends at a natural (content-defined) boundary or at the end of its level.
 const NATURAL_END: u8 = 1;
 
 /// A decoded page. Its fields are views into its bytes.
@@ -41,7 +41,7 @@ const NATURAL_END: u8 = 1;
 /// The fields that a search needs are small and come first, so they share a cache line with the `Arc`'s counters.
 #[repr(C)]
 pub struct Page {
-    /// The page, then its trailer.
+    /// The encoded page, followed by its trailer with the locations of its children or blobs.
     bytes: Bytes,
     ends_at: u32,
     records_at: u32,
@@ -57,7 +57,8 @@ pub struct Page {
     children: OnceLock<Box<[Mutex<Weak<Page>>]>>,
 }
 
-/// Which ends of a page are natural boundaries (or ends of the level), and which were made by a fail-safe cut.
+/// Which ends of a page are natural (content-defined) boundaries or ends of the level, and which were forced by the
+/// page size limit (a fail-safe cut).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Natural {
     pub(crate) start: bool,
@@ -116,12 +117,12 @@ impl Page {
         &self.hash
     }
 
-    /// Returns the canonical bytes, which the hash covers.
+    /// Returns the page's canonical bytes, which its hash covers.
     pub fn canonical(&self) -> &[u8] {
         &self.bytes[..self.page_length as usize]
     }
 
-    /// Returns the bytes to store: the canonical bytes and the trailer.
+    /// Returns the bytes to store for the page: its canonical bytes and its trailer.
     pub(crate) fn with_trailer(&self) -> &[u8] {
         &self.bytes
     }
@@ -131,12 +132,12 @@ impl Page {
         self.level
     }
 
-    /// Returns the number of records, which is at least 1.
+    /// Returns the number of records in the page, which is at least 1.
     pub(crate) fn count(&self) -> usize {
         usize::from(self.count)
     }
 
-    /// Returns the flag byte, which records which ends are natural boundaries.
+    /// Returns the page's flag byte, which records which of its ends are natural (content-defined) boundaries.
     pub(crate) fn flags(&self) -> u8 {
         self.flags
     }
@@ -167,7 +168,7 @@ impl Page {
         self.bytes[self.ends_at as usize..self.records_at as usize].as_chunks().0
     }
 
-    /// Returns the suffix length, the spilled flag and the bytes of record `index`.
+    /// Returns the length of the key suffix, the spilled flag and the bytes of record `index`.
     fn record(&self, index: usize) -> (usize, bool, &[u8]) {
         let ends = self.ends();
         let start = if index == 0 { 0 } else { usize::from(end_of(&ends[index - 1])) };
@@ -199,7 +200,7 @@ impl Page {
         pairs.take_while(|&(i, j)| self.heads()[i] == other.heads()[j] && self.record(i) == other.record(j)).count()
     }
 
-    /// Appends the whole key of record `index`.
+    /// Appends the whole key of record `index` to `out`.
     pub(crate) fn push_key(&self, index: usize, out: &mut Vec<u8>) {
         out.extend_from_slice(self.prefix());
         self.push_suffix(index, out);
@@ -210,7 +211,7 @@ impl Page {
         let (suffix_length, spilled, record) = self.record(index);
         let (behind_head, payload) = Self::split_record(suffix_length, record);
         let head = &self.heads()[index];
-        // Copy the whole head and truncate afterwards, because a fixed-size copy is cheaper.
+        // Copy the whole padded head of the key and truncate afterwards, because a fixed-size copy is cheaper.
         out.extend_from_slice(head);
         match behind_head.is_empty() {
             true => out.truncate(out.len() - HEAD_SIZE + suffix_length),
@@ -419,7 +420,7 @@ impl fmt::Debug for Page {
     }
 }
 
-/// Returns the head of a suffix: its first bytes, zero-padded. Heads order like their suffixes, except for ties.
+/// Returns the head of a key suffix: its first bytes, zero-padded. Heads order like their suffixes, except for ties.
 fn head_of(suffix: &[u8]) -> [u8; HEAD_SIZE] {
     match suffix.first_chunk() {
         Some(head) => *head,
@@ -436,12 +437,12 @@ fn end_of(end: &[u8; END_SIZE]) -> u16 {
     u16::from_le_bytes([end[2], end[3]])
 }
 
-/// Returns the hash at the start of a validated payload.
+/// Returns the child or blob hash at the start of a record's validated payload.
 fn leading_hash(payload: &[u8]) -> Hash {
     Hash::from_bytes(*payload.first_chunk().expect("decoded payloads hold a hash"))
 }
 
-/// Decodes the summary at the end of a validated payload.
+/// Decodes the summary at the end of a record's validated payload.
 fn decode_summary(mut bytes: &[u8]) -> Summary {
     Summary::decode(&mut bytes).expect("decoded payloads hold a summary")
 }
@@ -458,7 +459,7 @@ fn decode_spilled(payload: &[u8], place: Place) -> Stored<'static> {
     Stored::Spilled { link, length: spilled_length(payload), summary }
 }
 
-/// Appends the payload of an inner record.
+/// Appends the payload of a record in an inner page: the child's hash and summary.
 pub(crate) fn encode_child(hash: &Hash, summary: &Summary, out: &mut Vec<u8>) {
     out.extend_from_slice(hash.as_bytes());
     summary.encode(out);

@@ -1,4 +1,4 @@
-//! P12 and P18: the page codec.
+//! Tests the encoding and decoding of pages (properties P12 and P18).
 
 use super::*;
 use crate::Error;

@@ -18,7 +18,7 @@ pub(super) struct LocalRecord {
     pub(super) index: usize,
 }
 
-/// A page that matches its requested hash. Where `known` is `None`, the trailer holds the sender's location.
+/// A rebuilt page that matches its requested hash. Where `known` is `None`, the trailer holds the sender's location.
 pub(super) struct Rebuilt {
     pub(super) page: Page,
     /// For each trailer entry, the local location of the referenced page or blob, if it is present.

@@ -16,26 +16,30 @@ use crate::path::Path;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore};
 
-/// Maximum number of wants (requested pages and blobs) in one request.
+/// Maximum number of pages and blobs (wants) in one synchronization request.
 const WANTS_MAX: usize = 256;
-/// Maximum total stored size of the wants in one request, in bytes. A single want may exceed it.
+/// Maximum total stored size of the pages and blobs in one synchronization request, in bytes. A single one may exceed
+/// it.
 const WANTED_BYTES_MAX: usize = 1 << 20;
-/// Maximum number of local fingerprints sent for one page. The boundary rule makes longer pages and ranges very rare.
+/// Maximum number of fingerprints of local records that are sent for one requested page. The boundary rule makes longer
+/// pages and ranges very rare.
 const LOCAL_RECORDS_MAX: usize = 512;
 /// Leaves of related trees are deduplicated while `written` has fewer entries than this. An entry takes about 80 bytes,
 /// and the limit covers about 15 million records. Further leaves are fetched again for each tree that contains them.
 const REMEMBERED_LEAVES_MAX: usize = 1 << 20;
-/// The corresponding limit for spilled values. It is lower, to leave space for the leaves.
+/// Spilled values of related trees are deduplicated while `written` has fewer entries than this. The limit is lower
+/// than that for leaves, to leave space for them.
 const REMEMBERED_BLOBS_MAX: usize = REMEMBERED_LEAVES_MAX / 4;
 
 /// A remote tree to fetch, and the local tree whose pages may be reused.
 #[derive(Clone, Copy, Debug)]
 pub struct Goal {
-    /// The local tree, or the empty tree if there is none.
+    /// The local tree whose pages may be reused, or the empty tree if there is none.
     pub local: RootRef,
     /// The remote tree.
     pub remote: RootRef,
-    /// Whether the tree shares pages with other goals. Shared pages are then fetched and written once.
+    /// Whether the tree shares pages with other trees that are being fetched. Shared pages are then fetched and written
+    /// once.
     pub is_related: bool,
 }
 
@@ -45,26 +49,26 @@ pub struct Walk {
     schema: Arc<Schema>,
     pages: Arc<dyn PageStore>,
     goals: Vec<Goal>,
-    /// Stack of wants that have not been requested yet.
+    /// Stack of the missing pages and blobs that have not been requested yet.
     pending: Vec<Want>,
-    /// Requested wants that await a response, in order.
+    /// The requested pages and blobs that await a response, in order.
     requested: Vec<Requested>,
     /// Received pages that wait for their children or blobs.
     open: BTreeMap<u64, OpenPage>,
     next_id: u64,
-    /// The root of each goal, once its tree is complete.
+    /// The root of each tree to fetch, once that tree is complete.
     roots: Vec<Option<RootRef>>,
-    /// Written inner pages, whose subtrees are complete, and written leaves and blobs of related goals. None of them is
-    /// fetched again.
+    /// The items that are never fetched again: written inner pages, whose subtrees are complete, and written leaves and
+    /// blobs of related trees.
     written: BTreeMap<Hash, Place>,
 }
 
 /// The referrer of a wanted page or blob.
 #[derive(Clone, Copy)]
 enum Parent {
-    /// The goal with this number.
+    /// The wanted page is the root of the tree to fetch (the goal) with this index.
     Goal(usize),
-    /// An entry in the trailer of an open page.
+    /// An entry in the trailer of a received page that waits for its children or blobs.
     Page { id: u64, entry: usize },
 }
 
@@ -72,15 +76,15 @@ enum Parent {
 struct Want {
     parent: Parent,
     kind: Kind,
-    /// The level of a page. Unused for a blob.
+    /// The tree level of the wanted page. Unused for a blob.
     level: u8,
     hash: Hash,
     location: Location,
-    /// Whether to request the whole page, without fingerprints.
+    /// Whether to request the whole page, without sending the fingerprints of local records.
     is_whole: bool,
 }
 
-/// A requested want, and the local records in its key range.
+/// A requested page or blob, and the local records in its key range.
 struct Requested {
     want: Want,
     low: Option<Vec<u8>>,
@@ -93,7 +97,7 @@ struct OpenPage {
     goal: usize,
     /// Exclusive lower bound of the page's keys.
     low: Option<Vec<u8>>,
-    /// The trailer entries. Each holds the sender's location until its target has arrived.
+    /// The page's trailer entries. Each holds the sender's location until its child or blob has arrived.
     places: Vec<Place>,
     missing: usize,
 }
@@ -117,8 +121,8 @@ impl Walk {
         Ok(walk)
     }
 
-    /// Switches to other goals with the same local trees. Subtrees completed for the previous goals are not fetched
-    /// again.
+    /// Switches to fetching other remote trees, with the same local trees. Subtrees that are already complete are not
+    /// fetched again.
     ///
     /// # Errors
     ///
@@ -169,7 +173,8 @@ impl Walk {
             if let Parent::Goal(goal) = want.parent
                 && self.goals[goal].is_related
             {
-                // A related goal waits for the earlier goals, because only written pages can be shared.
+                // A tree that shares pages with earlier ones waits until those are fetched, because only written pages
+                // can be shared.
                 if !batch.is_empty() {
                     break;
                 }
@@ -196,7 +201,7 @@ impl Walk {
         batch
     }
 
-    /// Returns the goal, the exclusive lower bound and the last key of the page that `parent` references.
+    /// Returns the index of the tree, the exclusive lower bound and the last key of the page that `parent` references.
     fn bounds(&self, parent: Parent) -> (usize, Option<Vec<u8>>, Option<Vec<u8>>) {
         match parent {
             Parent::Goal(goal) => (goal, None, None),
@@ -320,8 +325,8 @@ impl Walk {
         self.settle(parent, place, sink)
     }
 
-    /// Records that the target of `parent` is stored at `place`, and closes a completed parent. Recurses once per
-    /// level.
+    /// Records that the page or blob that `parent` references is stored at `place`, and writes the parent if it is now
+    /// complete. Recurses once per level.
     fn settle(&mut self, parent: Parent, place: Place, sink: &mut dyn PageSink) -> Result<()> {
         match parent {
             Parent::Goal(goal) => {
@@ -342,8 +347,8 @@ impl Walk {
         }
     }
 
-    /// Returns the roots of the goals with their local locations, or `None` while pages are missing. The roots are
-    /// usable once the sink is sealed.
+    /// Returns the roots of the fetched trees with their local locations, or `None` while pages are missing. The roots
+    /// are usable once the sink is sealed.
     pub fn roots(&self) -> Option<Vec<RootRef>> {
         self.roots.iter().copied().collect()
     }

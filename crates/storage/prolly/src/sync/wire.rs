@@ -25,7 +25,7 @@ pub(super) fn fingerprint(key: &[u8], payload: &[u8], is_spilled: bool) -> Finge
     std::array::from_fn(|i| hash.as_bytes()[i])
 }
 
-/// The kind of item requested.
+/// The kind of a requested item: page or blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
@@ -43,7 +43,7 @@ pub(super) struct Wanted {
     pub(super) have: Vec<Fingerprint>,
 }
 
-/// The response to one want.
+/// The part of a synchronization response that answers the request for one page or blob.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Part {
     /// A page and its trailer.
@@ -52,7 +52,7 @@ pub(super) enum Part {
     Records { level: u8, flags: u8, pieces: Vec<Piece> },
     /// A spilled value.
     Blob(Bytes),
-    /// The server does not have the item.
+    /// The serving node does not have the requested page or blob.
     Gone,
 }
 
@@ -71,7 +71,7 @@ const PART_BLOB: u8 = 3;
 const PART_GONE: u8 = 4;
 const PIECE_KNOWN: u8 = 0;
 const PIECE_NEW: u8 = 1;
-/// Flags that combine with `PIECE_NEW`.
+/// Flag bits that are added to the `PIECE_NEW` tag of a transferred record.
 const IS_SPILLED: u8 = 2;
 const HAS_LOCATION: u8 = 4;
 
@@ -135,7 +135,7 @@ fn put_bytes(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(bytes);
 }
 
-/// A sequential decoder for one message.
+/// A sequential decoder for one request or response of tree synchronization.
 pub(super) struct Message {
     rest: Bytes,
 }
@@ -149,7 +149,7 @@ impl Message {
         self.rest.is_empty()
     }
 
-    /// Decodes the next want of a request.
+    /// Decodes the next requested page or blob of a request.
     pub(super) fn wanted(&mut self) -> Result<Wanted> {
         let kind = match self.byte()? {
             byte if byte == Kind::Page as u8 => Kind::Page,
@@ -277,7 +277,8 @@ mod tests {
             assert!(Message::new(request[..cut].to_vec().into()).wanted().is_err());
         }
         for position in 0..response.len() {
-            // Decoding may fail or yield other data, which the hash check would reject. It must not panic.
+            // Decoding a damaged message may fail or yield other data, which the hash check would reject. It must not
+            // panic.
             let _ = read(&response[..position]);
             let mut flipped = response.clone();
             flipped[position] ^= 0x91;

@@ -1,4 +1,5 @@
-//! P16: synchronization ends with equal roots despite interruptions and bad responses, and transfers little data.
+//! Tests that tree synchronization ends with equal roots despite interruptions and bad responses, and transfers little
+//! data (property P16).
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ fn goal(local: &Tree, remote: &Tree) -> Goal {
     Goal { local: *local.root(), remote: *remote.root(), is_related: false }
 }
 
-/// Exchanges messages until the walk is complete. Returns the bytes transferred and the roots.
+/// Exchanges synchronization messages until the tree is fetched. Returns the bytes transferred and the roots.
 fn carry(walk: &mut Walk, there: &World, writer: &mut PackWriter, response_bytes_max: usize) -> (usize, Vec<RootRef>) {
     let mut carried = 0;
     while let Some(request) = walk.request() {
@@ -39,7 +40,7 @@ fn check_arrived(here: &World, root: RootRef, remote: &Tree) {
     assert_eq!(read_all(&tree), read_all(remote));
 }
 
-/// Returns a store with narrow pages and small packs.
+/// Returns a test store with few records per page and small packs.
 fn world() -> World {
     let config = PacksConfig { pack_bytes_max: 1 << 16, ..CONFIG };
     World::with_config(Schema::new(params(4, 4), Arc::new(Measure)), config)
@@ -124,7 +125,7 @@ fn nothing_that_is_sent_is_taken_for_something_else() {
             }
             match walk.take(response.into(), &mut writer) {
                 Ok(()) => {}
-                // A corrupted location goes unnoticed until the sender is asked for it.
+                // A corrupted location goes unnoticed until the sender is asked for it, so the fetch restarts then.
                 Err(Error::Gone) => walk = walk.redirect(vec![goal(&local, &remote)]).unwrap(),
                 Err(_) => refused += 1,
             }

@@ -1,4 +1,4 @@
-//! P15: exactly the frames that are reachable from a pinned root are live.
+//! Tests garbage collection of packs: exactly the frames that are reachable from a pinned root are live (property P15).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl PageStore for Recording {
 
 /// Returns the frames that a full read of the trees touches.
 fn reached(world: &World, roots: &[RootRef]) -> Live {
-    // Cached children would bypass the recording store.
+    // Clear the cache, because cached child pages would bypass the store that records the reads.
     world.packs.clear_cache();
     let recording = Arc::new(Recording { pages: world.pages(), seen: Mutex::default() });
     for root in roots {
@@ -63,7 +63,7 @@ fn sparse(sealed: &[SealedPack], live: &Live, percent: u64) -> BTreeSet<PackId> 
     sealed.iter().filter(|pack| live_bytes(pack) * 100 <= pack.length * percent).map(|pack| pack.id).collect()
 }
 
-/// A way to empty packs.
+/// A function that empties packs, by rewriting or by forwarding their live frames.
 type Way = fn(&mut World, &mut [RootRef], &BTreeSet<PackId>, &Live);
 
 fn rewrite(world: &mut World, roots: &mut [RootRef], victims: &BTreeSet<PackId>, _: &Live) {
@@ -102,7 +102,7 @@ fn collect_sparse(world: &mut World, roots: &mut [RootRef], percent: u64, way: W
 fn p15_collection_frees_nothing_that_a_pinned_root_reaches() {
     for case in 0..cases(12) {
         let mut random = Random(case);
-        // Small packs, so that the frames of one are moved to several.
+        // Use small packs, so that the frames of one pack are moved to several.
         let mut world = World::with_config(World::new().schema, PacksConfig { pack_bytes_max: 1 << 16, ..CONFIG });
         let (mut tree, mut model) = (world.empty(), Model::new());
         let mut pinned: Vec<(RootRef, Model)> = Vec::new();
@@ -130,7 +130,7 @@ fn p15_collection_frees_nothing_that_a_pinned_root_reaches() {
             }
             assert!(read_all(&tree) == model, "case {case}, step {step}");
         }
-        // After quiescence, evacuating everything leaves just what is marked.
+        // Once the edits have ended, rewriting all packs must leave only the frames that are marked as live.
         let mut roots = [*tree.root()];
         collect_sparse(&mut world, &mut roots, 100, rewrite);
         assert_eq!(world.packs.forward_lists(), []);

@@ -1,4 +1,4 @@
-//! P7, P8: diff and merge.
+//! Tests the diff and merge of trees (properties P7 and P8).
 
 use std::sync::atomic::Ordering;
 
@@ -28,7 +28,7 @@ fn p7_diff_equals_the_model_and_applies() {
         let [(before_model, before), (after_model, mut after)] = two_trees(&mut random, &world, size, case * case);
         let mut after_model = after_model;
         if case % 7 == 0 {
-            // Trees of different heights.
+            // Make the second tree small, to compare trees of different heights.
             after_model = random_model(&mut random, 10);
             after = world.build(&after_model);
         }
@@ -68,7 +68,7 @@ fn p7_diff_of_one_change_reads_a_path_of_each_tree() {
     assert!(read_count <= 4 * (u64::from(tree.root().level) + 1), "{read_count} pages");
 }
 
-/// A symmetric resolver that is associative too: the greater value wins, and a value wins over a deletion.
+/// A conflict resolver that is symmetric and associative: the greater value wins, and a value wins over a deletion.
 fn greater(conflict: &Conflict) -> Option<Bytes> {
     conflict.ours.clone().max(conflict.theirs.clone())
 }

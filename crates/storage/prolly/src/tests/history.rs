@@ -1,4 +1,4 @@
-//! P1 to P6, P19: the shape of a tree is a function of its records.
+//! Tests that the shape of a tree depends only on its records (properties P1 to P6, and P19).
 
 use std::sync::Arc;
 

@@ -41,7 +41,7 @@ fn random_model(random: &mut Random, size: u64) -> Model {
     batch.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
 }
 
-/// Returns a random model with its tree, and a second pair that differs by random edits.
+/// Returns a random sorted map with its tree, and a second map and tree that differ from them by random edits.
 fn two_trees(random: &mut Random, world: &World, size: u64, edit_count: u64) -> [(Model, Tree); 2] {
     let model = random_model(random, size);
     let tree = world.build(&model);

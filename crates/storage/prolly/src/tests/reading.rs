@@ -1,4 +1,4 @@
-//! P10, P11: range summaries, lookups and cursors.
+//! Tests range summaries, lookups and cursors (properties P10 and P11).
 
 use std::ops::Bound;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! P9: splitting and joining.
+//! Tests the splitting and joining of trees (property P9).
 
 use super::{fresh_pages, random_model};
 use crate::testing::{Model, Random, World, cases, key_of, params};

@@ -22,14 +22,15 @@ use crate::write::retarget::WrittenTargets;
 /// thousand inline annotations in one command would block the log for other requests.
 const INLINE_TOTAL_MAX: u64 = 1 << 20;
 
-/// Stored annotations that are not committed yet. Their shards are deleted on drop unless they were taken.
+/// Stored annotations that are not committed yet. Their shards are deleted on drop, unless `take` has passed them on
+/// for the commit.
 pub(crate) struct StoredAnnotations<'a> {
     bodies: &'a BodyStore,
     stored: BTreeMap<String, StoredAnnotation>,
 }
 
 impl<'a> StoredAnnotations<'a> {
-    /// Returns an empty set.
+    /// Returns an empty set of stored annotations.
     pub(crate) fn none(bodies: &'a BodyStore) -> Self {
         Self { bodies, stored: BTreeMap::new() }
     }
@@ -88,7 +89,8 @@ impl<'a> Annotations<'a> {
         let modified = object.modified;
         let found = self.store.metadata().query(move |view| {
             let found = match find_without_body(view, bucket, &key, version)? {
-                // Versions of one key are at least a millisecond apart.
+                // The modification time identifies the source, because versions of one key are at least a millisecond
+                // apart.
                 Ok(found) if found.record.modified.millis() == modified => found,
                 _ => return Ok(Err(Error::ConcurrentChange)),
             };

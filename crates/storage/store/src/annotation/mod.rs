@@ -33,13 +33,13 @@ use crate::write::encrypt::ObjectEncryptor;
 use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, PutResult};
 use crate::write::retarget::WrittenTargets;
 
-/// Maximum number of annotations of one version, and therefore of one page.
+/// Maximum number of annotations of one version, and therefore of one page of their listing.
 pub const COUNT_MAX: u64 = meta::command::ANNOTATION_COUNT_MAX;
 
 /// Maximum length of an annotation's name, in bytes.
 pub const NAME_SIZE_MAX: usize = meta::command::ANNOTATION_NAME_SIZE_MAX;
 
-/// The header of the only supported precondition.
+/// The request header of the only precondition that annotation operations support.
 const CONDITION: &str = "x-amz-object-if-match";
 
 /// The error message for annotations on an object with SSE-C.
@@ -51,7 +51,7 @@ const NOT_WITH_CUSTOMER_KEYS: &str =
 pub struct AnnotationTarget {
     /// The key of the object.
     pub key: String,
-    /// Its version; `None` is the current one.
+    /// The version of the annotated object; `None` is the current one.
     pub version: Option<VersionName>,
     /// The name of the annotation. The caller must have validated it.
     pub name: String,
@@ -60,9 +60,9 @@ pub struct AnnotationTarget {
 /// The parameters of storing an annotation, other than its body.
 #[derive(Clone, Debug, Default)]
 pub struct AnnotationRequest {
-    /// Its encryption if its object is unencrypted.
+    /// The encryption of the annotation if its object is unencrypted.
     pub protection: Option<Protection>,
-    /// The ETag that its object must have.
+    /// The ETag that the annotated object must have.
     pub if_match: Option<EtagCondition>,
     /// The declared size and digests of the body.
     pub expected: ExpectedBody,
@@ -75,7 +75,7 @@ pub struct Annotation {
     pub name: String,
     /// Its size.
     pub size: u64,
-    /// When it was put.
+    /// The time at which the annotation was stored.
     pub modified: UnixMillis,
     /// ETag.
     pub etag: Etag,
@@ -87,22 +87,22 @@ pub struct Annotation {
 pub struct AnnotationReader {
     /// Its metadata.
     pub annotation: Annotation,
-    /// The encryption method, or `None` if unencrypted.
+    /// The encryption method of the annotation, or `None` if it is unencrypted.
     pub encryption: Option<Method>,
-    /// The version that it belongs to; `None` in a bucket whose objects never had versions.
+    /// The object version that the annotation belongs to; `None` in a bucket whose objects never had versions.
     pub object_version: Option<VersionName>,
-    /// Its data. After an error that follows the first chunk, the caller must abort the connection.
+    /// The annotation's data. After an error that follows the first chunk, the caller must abort the connection.
     pub body: ObjectBody,
 }
 
 /// Which annotations to list.
 #[derive(Clone, Debug, Default)]
 pub struct ListAnnotations {
-    /// Only names that start with it.
+    /// Lists only annotations whose names start with this prefix.
     pub prefix: String,
-    /// Only names that sort after it.
+    /// Lists only annotations whose names sort after this name.
     pub after: Option<String>,
-    /// Maximum number of entries.
+    /// Maximum number of annotations in the page.
     pub limit: usize,
 }
 
@@ -113,7 +113,7 @@ pub struct AnnotationPage {
     pub annotations: Vec<Annotation>,
     /// Whether others follow.
     pub truncated: bool,
-    /// The version that they belong to; `None` in a bucket whose objects never had versions.
+    /// The object version that the annotations belong to; `None` in a bucket whose objects never had versions.
     pub object_version: Option<VersionName>,
 }
 
@@ -329,7 +329,7 @@ impl Annotations<'_> {
     }
 }
 
-/// A stored annotation that matches the client's declarations and is not committed yet.
+/// A stored annotation that has the size and digests that the client declared, and is not committed yet.
 pub(crate) struct StoredAnnotation {
     write: ActiveWrite,
     annotation: NewAnnotation,

@@ -19,7 +19,7 @@ pub(super) struct TextBody {
     checked: Checked,
 }
 
-/// The shared result of the validation.
+/// The shared result of validating a body as UTF-8.
 #[derive(Clone)]
 pub(super) struct Checked(Arc<AtomicBool>);
 
@@ -36,7 +36,7 @@ impl TextBody {
         (Self { inner, begun: Vec::new(), checked: checked.clone() }, checked)
     }
 
-    /// Returns whether `chunk` is a valid continuation of the text.
+    /// Returns whether `chunk` is a valid continuation of the UTF-8 text so far.
     fn accepts(&mut self, chunk: &[u8]) -> bool {
         let bytes = if self.begun.is_empty() { Cow::Borrowed(chunk) } else { [&self.begun[..], chunk].concat().into() };
         let rest = match std::str::from_utf8(&bytes) {

@@ -21,7 +21,7 @@ use crate::maintenance::scrub::{Pace, ScrubProgress};
 use crate::maintenance::snapshots::SnapshotScheduler;
 use crate::shards::FaultyStripe;
 
-/// Interval between routine checks of the repair index and the slots.
+/// Interval between routine checks of the repair index and of the placement slots that await shards.
 const REPAIR_PERIOD: Duration = Duration::from_secs(10);
 
 /// How many times per intent epoch a node checks whether the epoch has advanced.
@@ -44,7 +44,7 @@ impl Background {
         let spawn = |name, work: Work| {
             let token = cancelled.clone();
             let task = async move {
-                // Cancellation can occur at any await point, so each step must be safe to repeat.
+                // A maintenance task can be cancelled at any await point, so each step must be safe to repeat.
                 tokio::select! {
                     biased;
                     () = token.cancelled() => {}
@@ -89,7 +89,7 @@ async fn repair_on_read(maintenance: Maintenance, mut faults: mpsc::Receiver<Fau
     }
 }
 
-/// Processes the repair index and the open slots, periodically and whenever the topology changes.
+/// Processes the repair index and the slots that await shards, periodically and whenever the topology changes.
 async fn repair(maintenance: Maintenance) {
     let mut topologies = maintenance.shared.store.cluster().subscribe();
     let mut paused = maintenance.shared.store.cluster().subscribe_paused_work();
@@ -108,7 +108,7 @@ async fn repair(maintenance: Maintenance) {
             Ok(()) = topologies.changed() => {
                 let now = disks_to_count(&maintenance);
                 if now != counted {
-                    // A disk that has returned may have lost shards.
+                    // Audit the shards, because a disk that has returned may have lost some.
                     log_failure("census", maintenance.shard_auditor().run().await);
                     counted = now;
                 }
@@ -159,7 +159,7 @@ async fn scrub(maintenance: Maintenance) {
         tokio::select! {
             biased;
             Ok(()) = requests.changed() => {
-                // Slow passes in progress restart from the beginning.
+                // A requested scrub replaces the throttled passes in progress, and starts from the beginning.
                 let pass = |disk| scrub_pass(maintenance.clone(), disk, Pace::Fast).boxed();
                 passes = maintenance.shared.store.local_disks().into_iter().map(pass).collect();
                 busy = maintenance.shared.store.local_disks().iter().map(|disk| disk.identity().disk_id).collect();
@@ -181,7 +181,7 @@ struct RequestedScrub {
 }
 
 impl RequestedScrub {
-    /// Records the end of the pass over one disk. Returns `None` when all disks are done.
+    /// Records the end of the requested scrub of one disk. Returns `None` when all disks are done.
     fn after(mut self, disk: u128, progress: ScrubProgress) -> Option<Self> {
         if self.left.remove(&disk) {
             self.total.bytes += progress.bytes;
@@ -202,7 +202,7 @@ async fn scrub_pass(maintenance: Maintenance, disk: Arc<Disk>, pace: Pace) -> (u
     let progress = *result.as_ref().unwrap_or(&ScrubProgress::default());
     log_failure("scrub", result);
     if maintenance.shared.progress.scrub(id).is_none_or(|bookmark| bookmark.cursor.is_some()) {
-        // The pass was interrupted and is due again immediately, so back off.
+        // The scrub pass was interrupted and is due again immediately, so back off.
         maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD).await;
     }
     (id, progress)

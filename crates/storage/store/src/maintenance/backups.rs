@@ -21,7 +21,7 @@ const PAGE_SIZE: usize = 1000;
 /// The backup ages of all buckets.
 #[derive(Clone, Debug, Default)]
 pub struct BackupAges {
-    /// Each bucket that has a backup, with the age of the last complete one for each holder of snapshots.
+    /// Each bucket that has a backup, with the age of its last complete backup for each holder of pinned snapshots.
     pub buckets: Vec<(Bucket, BTreeMap<u64, Duration>)>,
     /// The age of the oldest bucket; zero without buckets.
     pub oldest_bucket: Duration,
@@ -56,7 +56,8 @@ impl Maintenance {
     }
 }
 
-/// Returns the age of each holder's oldest confirmed snapshot. Under release 0.6, a killed run left a newer one.
+/// Returns, for each holder of pinned snapshots, the age of its oldest snapshot that belongs to a restore point. The
+/// oldest counts because, under release 0.6, a killed backup run left a newer one.
 fn ages_by_holder(view: &dyn View, bucket: &query::Bucket, now: UnixMillis) -> meta::Result<BTreeMap<u64, Duration>> {
     let mut ages = BTreeMap::<u64, Duration>::new();
     for snapshot in query::snapshots(view, bucket.id, "held-")? {
@@ -65,7 +66,7 @@ fn ages_by_holder(view: &dyn View, bucket: &query::Bucket, now: UnixMillis) -> m
             continue;
         };
         let taken = snapshot.record.created.millis();
-        // Locked snapshots are ignored, because later runs cannot delete them.
+        // Locked snapshots are ignored, because later backup runs cannot delete them.
         if found.record.expires.is_some_and(|expires| is_confirmed(taken, expires))
             && found.record.locked_until.is_none()
         {

@@ -21,17 +21,17 @@ use crate::shards::Stripe;
 /// Maximum number of repair index entries that a report reads.
 const QUEUE_MAX: usize = 100_000;
 
-/// Entries read at a time.
+/// Repair index entries read at a time.
 const PAGE_SIZE: usize = 1024;
 
-/// The response of one node.
+/// The response of one node to a query about its background work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeWork {
     /// The node id.
     pub node: u64,
     /// The node's report. `None` if the node did not respond, or if no report was requested.
     pub report: Option<WorkReport>,
-    /// The error, if the query failed.
+    /// The error, if the query to the node failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
@@ -41,7 +41,7 @@ pub struct NodeWork {
 pub struct HealReport {
     /// Whether an operator has paused repair.
     pub stopped: bool,
-    /// Whether every node has completed an audit and no shard is missing.
+    /// Whether every node has completed a shard audit and no shard is missing.
     #[serde(rename = "whole")]
     pub complete: bool,
     /// Stripes that await repair, those with the fewest spare shards first.
@@ -60,15 +60,15 @@ pub struct HealReport {
     pub seconds_left: Option<u64>,
     /// Shards that the nodes' last audits found missing.
     pub lost_shards: u64,
-    /// Shards on disks that were unreachable during those audits.
+    /// Shards on disks that were unreachable during the nodes' last audits.
     pub unknown_shards: u64,
     /// Stripes that lack more shards than their parity, so that their objects cannot be read.
     pub unreadable_stripes: u64,
-    /// Some of those objects, as `bucket/key`.
+    /// Some of the objects that have unreadable stripes, as `bucket/key`.
     pub unreadable_objects: Vec<String>,
     /// The unreadable objects, and whether they are lost.
     pub unreadable: UnreadableObjects,
-    /// The response of each node.
+    /// Each node's response to the query about its repair work.
     pub nodes: Vec<NodeWork>,
 }
 
@@ -79,7 +79,7 @@ pub struct Waiting {
     pub spare_shards: i16,
     /// Number of stripes.
     pub stripes: u64,
-    /// Shards that they lack.
+    /// The shards that this group of queued stripes lacks.
     #[serde(flatten)]
     pub missing: Tally,
 }
@@ -91,11 +91,11 @@ pub struct RebalanceReport {
     pub paused: bool,
     /// Slots that are being moved.
     pub slots_moving: usize,
-    /// Progress on those slots.
+    /// Progress on the slots that rebalancing is moving.
     pub moves: ShardWork,
     /// Estimated seconds until rebalancing is done, at the recent rate. `None` if unknown.
     pub seconds_left: Option<u64>,
-    /// The response of each node.
+    /// Each node's response to the query about its rebalancing work.
     pub nodes: Vec<NodeWork>,
 }
 
@@ -160,7 +160,7 @@ impl Maintenance {
         self.shared.store.cluster().queries(Topic::Work).respond(Arc::new(respond));
     }
 
-    /// Executes a query on this node. Returns the node's report if one was requested.
+    /// Executes a query about background work on this node. Returns the node's report if one was requested.
     async fn obey(&self, query: Question) -> Option<WorkReport> {
         match query {
             Question::Report => return Some(self.work_report().await),
@@ -170,7 +170,7 @@ impl Maintenance {
         None
     }
 
-    /// Sends a query to all nodes, including this one.
+    /// Sends a query about background work to all nodes, including this one.
     async fn query_all(&self, query: Question) -> Vec<NodeWork> {
         let asked = postcard::to_stdvec(&query).expect("queries are plain values, which always encode");
         let mut responses = self.shared.store.cluster().queries(Topic::Work).query_others(&asked).await;
@@ -314,7 +314,8 @@ impl Maintenance {
     }
 }
 
-/// Sums the work of all nodes. The remaining work is unknown if any node does not report it.
+/// Sums the progress that all nodes report for one kind of shard work. The remaining work is unknown if any node does
+/// not report it.
 fn sum(nodes: &[NodeWork], part: impl Fn(&WorkReport) -> ShardWork) -> ShardWork {
     let unknown = ShardWork::default();
     let mut total = ShardWork { left: Some(Tally::default()), ..ShardWork::default() };

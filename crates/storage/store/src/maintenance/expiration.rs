@@ -14,13 +14,15 @@ use meta::{BucketId, Command, Refusal, Reply};
 use crate::error::{Error, ProposeError, Result};
 use crate::store::Store;
 
-/// Maximum interval between checks of the indexes. With a shortened lifecycle day, they are checked ten times a day.
+/// Maximum interval between checks of the lifecycle indexes. With a shortened lifecycle day, they are checked ten times
+/// a day.
 const PERIOD_MAX: Duration = Duration::from_secs(60);
 
-/// Entries that expire concurrently. They share one log batch, and are few compared with the client requests in it.
+/// Lifecycle index entries that expire concurrently. They share one log batch, and are few compared with the client
+/// requests in it.
 const BATCH_SIZE: usize = 32;
 
-/// Records that one step of building or removing an index processes.
+/// Records that one step of building or removing a lifecycle index processes.
 const STEP_SIZE: u32 = 128;
 
 /// Ratio of sleep time to work time. Expiration uses at most a fifth of the time on any machine, and a request waits
@@ -34,7 +36,7 @@ pub struct Expirer {
 }
 
 impl Expirer {
-    /// Returns the interval between checks of the indexes.
+    /// Returns the interval between checks of the lifecycle indexes.
     pub(crate) fn period(&self) -> Duration {
         (self.store.config().lifecycle_day / 10).min(PERIOD_MAX)
     }
@@ -61,13 +63,14 @@ impl Expirer {
         Ok(())
     }
 
-    /// Builds or removes an index.
+    /// Builds or removes the lifecycle index of a bucket.
     async fn step_lifecycle(&self, bucket: BucketId, generation: Hlc) -> Result<()> {
         let step = Command::StepLifecycle(StepLifecycle { bucket, generation, limit: STEP_SIZE });
         loop {
             let began = self.store.env().clock.monotonic();
             let reply = match self.store.metadata().propose(step.clone()).await {
-                // The bucket was deleted or its rules were replaced. The next round removes this index.
+                // The bucket was deleted or its lifecycle rules were replaced. The next expiration run removes this
+                // index.
                 Err(ProposeError::Refused(_)) => return Ok(()),
                 reply => reply?,
             };
@@ -78,7 +81,7 @@ impl Expirer {
         }
     }
 
-    /// Expires the entries that are due at the confirmed time.
+    /// Expires the entries of a lifecycle index that are due at the confirmed time.
     async fn expire_due(&self, bucket: BucketId, generation: Hlc) -> Result<()> {
         loop {
             let began = self.store.env().clock.monotonic();
@@ -98,7 +101,8 @@ impl Expirer {
             let mut expired = 0;
             for outcome in outcomes {
                 match outcome {
-                    // The log's time is behind this node's.
+                    // The entry is not due yet by the metadata log's time, which is behind this node's. A later run
+                    // expires it.
                     Err(ProposeError::Refused(Refusal::NotDue)) => return Ok(()),
                     outcome => drop(outcome.map_err(Error::from)?),
                 }

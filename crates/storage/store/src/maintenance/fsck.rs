@@ -21,16 +21,16 @@ use crate::maintenance::shard_audit::SegmentScan;
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 
-/// Maximum number of problems that are listed. Further ones are only counted.
+/// Maximum number of problems that the fsck report lists. Further ones are only counted.
 const PROBLEMS_MAX: usize = 10_000;
 
 /// Versions, buckets or inventory entries read in one step.
 const PAGE_SIZE: usize = 1000;
 
-/// Writes whose references one scan searches for.
+/// Maximum number of writes for which one fsck scan of the metadata searches for references.
 const WRITES_PER_SCAN: usize = 4 << 20;
 
-/// Stripes read at once.
+/// Stripes that fsck reads concurrently.
 const STRIPES_AT_ONCE: usize = 4;
 
 /// The result of a consistency check.
@@ -40,7 +40,7 @@ pub struct FsckReport {
     pub buckets: u64,
     /// Snapshots of buckets. Their contents are not counted as objects.
     pub snapshots: u64,
-    /// Objects, each key once.
+    /// Number of objects. A key counts once, regardless of its versions.
     pub objects: u64,
     /// Versions of objects that are not current.
     pub noncurrent_versions: u64,
@@ -48,13 +48,13 @@ pub struct FsckReport {
     pub delete_markers: u64,
     /// Annotations of all versions.
     pub annotations: u64,
-    /// Bytes of the objects and of their other versions, without annotations.
+    /// Bytes of the current and noncurrent versions of objects, without annotations.
     pub object_bytes: u64,
     /// Manifests of objects and of parts.
     pub segments: u64,
     /// Stripes that the manifests reference.
     pub stripes: u64,
-    /// Shards that those stripes should have.
+    /// Shards that the referenced stripes should have.
     pub shards: u64,
     /// Shards that are missing from reachable disks.
     pub missing_shards: u64,
@@ -91,7 +91,7 @@ pub struct FsckReport {
 pub enum Problem {
     /// A stripe lacks shards.
     Stripe {
-        /// The write, in hexadecimal.
+        /// The id of the write that contains the stripe, in hexadecimal.
         write_id: String,
         /// Stripe number.
         stripe: u32,
@@ -105,17 +105,17 @@ pub enum Problem {
         readable: bool,
         /// Whether too few shards exist to repair the stripe, although all disks are reachable.
         lost: bool,
-        /// The key of the object that it belongs to, when known.
+        /// The key of the object that the stripe belongs to, when known.
         key: Option<String>,
     },
     /// The manifest in the object differs from the one in the write index.
     Manifest {
-        /// The write, in hexadecimal.
+        /// The id of the write whose manifests differ, in hexadecimal.
         write_id: String,
         /// The key of the object.
         key: String,
     },
-    /// A lookup by version id does not match the listing.
+    /// Looking up a version by its id gives a result that differs from the version listing.
     Version {
         /// The key.
         key: String,
@@ -155,7 +155,7 @@ pub(crate) struct Fsck {
     report: FsckReport,
     /// Whether every disk of the cluster is available to this check. Otherwise no stripe counts as lost.
     has_all_disks: bool,
-    /// The first writes that have a lost stripe.
+    /// The writes that have a lost stripe, limited to the first `PROBLEMS_MAX`.
     lost_writes: BTreeSet<WriteId>,
 }
 
@@ -172,7 +172,8 @@ impl Fsck {
     pub(crate) async fn run(mut self) -> Result<FsckReport> {
         let topology = self.store.cluster().topology();
         let absent = self.store.cluster().absent_disks(&topology).await.map_err(|error| Error::metadata(&error))?;
-        // The check of a stopped node cannot search the disks of other nodes.
+        // An offline check of one stopped node cannot search the disks of other nodes, so it requires all disks to be
+        // local.
         self.has_all_disks =
             absent.is_empty() && topology.disks().values().all(|cluster_disk| cluster_disk.local().is_some());
         self.check_objects().await?;

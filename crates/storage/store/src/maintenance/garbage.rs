@@ -32,7 +32,7 @@ use crate::store::Store;
 /// Inventory entries read in one step, and retired segments freed in one command.
 const PAGE_SIZE: usize = 1024;
 
-/// Records that one command drains from a deleted bucket.
+/// Records that one command removes from a deleted bucket.
 const DRAIN_SIZE: u32 = 1000;
 
 /// The result of a garbage collection run.
@@ -92,7 +92,8 @@ impl GarbageCollector {
 
     /// Deletes the shards of a write of this process that ended without a commit.
     pub(crate) async fn delete_discarded(&self, write_id: WriteId) -> Result<()> {
-        // The write should be unreferenced, but the metadata is authoritative.
+        // A discarded write should be unreferenced, but check the metadata before deleting, because it is
+        // authoritative.
         let referenced = self.store.metadata().query(move |view| query::is_referenced(view, write_id)).await?;
         if !referenced {
             self.delete_writes(&[write_id]).await;
@@ -109,7 +110,8 @@ impl GarbageCollector {
     pub(crate) async fn free_retired(&self) -> Result<u64> {
         let mut freed = 0;
         loop {
-            // Check the local watermark first, so that other nodes are queried only when there is something to free.
+            // Check the local read watermark first, so that other nodes are queried only when there is something to
+            // free.
             let newest = self.store.metadata().read_watermark();
             if self.store.metadata().query(move |view| query::retired_segments(view, newest, 1)).await?.is_empty() {
                 return Ok(freed);

@@ -12,14 +12,14 @@ use placement::NodeId;
 use crate::error::{Error, ProposeError, Result};
 use crate::store::Store;
 
-/// Pins read at a time.
+/// Number of write pins read at a time. A pin lets a write commit after its intent epoch has passed.
 const PINS_MAX: usize = 4096;
 
 /// Advances and follows the intent epoch. Clones share their state.
 #[derive(Clone)]
 pub struct IntentEpochs {
     store: Store,
-    /// Identifies this process as the holder of pins.
+    /// Identifies this process as the holder of write pins.
     process_id: u128,
 }
 
@@ -59,7 +59,7 @@ impl IntentEpochs {
                 Ok(_) if !self.store.metadata().writes().set_pinned(write_id) => {
                     self.store.metadata().propose(Command::UnpinWrite(UnpinWrite { write_id })).await?;
                 }
-                // A refusal means that the write was committed meanwhile, or that its commit will be rejected.
+                // A refused pin needs no action: the write was committed meanwhile, or its commit will be rejected.
                 Ok(_) | Err(ProposeError::Refused(_)) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -89,7 +89,7 @@ impl IntentEpochs {
     }
 }
 
-/// Returns the id under which a process of `node` holds pins: the node id in the upper half, random bits in the lower.
+/// Returns the id under which a process of `node` pins writes: the node id in the upper half, random bits in the lower.
 fn process_id(node: NodeId, random: u128) -> u128 {
     u128::from(node.0) << u64::BITS | random >> u64::BITS
 }

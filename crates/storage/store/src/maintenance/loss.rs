@@ -23,13 +23,13 @@ use crate::shards::Stripe;
 const PAGE_SIZE: usize = 1024;
 const PAGES_MAX: usize = 100;
 
-/// Maximum number of writes whose shards are searched for.
+/// Maximum number of unreadable writes whose shards are searched for on all disks.
 const WRITES_MAX: usize = 1000;
 
-/// Maximum number of objects that are listed by name.
+/// Maximum number of unreadable objects that are listed by name.
 const NAMES_MAX: usize = 20;
 
-/// Disks that are searched at once.
+/// Disks that are searched concurrently for the shards of unreadable stripes.
 const DISKS_AT_ONCE: usize = 16;
 
 impl Maintenance {
@@ -50,7 +50,7 @@ impl Maintenance {
         if absent_disks.is_empty() {
             let found;
             (found, absent_disks) = search(&topology, &stripes).await;
-            // The next pass of the repair restores a stripe whose shards have returned.
+            // Omit a stripe whose shards have returned, because the next repair pass restores it.
             stripes.retain(|stripe| {
                 let present = stripe.indices().filter(|index| found.contains(&stripe.identity(*index)));
                 present.count() < stripe.geometry.data_count()
@@ -68,7 +68,7 @@ fn unreadable_stripes(view: &dyn View) -> meta::Result<(Vec<Stripe>, bool)> {
     let mut after: Option<RepairEntry> = None;
     for _ in 0..PAGES_MAX {
         let mut page = query::repair_queue(view, after.as_ref(), PAGE_SIZE)?;
-        // The index is ordered by spare shards.
+        // The repair index is ordered by spare shards, so the unreadable stripes come first.
         page.retain(|entry| entry.spare_shards < 0);
         for entry in &page {
             if stripes.contains_key(&entry.write_id) {
@@ -116,7 +116,7 @@ async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet<ShardIdent
 fn objects_of(view: &dyn View, writes: &[WriteId]) -> meta::Result<(usize, Vec<String>)> {
     let (mut objects, mut names) = (BTreeSet::new(), BTreeSet::new());
     for &write_id in writes {
-        // The parts of an object are separate writes.
+        // Count objects rather than writes, because the parts of an object are separate writes.
         let object = query::object_of(view, write_id)?.ok_or(write_id);
         if objects.insert(object) && objects.len() <= NAMES_MAX {
             names.insert(describe_write(view, write_id)?);

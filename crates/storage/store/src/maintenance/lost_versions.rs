@@ -13,22 +13,22 @@ use serde::{Deserialize, Serialize};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
 
-/// Versions and buckets that one page of the scan reads.
+/// Versions and buckets that one page of the scan for lost versions reads.
 const PAGE_SIZE: usize = 4096;
 
-/// The newest versions of a key that are searched for a write.
+/// How many of a key's newest versions are searched for the one that references a given write.
 const VERSIONS_MAX: usize = 100;
 
 /// A version whose data, or that of one of its annotations, cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostVersion {
-    /// The name of its bucket.
+    /// The name of the bucket that contains the lost version.
     pub bucket: String,
     /// Its key.
     pub key: String,
     /// Its version id.
     pub version: VersionName,
-    /// Whether it is the current version.
+    /// Whether the lost version is the current version of its key.
     pub is_latest: bool,
 }
 
@@ -44,23 +44,23 @@ impl fmt::Display for LostVersion {
 pub struct VersionCursor {
     /// The last bucket that the scan has entered.
     bucket: String,
-    /// The last version that was read there; `None` after the end of the bucket.
+    /// The last version that the scan has read in its current bucket; `None` after the end of that bucket.
     marker: Option<(String, Option<VersionName>)>,
 }
 
 impl VersionCursor {
-    /// Returns the bytes that a client sends back to continue.
+    /// Encodes the cursor as the bytes that a client sends back to continue the scan.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_stdvec(self).expect("plain values always encode")
     }
 
-    /// Returns `None` for bytes that [`VersionCursor::encode`] does not produce.
+    /// Decodes a cursor. Returns `None` for bytes that [`VersionCursor::encode`] does not produce.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         postcard::from_bytes(bytes).ok()
     }
 }
 
-/// The versions that one page has found, and the position of the next page.
+/// The versions that one page of the scan has found, and the position of the next page.
 type Page = (Vec<LostVersion>, Option<VersionCursor>);
 
 impl Maintenance {
@@ -110,7 +110,7 @@ pub(super) fn scan_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: I
     Ok((found, Some(cursor)))
 }
 
-/// Describes the owner of a write, without a full scan.
+/// Describes the object version or upload that references a write, without scanning all versions.
 pub(super) fn describe_write(view: &dyn View, write_id: WriteId) -> meta::Result<String> {
     let Some((id, key)) = query::object_of(view, write_id)? else {
         return Ok("(a part of an incomplete multipart upload)".to_owned());

@@ -75,7 +75,8 @@ pub use shard_work::{ShardWork, Tally};
 pub use status::Status;
 pub use work_report::{ScrubReport, ShardAuditReport, WorkReport};
 
-/// Repairs have a separate memory budget: that for bodies divided by this number. A larger stripe is repaired alone.
+/// The memory budget for bodies, divided by this number, gives the separate budget for repairs. A stripe that exceeds
+/// it is repaired alone.
 const REPAIR_MEMORY_SHARE: usize = 8;
 
 /// The maintenance workers of a node's [`Store`], and their progress. This type starts no task: [`Background`] calls
@@ -88,7 +89,7 @@ pub struct Maintenance {
 struct Shared {
     store: Store,
     progress: Arc<WorkProgress>,
-    /// Each change triggers a shard audit and a repair pass.
+    /// Counts heal requests. Each change of the count triggers a shard audit and a repair pass.
     heal_requests: watch::Sender<u64>,
     repairer: Repairer,
     rebuilder: Rebuilder,
@@ -101,7 +102,7 @@ struct Shared {
 }
 
 impl Maintenance {
-    /// Creates the single instance for a store whose bodies in flight may use `memory_size` bytes.
+    /// Creates the only maintenance instance of a store whose bodies in flight may use `memory_size` bytes.
     pub(crate) fn new(store: Store, memory_size: usize) -> Self {
         let (clock, repair_size) = (store.env().clock.clone(), memory_size / REPAIR_MEMORY_SHARE);
         let budget = MemoryBudget::new(repair_size, repair_size, store.config().timeout, clock);

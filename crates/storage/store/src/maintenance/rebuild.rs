@@ -24,10 +24,10 @@ use crate::presence::Presence;
 use crate::shards::Stripe;
 use crate::store::Store;
 
-/// The slots to fill, by group and index, in their state at the start of the run.
+/// The slots that await shards, by placement group and index, in their state at the start of the rebuild run.
 type OpenSlots = BTreeMap<GroupId, BTreeMap<u8, SlotSeen>>;
 
-/// Fills the slots of this node's disks. Clones share their state.
+/// Fills the slots of this node's disks that are being rebuilt or moved. Clones share their state.
 #[derive(Clone)]
 pub struct Rebuilder {
     pub(crate) store: Store,
@@ -124,7 +124,7 @@ impl Rebuilder {
             let repairs = lacking.into_iter().take_while(|_| is_as_before()).filter_map(|(segment, lacking)| {
                 let (now, later) = lacking.divide(pass, paused);
                 let size = Layout::of(&segment).shard_size(now.number);
-                // Shards in the repair index are counted there.
+                // Leave shards in the repair index out of the remaining work, because they are counted as repair work.
                 let known = segment.exceptions.get(&now.number).map(|exception| &exception.missing);
                 for (_, reason) in later.iter().filter(|(index, _)| known.is_none_or(|known| !known.contains(index))) {
                     left.entry(*reason).or_default().count(size);
@@ -223,12 +223,12 @@ impl Rebuilder {
     }
 }
 
-/// The two scans that fill slots.
+/// The two scans of all manifests in which a rebuild fills slots.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
-    /// Rebuilds the stripes that have no spare shard.
+    /// The first scan, which rebuilds the stripes that have no spare shard.
     Urgent,
-    /// Rebuilds all remaining stripes.
+    /// The second scan, which rebuilds all remaining stripes.
     Rest,
 }
 
@@ -258,8 +258,8 @@ fn reason(slot: Slot) -> Option<Reason> {
 /// A stripe that lacks shards.
 struct IncompleteStripe {
     number: u32,
-    /// The shards, and why their slots are open.
+    /// The indices of the missing shards, each with the reason why its slot awaits shards.
     indices: BTreeMap<u8, Reason>,
-    /// How many more shards it can lose.
+    /// How many more shards the stripe can lose.
     spare_shards: usize,
 }

@@ -23,29 +23,31 @@ use tokio::sync::watch;
 use crate::error::{Error, ProposeError, Result};
 use crate::store::Store;
 
-/// Write index entries that one command migrates before the task sleeps.
+/// Write index entries that one command migrates after an upgrade, before the task sleeps.
 const GATHER_SIZE: u32 = 64;
 
-/// Ratio of sleep time to work time.
+/// Ratio of sleep time to work time in the task that finds unreferenced writes.
 const REST_FACTOR: u32 = 3;
 
-/// Ratio of the interval between scans to the duration of a scan. Scans use 1% of the time, unless the interval reaches
-/// its maximum.
+/// Ratio of the interval between garbage collection scans to the duration of a scan. Scans use 1% of the time, unless
+/// the interval reaches its maximum.
 const INTERVAL_FACTOR: u32 = 100;
 const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Maximum interval between the leader's checks whether a scan is due.
+/// Maximum interval between the leader's checks whether a garbage collection scan is due.
 const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
-/// Space is short when at most the capacity divided by this number is free. Scans then start early and run unthrottled.
+/// Space is short when at most the capacity divided by this number is free. Garbage collection scans then start early
+/// and run unthrottled.
 const SHORT_SHARE: u64 = 10;
 
-/// Timeout for a caller that waits for a requested scan.
+/// Timeout for a caller that waits for a requested garbage collection scan.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Writes retired in one command.
+/// Maximum number of unreferenced writes that one command retires.
 const RETIRED_MAX: usize = 1000;
 
-/// Bytes of memory that a scan needs per write, and the divisor of `memory_size_max` that gives a scan's memory limit.
+/// Bytes of memory that a garbage collection scan needs per write, and the divisor of `memory_size_max` that gives a
+/// scan's memory limit.
 const WRITE_SIZE: usize = 17;
 const MEMORY_SHARE: usize = 4;
 
@@ -53,11 +55,11 @@ const MEMORY_SHARE: usize = 4;
 #[derive(Clone)]
 pub struct Reclaimer {
     pub(crate) store: Store,
-    /// Each change requests an immediate scan.
+    /// Counts requests for a garbage collection scan. Each change of the count starts a scan immediately.
     pub(crate) requests: Arc<watch::Sender<u64>>,
-    /// The number of the last completed request, and how many writes it retired.
+    /// The number of the last completed scan request, and how many writes that scan retired.
     finished: Arc<watch::Sender<(u64, u64)>>,
-    /// The monotonic time at which the next scan is due, unless space is short.
+    /// The monotonic time at which the next garbage collection scan is due, unless space is short.
     due: Arc<Mutex<Duration>>,
     is_faulty: Arc<AtomicBool>,
 }
@@ -88,7 +90,7 @@ impl Reclaimer {
         }
     }
 
-    /// Runs one scan, which satisfies all requests up to the number `request`.
+    /// Runs one garbage collection scan, which satisfies all requests up to the number `request`.
     ///
     /// # Errors
     ///
@@ -104,7 +106,8 @@ impl Reclaimer {
         interval_min(&self.store).min(LOOK_PERIOD_MAX)
     }
 
-    /// Returns whether scans are disabled, because one on this node reported a referenced write as unreferenced.
+    /// Returns whether garbage collection scans are disabled, because one on this node reported a referenced write as
+    /// unreferenced.
     pub fn is_faulty(&self) -> bool {
         self.is_faulty.load(Ordering::Relaxed)
     }
@@ -217,7 +220,7 @@ impl Reclaimer {
     }
 }
 
-/// Returns the minimum interval between scans while space is not short.
+/// Returns the minimum interval between garbage collection scans while space is not short.
 fn interval_min(store: &Store) -> Duration {
     store.config().epoch_period / 10
 }

@@ -73,7 +73,7 @@ pub(crate) type Repair = BoxFuture<'static, Result<Repaired>>;
 pub(crate) enum Repaired {
     /// All requested shards that this node is responsible for are in place.
     Complete(BTreeSet<u8>),
-    /// Only these shards are in place.
+    /// The repair is incomplete: only the shards with these indices are in place.
     Waiting(BTreeSet<u8>),
     /// Other nodes are responsible for the missing shards.
     Elsewhere,
@@ -95,7 +95,8 @@ impl Repaired {
 struct Sources {
     /// Missing shards that were read from another disk.
     payloads: Vec<(u8, Bytes)>,
-    /// `k` shards to decode from, if any shard is absent. They can include absent shards that a search found.
+    /// `k` shards to decode from, if any shard must be reconstructed. They can include shards that a search found
+    /// outside their expected locations.
     present: Vec<(u8, Bytes)>,
     /// Missing shards that are in none of their expected locations.
     absent: Vec<u8>,
@@ -183,8 +184,8 @@ impl Repairer {
         Ok(())
     }
 
-    /// Returns the faulty shards, except those that are now readable on a handoff disk. The failed read may have used a
-    /// record with the locations from the time of the commit.
+    /// Returns the shards that a read reported as faulty, except those that are now readable on a handoff disk. The
+    /// failed read may have used a record with the locations from the time of the commit.
     async fn still_faulty(&self, segment: &Segment, faulty: &FaultyStripe) -> BTreeSet<u8> {
         let stripe = Stripe::of(segment, faulty.number);
         let size = Layout::of(segment).shard_size(faulty.number);
@@ -279,7 +280,8 @@ impl Repairer {
         let mut payloads = Vec::new();
         let mut absent = Vec::new();
         for &index in &lost {
-            // A shard that was late for its commit may have arrived since. A successful read confirms it.
+            // A shard whose write finished after the commit may be on its disk by now. If it can be read, it needs no
+            // repair.
             if self.store.shards().read_at_slot(&stripe, index, size).await.is_ok() {
                 placed.insert(index);
             } else if self.store.shards().can_write_at_slot(&stripe, index) {

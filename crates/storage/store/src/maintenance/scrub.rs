@@ -18,7 +18,7 @@ use crate::maintenance::work_progress::WorkProgress;
 use crate::shards::FaultyStripe;
 use crate::store::Store;
 
-/// Bytes reread in one step.
+/// Bytes that a scrub rereads in one step.
 const STEP_SIZE: u64 = 4 << 20;
 
 /// Bytes reread between two checkpoints of a scrub's position.
@@ -27,7 +27,7 @@ const BOOKMARK_DISTANCE: u64 = 1 << 30;
 /// Minimum scrub rate of a disk, in bytes per second.
 const RATE_MIN: u64 = 1 << 20;
 
-/// Format version of bookmarks.
+/// Format version of scrub bookmarks, the stored checkpoints of a disk's scrub.
 const BOOKMARK_VERSION: u8 = 2;
 
 /// The counters of a scrub pass.
@@ -42,34 +42,34 @@ pub struct ScrubProgress {
 /// The checkpoint of a disk's scrub, stored in the metadata (`docs/formats/scrub-bookmark.md`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Bookmark {
-    /// The position of the current pass. `None` if no pass is in progress.
+    /// The position of the current scrub pass. `None` if no pass is in progress.
     pub(crate) cursor: Option<ScrubCursor>,
-    /// The start time of the last pass, or zero if there was none.
+    /// The start time of the last scrub pass, or zero if there was none.
     pub(crate) begun: UnixMillis,
-    /// The counters of the current pass.
+    /// The counters of the current scrub pass.
     pub(crate) progress: ScrubProgress,
-    /// The end time and the counters of the last complete pass.
+    /// The end time and the counters of the last complete scrub pass.
     pub(crate) last: Option<(UnixMillis, ScrubProgress)>,
 }
 
-/// How fast a disk is reread.
+/// How fast a scrub rereads a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pace {
-    /// Resumes from the bookmark, at a rate that completes a pass in the configured period.
+    /// The scrub resumes from its checkpoint, at a rate that completes a pass in the configured period.
     Slow,
-    /// Starts from the beginning, unthrottled.
+    /// The scrub starts from the beginning, unthrottled.
     Fast,
 }
 
 impl Bookmark {
-    /// Returns the start time of the next pass, with one pass every `period`.
+    /// Returns the start time of the next scrub pass, with one pass every `period`.
     pub(crate) fn due(&self, period: Duration) -> UnixMillis {
         let period = u64::try_from(period.as_millis()).unwrap_or(u64::MAX);
         UnixMillis(if self.begun == UnixMillis(0) { 0 } else { self.begun.0.saturating_add(period) })
     }
 
-    /// Returns whether a pass is in progress or due. A start time in the future indicates a wrong clock, so a pass is
-    /// due then too.
+    /// Returns whether a scrub pass is in progress or due. A start time in the future indicates a wrong clock, so a
+    /// pass is due then too.
     fn is_due(&self, period: Duration, now: UnixMillis) -> bool {
         self.cursor.is_some() || self.due(period) <= now || now < self.begun
     }
@@ -86,7 +86,7 @@ impl Bookmark {
         bytes
     }
 
-    /// Returns `None` for an unknown format, which restarts the pass.
+    /// Decodes a scrub bookmark. Returns `None` for an unknown format, which restarts the scrub pass.
     fn decode(bytes: &[u8]) -> Option<Self> {
         let (&[version, under_way], rest) = bytes.split_first_chunk()?;
         let (extent, rest) = rest.split_first_chunk()?;
@@ -113,7 +113,7 @@ pub struct Scrubber {
     pub(crate) store: Store,
     pub(crate) progress: Arc<WorkProgress>,
     pub(crate) repairer: Repairer,
-    /// Each change requests a scrub of all local disks from the beginning.
+    /// Counts scrub requests. Each change of the count starts a scrub of all local disks from the beginning.
     pub(crate) requests: Arc<watch::Sender<u64>>,
 }
 
@@ -138,7 +138,7 @@ impl Scrubber {
         self.requests.send_modify(|count| *count += 1);
     }
 
-    /// Returns whether a pass over `disk` is in progress, was interrupted, or is due.
+    /// Returns whether a scrub pass over `disk` is in progress, was interrupted, or is due.
     pub(crate) async fn is_due(&self, disk: &Arc<Disk>) -> Result<bool> {
         let bookmark = self.bookmark(disk).await?;
         Ok(bookmark.is_due(self.store.config().scrub_period, self.store.env().clock.now()))
@@ -181,7 +181,7 @@ impl Scrubber {
         bookmark = Bookmark { progress: ScrubProgress::default(), ..bookmark };
         bookmark.last = Some((self.store.env().clock.now(), found));
         self.progress.note_scrub(id, bookmark);
-        // The pass over an empty disk is not persisted. The next process simply repeats it.
+        // The scrub of an empty disk is not persisted. It is repeated after a restart.
         if 0 < found.bytes {
             self.keep_bookmark(id, bookmark).await?;
         }
@@ -198,7 +198,7 @@ impl Scrubber {
         }
     }
 
-    /// Returns the bookmark of a disk from memory, or else from the metadata.
+    /// Returns the scrub bookmark of a disk from memory, or else from the metadata.
     async fn bookmark(&self, disk: &Disk) -> Result<Bookmark> {
         let id = disk.identity().disk_id;
         if let Some(known) = self.progress.scrub(id) {
@@ -230,7 +230,7 @@ impl Scrubber {
     }
 }
 
-/// Returns the name of the document that holds a disk's bookmark.
+/// Returns the name of the metadata document that holds a disk's scrub bookmark.
 fn bookmark_name(disk: u128) -> String {
     format!("scrub/{disk:032x}")
 }

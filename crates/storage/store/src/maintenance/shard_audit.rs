@@ -24,7 +24,7 @@ use crate::store::Store;
 /// Manifests read at a time.
 const PAGE_SIZE: usize = 256;
 
-/// Maximum number of concurrent proposals that report the missing shards of a page.
+/// Maximum number of concurrent proposals that report the missing shards found in one page of manifests.
 const REPORTS_AT_ONCE: usize = 64;
 
 /// Minimum interval before an audit is repeated without a known change: an absolute time, and a multiple of the
@@ -63,7 +63,7 @@ impl<'a> SegmentScan<'a> {
 pub struct ShardAudit {
     /// Stripes that the manifests reference.
     pub stripes: u64,
-    /// Shards that should exist.
+    /// Shards that should exist according to the manifests.
     pub shards: u64,
     /// Shards that are missing from reachable disks.
     pub lost: u64,
@@ -78,7 +78,7 @@ pub struct ShardAudit {
 struct AuditBasis {
     /// Number of corrupt blocks that the local disks had detected.
     damage_noticed: u64,
-    /// Shards that this node had placed.
+    /// Number of shards that this node had repaired, rebuilt or moved when the audit started.
     placed_shards: u64,
     /// Version of the placement table.
     table: Epoch,
@@ -171,7 +171,7 @@ impl ShardAuditor {
                 };
                 repair.boxed()
             });
-        // The next audit finds the shards that cannot be moved now.
+        // Ignore the outcome, because the next audit finds the shards that cannot be moved now.
         RepairProgress::default().follow(repairs).await;
     }
 
@@ -204,7 +204,8 @@ impl ShardAuditor {
         }
         let age = self.store.env().clock.monotonic().saturating_sub(last.ended);
         let is_old = RECOUNT_INTERVAL_MIN.max(last.took * RECOUNT_INTERVAL_FACTOR) <= age;
-        // Objects with lost shards may have been deleted, and misplaced shards may have left their disks.
+        // An old audit may be outdated: objects with lost shards may have been deleted, and misplaced shards may have
+        // left their disks.
         let may_differ = basis != last.basis || is_old;
         let is_recounted = 0 < last.audit.lost && self.progress.waiting_stripes() == 0;
         let has_strays = 0 < last.audit.astray && !self.store.cluster().topology().emptied().is_empty();
