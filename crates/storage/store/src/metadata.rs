@@ -19,7 +19,7 @@ pub(crate) struct Metadata {
     cluster: Arc<Cluster>,
     writes: ActiveWrites,
     reads: ActiveReads,
-    /// The log index of the newest view that was read.
+    /// The log index of the newest view of the metadata that this process has read.
     read_index: AtomicU64,
 }
 
@@ -56,7 +56,7 @@ impl Metadata {
         self.query_on(reading, query).await
     }
 
-    /// Runs a query on the given view, off the reactor.
+    /// Runs a query on the given view of the metadata, off the async reactor.
     ///
     /// # Errors
     ///
@@ -84,7 +84,7 @@ impl Metadata {
         result.map_err(Error::from)
     }
 
-    /// Returns a view that is not older than this call, and records its index.
+    /// Returns a view of the metadata that is not older than this call, and records its log index.
     ///
     /// # Errors
     ///
@@ -94,7 +94,8 @@ impl Metadata {
         Ok(self.noted(reading))
     }
 
-    /// Returns a view that is not older than `index`, which this or another process has read.
+    /// Returns a view of the metadata that is not older than the log index `index`, which this or another process has
+    /// read.
     ///
     /// A request gets a read index once, when it looks up its bucket or its sender. Any view at least that new includes
     /// all writes that were acknowledged before the request arrived, so no further round trip is needed.
@@ -104,7 +105,7 @@ impl Metadata {
     /// As [`Metadata::query`].
     pub(crate) async fn read_since(&self, index: u64) -> Result<Reading> {
         let newest = self.cluster.consensus().newest();
-        // The local view can be older only if another process read `index`.
+        // The local view can be older than `index` only if another process read that index. It must then catch up.
         if newest.index < index { self.read().await } else { Ok(self.noted(newest)) }
     }
 
@@ -119,7 +120,7 @@ impl Metadata {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(refusal)) => {
                 if let Refusal::IntentEpochPassed { minimum } = refusal {
-                    // This node has missed some epochs. Catch up, so that new writes can be committed.
+                    // This node has missed some intent epochs. Catch up, so that new writes can be committed.
                     self.writes.advance(minimum);
                 }
                 Err(ProposeError::Refused(refusal))

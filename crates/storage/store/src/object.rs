@@ -22,7 +22,7 @@ use crate::version::{DeleteMarker, VersionName};
 pub struct Object {
     /// Size of the whole object.
     pub size: u64,
-    /// When it was committed.
+    /// The time at which the object was committed.
     pub modified: UnixMillis,
     /// ETag.
     pub etag: Etag,
@@ -38,15 +38,15 @@ pub struct Object {
     pub tags: BTreeMap<String, String>,
     /// Access control list as it was put. `None` means that the object is private to the bucket's owner.
     pub acl: Option<String>,
-    /// Its Object Lock retention and legal hold.
+    /// The object's Object Lock retention and legal hold.
     pub lock: VersionLock,
     /// Number of parts of a multipart object; `None` for an object that was put whole.
     pub part_count: Option<u16>,
     /// The version id. `None` in a bucket that has never had versioning.
     pub version: Option<VersionName>,
-    /// Its encryption, or `None` if unencrypted.
+    /// The object's encryption, or `None` if it is unencrypted.
     pub encryption: Option<ObjectEncryption>,
-    /// How many annotations it has.
+    /// The number of annotations that the object has.
     pub annotations: u64,
 }
 
@@ -66,14 +66,14 @@ pub struct PartSummary {
 pub struct Attributes {
     /// The object.
     pub object: Object,
-    /// The requested page of its parts; empty for an object that was put whole.
+    /// The requested page of the object's parts; empty for an object that was put whole.
     pub parts: Vec<PartSummary>,
-    /// Whether parts follow the last of `parts`.
+    /// Whether the object has more parts after this page.
     pub truncated: bool,
 }
 
 impl PartSummary {
-    /// Describes a part of a record.
+    /// Returns the summary of one part in an object's metadata record.
     pub(crate) fn of(part: &ObjectPart) -> Self {
         Self { number: part.number, size: part.size, checksum: part.checksum.clone() }
     }
@@ -226,9 +226,9 @@ fn find(
 pub(crate) struct Found {
     /// The record.
     pub(crate) record: ObjectRecord,
-    /// Whether its bucket was ever versioned.
+    /// Whether the object's bucket was ever versioned.
     pub(crate) is_versioned: bool,
-    /// The bucket that its encryption keys are bound to.
+    /// The bucket that the object's encryption keys are bound to.
     pub(crate) key_scope: BucketId,
 }
 

@@ -24,7 +24,7 @@ pub(crate) enum Presence {
     Unknown,
 }
 
-/// Pending lookups by disk: the position of each result, and the shard to look up.
+/// Pending shard lookups by disk: the position of each lookup in the list of results, and the shard to look up.
 type Open = BTreeMap<DiskId, Vec<(usize, ShardIdentity)>>;
 
 impl Shards {
@@ -134,13 +134,13 @@ async fn has_whole(disk: &Disk, stripe: &Stripe, index: u8) -> bool {
     entry.is_some_and(|entry| !entry.damaged)
 }
 
-/// Queries all disks concurrently.
+/// Looks up shards in the indexes of all their disks concurrently.
 async fn query_all(topology: &Topology, open: Open) -> Vec<(Vec<usize>, Vec<Presence>)> {
     let asked = open.into_iter().filter_map(|(disk, queries)| Some((topology.disk(disk)?.clone(), queries)));
     join_all(asked.map(|(disk, queries)| query(disk, queries))).await
 }
 
-/// Queries one disk. Returns the positions of the results, and the results.
+/// Looks up shards in the index of one disk. Returns their positions in the caller's list, and the results.
 async fn query(disk: DiskHandle, queries: Vec<(usize, ShardIdentity)>) -> (Vec<usize>, Vec<Presence>) {
     let (positions, shards): (Vec<usize>, Vec<ShardIdentity>) = queries.into_iter().unzip();
     let found = match disk.lookup(&shards).await {

@@ -64,11 +64,11 @@ pub(crate) struct WriteTicket {
 /// Why a shard cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ShardFault {
-    /// Its disk responds and does not have it.
+    /// The shard's disk responds and does not have the shard.
     Absent,
-    /// Its disk has a corrupt copy.
+    /// The shard's disk has a corrupt copy.
     Corrupt,
-    /// No disk that may hold it responds.
+    /// No disk that may hold the shard responds.
     Unreachable,
 }
 
@@ -78,9 +78,10 @@ pub(crate) enum ShardFault {
 /// node. A stripe therefore fails only after a second attempt as the last resort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effort {
-    /// Calls to the node fail at once, and the request uses other disks.
+    /// Calls to a node whose circuit breaker is open fail at once, and the request uses other disks.
     Normal,
-    /// Calls are sent to the node, unless it is reported as down or a call has failed since its last response.
+    /// Calls are sent despite the node's open circuit breaker, unless the node is reported as down or a call has failed
+    /// since its last response.
     LastResort,
 }
 
@@ -99,7 +100,7 @@ pub(crate) enum AppendFault {
     Full,
     /// The disk has failed, is unreachable or does not exist.
     Unavailable,
-    /// The disk has lost the slot in the placement table of this version.
+    /// The disk no longer holds the shard's slot, according to the placement table of this version.
     Stale(Epoch),
 }
 
@@ -146,7 +147,7 @@ impl Stripe {
         Self { write_id: ticket.write_id, number, geometry: ticket.geometry, group, epoch, exception }
     }
 
-    /// Returns the indices of its shards.
+    /// Returns the indices of the stripe's shards.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u8> + use<> {
         indices(self.geometry.shard_count())
     }
@@ -161,7 +162,7 @@ impl Stripe {
         ShardIdentity { write_id: self.write_id.0, stripe: self.number, index }
     }
 
-    /// Returns the group that currently holds the stripe.
+    /// Returns the placement group that currently holds the stripe.
     pub(crate) fn group(&self, table: &Table) -> GroupId {
         let stripe = StripeId { write_id: self.write_id.0, number: self.number };
         table.resolve(stripe, self.group, self.epoch)
@@ -172,7 +173,7 @@ impl Stripe {
         self.exception.overrides.contains_key(&index)
     }
 
-    /// Returns whether both descriptions give the same shard locations.
+    /// Returns whether both descriptions of a stripe give the same shard locations.
     pub(crate) fn is_where(&self, other: &Self) -> bool {
         (&self.exception, self.group, self.epoch) == (&other.exception, other.group, other.epoch)
     }
@@ -310,7 +311,7 @@ impl Shards {
         let mut topologies = self.cluster.subscribe();
         tokio::select! {
             biased;
-            // The channel closes only when the node stops.
+            // Ignore the error of the topology channel, which closes only when the node stops.
             _ = topologies.wait_for(|topology| wanted(topology)) => {}
             () = self.env.clock.sleep(TABLE_TIMEOUT) => {}
         }
@@ -334,7 +335,8 @@ impl Shards {
             Err(ShardError::Full) => Err(AppendFault::Full),
             Err(ShardError::StaleEpoch { epoch }) => Err(AppendFault::Stale(epoch)),
             Err(error) => {
-                // This occurs once per shard, so it is logged at debug level. Health monitoring reports the cause once.
+                // A failed shard write is logged at debug level, because it recurs for every shard. Health monitoring
+                // reports the cause once.
                 tracing::debug!(%error, "cannot write a shard");
                 metrics::counter!("stonecrop_shard_writes_failed_total").increment(1);
                 Err(AppendFault::Unavailable)
@@ -358,7 +360,8 @@ impl Shards {
         let topology = self.cluster.topology();
         match self.read_by(&topology, stripe, index, &bytes, effort).await {
             Err(ShardFault::Absent) => {
-                // The shard may have been moved in the meantime, and deleted from its old disk.
+                // Check for a newer placement table: the shard may have been moved in the meantime, and deleted from
+                // its old disk.
                 let newer = self.cluster.topology();
                 let moved = newer.table().version() != topology.table().version();
                 if moved { self.read_by(&newer, stripe, index, &bytes, effort).await } else { Err(ShardFault::Absent) }

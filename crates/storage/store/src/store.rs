@@ -49,8 +49,8 @@ pub struct StoreConfig {
     /// The minimum time before a shard write counts as slow. A write that has its quorum waits at least this long for
     /// the remaining shards. A write without its quorum waits at least four times as long before it hedges.
     pub shard_timeout: Duration,
-    /// Threads that compute ETags. One serves 16 uploads at 8 GB/s. More threads divide the uploads among them and
-    /// leave lanes empty, at several times the CPU time.
+    /// Number of threads that compute ETags. One serves 16 uploads at 8 GB/s. More threads divide the uploads among
+    /// them and leave SIMD lanes empty, at several times the CPU time.
     pub etag_threads: usize,
     /// Duration of an intent epoch. The shards of failed writes are collected after two epochs.
     pub epoch_period: Duration,
@@ -70,7 +70,7 @@ pub struct StoreConfig {
     pub backup_age_max: Option<Duration>,
     /// Records that the garbage collection scan reads in one step.
     pub scan_step_size: usize,
-    /// Minimum sleep after each step of that scan.
+    /// Minimum sleep after each step of the garbage collection scan.
     pub scan_rest_min: Duration,
 }
 
@@ -277,8 +277,8 @@ impl Store {
         &self.shared.bodies.shards
     }
 
-    /// Waits for a permit to copy. A copy holds memory for reading while it waits for more for writing. The limit on
-    /// concurrent copies leaves half of the memory to their writes, which prevents deadlock.
+    /// Waits for a permit to copy an object. A copy holds memory for reading while it waits for more for writing. The
+    /// limit on concurrent copies leaves half of the memory to their writes, which prevents deadlock.
     pub(crate) async fn begin_copy(&self) -> Result<SemaphorePermit<'_>> {
         tokio::select! {
             biased;

@@ -15,7 +15,7 @@ use crate::list::{ListedObject, Listings};
 pub struct DeleteMarker {
     /// Its version id.
     pub version: VersionName,
-    /// When it was committed.
+    /// The time at which the delete marker was committed.
     pub modified: UnixMillis,
 }
 
@@ -24,14 +24,14 @@ pub struct DeleteMarker {
 pub struct Deleted {
     /// The id of the new delete marker, or of the requested version. `None` if the key's only version was deleted.
     pub version: Option<VersionName>,
-    /// Whether that is, or was, a delete marker.
+    /// Whether the version that the deletion created or removed is a delete marker.
     pub is_marker: bool,
 }
 
 /// The parameters of a version listing.
 #[derive(Clone, Debug, Default)]
 pub struct ListVersionsRequest {
-    /// Only keys that start with it.
+    /// Lists only keys that start with this prefix.
     pub prefix: String,
     /// Groups keys into common prefixes at the first delimiter after the prefix. Never empty.
     pub delimiter: Option<String>,
@@ -53,7 +53,7 @@ pub enum Listed {
         object: ListedObject,
         /// Its version id.
         version: VersionName,
-        /// Whether it is the newest of its key.
+        /// Whether this is the newest version of its key.
         is_latest: bool,
     },
     /// A delete marker.
@@ -62,7 +62,7 @@ pub enum Listed {
         key: String,
         /// The marker.
         marker: DeleteMarker,
-        /// Whether it is the newest of its key.
+        /// Whether this delete marker is the newest version of its key.
         is_latest: bool,
     },
 }
@@ -70,7 +70,7 @@ pub enum Listed {
 /// One page of a listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VersionPage {
-    /// In order of key, then newest first.
+    /// The listed versions and delete markers, in order of key, then newest first.
     pub versions: Vec<Listed>,
     /// Common prefixes in order.
     pub common_prefixes: Vec<String>,

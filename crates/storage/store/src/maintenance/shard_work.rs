@@ -6,13 +6,13 @@ use std::time::Duration;
 use cluster::PausedWork;
 use serde::{Deserialize, Serialize};
 
-/// A rate is measured over at most this span.
+/// The rate of shard work is measured over at most this time span.
 const WINDOW: Duration = Duration::from_secs(30);
 
-/// Minimum span for a meaningful rate.
+/// Minimum time span over which a measured rate is meaningful.
 const SPAN_MIN: Duration = Duration::from_secs(1);
 
-/// Shards, and the bytes of their payloads.
+/// A number of shards, and the total bytes of their payloads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally {
     /// Shards.
@@ -42,11 +42,11 @@ impl Tally {
 /// The progress of work on shards, on one node or several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardWork {
-    /// Shards placed since the process started.
+    /// Shards repaired, rebuilt or moved since the process started.
     pub done: Tally,
-    /// The recent rate in bytes per second. `None` if nothing was placed recently.
+    /// The recent rate of the work in bytes per second. `None` if no shard was written recently.
     pub rate: Option<u64>,
-    /// The remaining work. `None` until it has been counted.
+    /// The shards that remain to be written. `None` until they have been counted.
     pub left: Option<Tally>,
 }
 
@@ -62,14 +62,14 @@ impl ShardWork {
     }
 }
 
-/// Why shards are placed.
+/// Why maintenance writes shards to their slots: repair, rebuild or rebalancing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reason {
-    /// The shards are in the repair index, failed a read, or were on a handoff disk.
+    /// Repair: the shards are in the repair index, failed a read, or were on a handoff disk.
     Repair,
-    /// Their slot is being rebuilt.
+    /// Rebuild: the shards belong to a slot that is being rebuilt.
     Rebuild,
-    /// Their slot is being moved.
+    /// Rebalancing: the shards belong to a slot that is being moved to another disk.
     Move,
 }
 
@@ -83,7 +83,7 @@ impl Reason {
     }
 }
 
-/// The total and the rate of the shards placed for one reason.
+/// The total and the rate of the shards written by one kind of work: repair, rebuild or rebalancing.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meter {
     done: Tally,
@@ -96,7 +96,7 @@ impl Meter {
         self.done
     }
 
-    /// Adds shards that were placed at `now`.
+    /// Counts shards that were repaired, rebuilt or moved at `now`.
     pub(crate) fn add(&mut self, now: Duration, placed: Tally) {
         if self.is_idle(now) {
             // Idle time must not lower the rate, so the measurement restarts.
@@ -106,7 +106,7 @@ impl Meter {
         self.done.add(placed);
         let is_first = self.samples.len() == 1;
         match self.samples.back_mut() {
-            // One sample per second is enough.
+            // One sample per second is enough for the rate, so update the last sample if it is recent.
             Some((time, bytes)) if !is_first && now < *time + SPAN_MIN => *bytes = self.done.bytes,
             _ => self.samples.push_back((now, self.done.bytes)),
         }

@@ -13,22 +13,22 @@ use crate::error::{Error, ProposeError, Result};
 use crate::snapshot::{Schedule, time_name};
 use crate::store::Store;
 
-/// Maximum interval between checks of the buckets. A schedule period that starts sooner shortens it.
+/// Maximum interval between checks of the buckets for due snapshots. A schedule period that starts sooner shortens it.
 const PERIOD_MAX: Duration = Duration::from_secs(10);
-/// Minimum ratio of sleep time to planning time.
+/// Minimum ratio of the snapshot scheduler's sleep time to its planning time.
 const REST_FACTOR: u32 = 20;
-/// Buckets planned in one step.
+/// Buckets for which the snapshot scheduler plans in one step.
 const PAGE_SIZE: usize = 256;
-/// At this number of snapshots, the default schedule adds no further bucket, so that short-lived buckets cannot exhaust
-/// the limit.
+/// At this total number of snapshots, the default schedule starts on no further bucket, so that short-lived buckets
+/// cannot exhaust the snapshot limit.
 const DEFAULT_TOTAL_MAX: u64 = SNAPSHOT_TOTAL_MAX / 5 * 4;
 
-/// Follows the schedules and expiry times of snapshots.
+/// Takes and deletes snapshots according to their schedules and expiry times.
 pub(crate) struct SnapshotScheduler {
     pub(crate) store: Store,
 }
 
-/// The plan for one page of buckets.
+/// The snapshots to take and to delete in one page of buckets.
 struct Round {
     now: UnixMillis,
     confirmed: UnixMillis,
@@ -44,12 +44,12 @@ struct Round {
 }
 
 impl SnapshotScheduler {
-    /// Returns the interval between rounds, unless a schedule requires a shorter one.
+    /// Returns the interval between runs of the snapshot scheduler, unless a schedule requires a shorter one.
     pub(crate) fn period(&self) -> Duration {
         (self.store.config().lifecycle_day / 10).min(PERIOD_MAX)
     }
 
-    /// Takes and deletes the snapshots that are due. Returns the time until the next round.
+    /// Takes and deletes the snapshots that are due. Returns the time until the scheduler's next run.
     ///
     /// # Errors
     ///
@@ -86,7 +86,7 @@ impl SnapshotScheduler {
             Err(error @ (ProposeError::Full | ProposeError::Refused(Refusal::TooManySnapshots))) => {
                 tracing::warn!(bucket, error = %Error::from(error), "cannot create a scheduled snapshot");
             }
-            // A refusal means that the state has changed. The next round plans again.
+            // A refused snapshot command means that the state has changed. The scheduler's next run plans again.
             _ => {}
         }
         Ok(())

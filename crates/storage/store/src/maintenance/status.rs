@@ -12,7 +12,7 @@ use crate::maintenance::shard_audit::ShardAudit;
 /// The status of a store. Counters start at zero with each process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// Bytes that bodies in flight use.
+    /// Bytes of memory that the bodies of uploads and downloads in progress use.
     pub memory_used: usize,
     /// Writes in progress.
     pub writes: usize,

@@ -22,14 +22,14 @@ pub(crate) struct WorkProgress {
 struct Entries {
     waiting_stripes: u64,
     placed: BTreeMap<Reason, Meter>,
-    /// The shards that open slots lack, as of the last count.
+    /// The shards that are missing from slots being rebuilt or moved, as of the last count.
     left: RemainingWork,
     audit: Option<(UnixMillis, LastAudit)>,
     /// Scrub bookmarks by disk id.
     scrubs: BTreeMap<u128, Bookmark>,
 }
 
-/// The shards that a set of open slots lacks.
+/// The shards that are missing from a set of slots that are being rebuilt or moved.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RemainingWork {
     pub(crate) slots: BTreeSet<OpenSlot>,
@@ -50,7 +50,7 @@ impl WorkProgress {
         metrics::counter!("stonecrop_shards_repaired_total").increment(placed.shards);
     }
 
-    /// Records the shards that open slots still lack.
+    /// Records the shards that are still missing from slots being rebuilt or moved.
     pub(crate) fn set_left(&self, left: RemainingWork) {
         self.state.lock().left = left;
     }
@@ -60,7 +60,7 @@ impl WorkProgress {
         slots.is_subset(&self.state.lock().left.slots)
     }
 
-    /// Returns the progress for `reason`, whose currently open slots are `open`.
+    /// Returns the progress of one kind of shard work, `reason`. `open` has its slots that currently await shards.
     pub(crate) fn shard_work(&self, reason: Reason, open: &BTreeSet<OpenSlot>, now: Duration) -> ShardWork {
         let entries = self.state.lock();
         let left = match reason {
@@ -74,7 +74,7 @@ impl WorkProgress {
         ShardWork { done, rate: meter.and_then(|meter| meter.rate(now)), left }
     }
 
-    /// Returns the number of shards placed for all reasons.
+    /// Returns the total number of shards that were repaired, rebuilt or moved.
     pub(crate) fn placed_shards(&self) -> u64 {
         self.state.lock().placed.values().map(|meter| meter.done().shards).sum()
     }
@@ -113,7 +113,7 @@ impl WorkProgress {
         }
     }
 
-    /// Returns the bookmark of a disk, or `None` if it has not been loaded yet.
+    /// Returns the scrub bookmark of a disk, or `None` if it has not been loaded yet.
     pub(crate) fn scrub(&self, disk: u128) -> Option<Bookmark> {
         self.state.lock().scrubs.get(&disk).copied()
     }

@@ -6,7 +6,7 @@ use crate::maintenance::Maintenance;
 use crate::maintenance::scrub::ScrubProgress;
 use crate::maintenance::shard_work::{Reason, ShardWork};
 
-/// A query to a node.
+/// A request to a node to report or start background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
     /// Requests a [`WorkReport`].
@@ -20,11 +20,11 @@ pub(crate) enum Question {
 /// The status of one node's background work. Counters start at zero with each process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkReport {
-    /// Shards from the repair index. The remaining work is not reported here, because the index holds it.
+    /// Progress on the shards in the repair index. The remaining work is not reported here, because the index holds it.
     pub repair: ShardWork,
-    /// Shards of slots that are being rebuilt.
+    /// Progress on the shards of slots that are being rebuilt.
     pub rebuild: ShardWork,
-    /// Shards of slots that are being moved.
+    /// Progress on the shards of slots that are being moved.
     pub moves: ShardWork,
     /// Stripes that the last pass over the repair index could not repair.
     pub waiting_stripes: u64,
@@ -39,7 +39,7 @@ pub struct WorkReport {
 pub struct ShardAuditReport {
     /// When it ended.
     pub ended: u64,
-    /// Shards that should exist.
+    /// Shards that should exist according to the manifests.
     pub shards: u64,
     /// Shards that are missing from reachable disks.
     pub lost: u64,
@@ -47,20 +47,20 @@ pub struct ShardAuditReport {
     pub unknown: u64,
 }
 
-/// The scrub of one disk. Times are in milliseconds since 1970.
+/// The scrub status of one disk. Times are in milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubReport {
-    /// The disk, in hexadecimal.
+    /// The id of the scrubbed disk, in hexadecimal.
     pub disk: String,
     /// Its directory.
     pub path: String,
-    /// Bytes that a pass rereads, at the disk's current usage.
+    /// Bytes that a scrub pass rereads, at the disk's current usage.
     pub size: u64,
-    /// The start time and the counters of the current pass.
+    /// The start time and the counters of the current scrub pass.
     pub under_way: Option<(u64, ScrubProgress)>,
-    /// The end time and the counters of the last complete pass.
+    /// The end time and the counters of the last complete scrub pass.
     pub last: Option<(u64, ScrubProgress)>,
-    /// The start time of the next pass. `None` while a pass is in progress.
+    /// The start time of the next scrub pass. `None` while a pass is in progress.
     pub due: Option<u64>,
     /// Shards that are known to be damaged and have not been replaced yet.
     pub damaged: u64,

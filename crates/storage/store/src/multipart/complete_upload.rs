@@ -21,14 +21,14 @@ pub struct CompletedPart {
     pub number: u16,
     /// ETag, without quotes.
     pub etag: String,
-    /// Checksum, when the client repeats it.
+    /// The checksum of the part, if the client repeats it in the completion request.
     pub checksum: Option<Checksum>,
 }
 
 /// The parameters of CompleteMultipartUpload.
 #[derive(Clone, Debug, Default)]
 pub struct CompleteRequest {
-    /// The parts, ascending by number.
+    /// The parts that make up the object, in ascending order of part number.
     pub parts: Vec<CompletedPart>,
     /// Checksum of the whole object as the client computed it.
     pub checksum: Option<Checksum>,
@@ -40,7 +40,7 @@ pub struct CompleteRequest {
     pub condition: Precondition,
     /// The SSE-C key of the upload, if any.
     pub customer_key: Option<CustomerKey>,
-    /// The original identity of a version that is copied from another store. `None` for a new one.
+    /// The modification time and ETag that a version copied from another store keeps. `None` for a new version.
     pub replica: Option<Replica>,
 }
 
@@ -97,7 +97,7 @@ impl Uploads<'_> {
     }
 }
 
-/// Converts the parts for the command, and computes the ETag of the resulting object.
+/// Converts the listed parts to their form in the metadata command, and computes the ETag of the resulting object.
 fn named_parts(parts: &[CompletedPart]) -> Result<(Vec<meta::command::CompletedPart>, Etag)> {
     let first = parts.first().map_or(0, |part| part.number);
     let parts = parts.iter().map(named_part).collect::<Result<Vec<_>>>()?;
@@ -105,14 +105,14 @@ fn named_parts(parts: &[CompletedPart]) -> Result<(Vec<meta::command::CompletedP
     Ok((parts, etag))
 }
 
-/// Converts a part for the command.
+/// Converts a listed part to its form in the metadata command.
 fn named_part(part: &CompletedPart) -> Result<meta::command::CompletedPart> {
     let number = part.number;
     let etag = Etag::parse(&part.etag).ok_or(Error::InvalidPart { number })?;
     Ok(meta::command::CompletedPart { number, etag, checksum: part.checksum.clone() })
 }
 
-/// Checks a completion against the stored parts, and computes the object's checksum from theirs.
+/// Checks a completion request against the stored parts, and computes the object's checksum from those of the parts.
 fn completed_checksum(
     upload: &UploadRecord,
     stored: &[(u16, PartRecord)],

@@ -20,7 +20,7 @@ use crate::version::VersionName;
 /// The state of an upload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UploadStatus {
-    /// Parts may still be added and replaced.
+    /// The upload is in progress: parts may still be added and replaced.
     InProgress,
     /// The upload has become an object.
     Completed,
@@ -31,7 +31,8 @@ pub enum UploadStatus {
 pub struct PartSource {
     /// Whether the upload is in progress or completed.
     pub status: UploadStatus,
-    /// Its access control list. `None` means that it is private to the bucket's owner.
+    /// The access control list of the upload or the resulting object. `None` means that it is private to the bucket's
+    /// owner.
     pub acl: Option<String>,
     /// Its tags.
     pub tags: BTreeMap<String, String>,
@@ -39,9 +40,9 @@ pub struct PartSource {
 
 /// A part being read.
 pub struct PartReader {
-    /// The state of its upload.
+    /// Whether the part's upload is in progress or completed.
     pub status: UploadStatus,
-    /// Its ETag. `None` after completion, because objects do not keep the ETags of their parts.
+    /// The part's ETag. `None` once the upload is completed, because objects do not keep the ETags of their parts.
     pub etag: Option<Etag>,
     /// Its checksum.
     pub checksum: Option<Checksum>,
@@ -53,9 +54,9 @@ pub struct PartReader {
     pub storage_class: Option<String>,
     /// The version id of the completed object, if the bucket has versions.
     pub version: Option<VersionName>,
-    /// The encryption method, or `None` if unencrypted.
+    /// The encryption method of the part, or `None` if it is unencrypted.
     pub encryption: Option<Method>,
-    /// The data. After an error that follows the first chunk, the caller must abort the connection.
+    /// The part's data. After an error that follows the first chunk, the caller must abort the connection.
     pub body: ObjectBody,
 }
 
@@ -163,7 +164,8 @@ fn find_completed(
     let Some(VersionRecord::Object(record)) = query::version_without_body(view, bucket, key, name)? else {
         return Ok(None);
     };
-    // The object may have been replaced, and the completion record does not contain the key.
+    // Check that this is the object that the upload created: it may have been replaced, and the completion record does
+    // not contain the key.
     let same = record.modified == put.modified && record.etag == put.etag;
     Ok(same.then_some(Found::Completed(record, put.version)))
 }

@@ -17,9 +17,9 @@ use crate::write::retarget::WrittenTargets;
 /// The parameters for storing a part.
 pub(crate) struct PartPlan<'a> {
     pub(crate) expected: &'a ExpectedBody,
-    /// Checksums to compute; the first is kept with the part.
+    /// The checksum algorithms to compute over the part. The first checksum is stored with the part.
     pub(crate) algorithms: &'a [ChecksumAlgorithm],
-    /// Larger parts are refused.
+    /// Maximum size of the part in bytes. A larger part is refused.
     pub(crate) size_max: u64,
     /// Encrypts the part. `None` stores it unencrypted.
     pub(crate) encryptor: Option<&'a ObjectEncryptor>,
@@ -27,11 +27,11 @@ pub(crate) struct PartPlan<'a> {
     pub(crate) name: SegmentName,
 }
 
-/// A stored part that matches the client's declarations. No record references it yet.
+/// A stored part that has the size and digests that the client declared. No record references it yet.
 pub(crate) struct StoredPart {
     pub(crate) part: PartRecord,
     pub(crate) digests: Digests,
-    /// The disks that held its slots when it was written.
+    /// The disks that held the slots of the part's shards when it was written.
     pub(crate) targets: WrittenTargets,
 }
 

@@ -41,11 +41,11 @@ impl fmt::Display for UploadId {
 /// The properties of the object that an upload creates.
 #[derive(Clone, Debug, Default)]
 pub struct CreateUploadRequest {
-    /// Standard headers to keep, names in lower case.
+    /// Standard HTTP headers to store with the object, names in lower case.
     pub headers: BTreeMap<String, String>,
     /// User metadata, names in lower case and without `x-amz-meta-`.
     pub user_metadata: BTreeMap<String, String>,
-    /// Storage class to echo; `None` is `STANDARD`.
+    /// Storage class to report for the object; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
@@ -64,9 +64,9 @@ pub struct CreateUploadRequest {
 /// An upload in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Upload {
-    /// Its key and upload id.
+    /// The object key and the upload id.
     pub id: UploadId,
-    /// When it was created.
+    /// The time at which the upload was created.
     pub created: UnixMillis,
     /// Storage class; `None` is `STANDARD`.
     pub storage_class: Option<String>,
@@ -74,7 +74,7 @@ pub struct Upload {
     pub acl: Option<String>,
     /// The checksum that the client requested when it created the upload.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumKind)>,
-    /// The encryption method, or `None` if unencrypted.
+    /// The encryption method of the upload, or `None` if it is unencrypted.
     pub encryption: Option<Method>,
 }
 
@@ -104,7 +104,7 @@ pub struct Part {
     pub etag: Etag,
     /// Its checksum.
     pub checksum: Option<Checksum>,
-    /// When it was committed.
+    /// The time at which the part was committed.
     pub modified: UnixMillis,
 }
 
@@ -115,20 +115,21 @@ pub struct PartPage {
     pub upload: Upload,
     /// Parts in order of number.
     pub parts: Vec<Part>,
-    /// Whether parts follow the last of `parts`.
+    /// Whether the upload has more parts after this page.
     pub truncated: bool,
 }
 
 /// The parameters of ListMultipartUploads.
 #[derive(Clone, Debug, Default)]
 pub struct ListUploadsRequest {
-    /// Only keys that start with it.
+    /// Lists only uploads whose keys start with this prefix.
     pub prefix: String,
     /// Groups keys into common prefixes at the first delimiter after the prefix. Never empty.
     pub delimiter: Option<String>,
-    /// `key-marker`: uploads of later keys, or of this key when `upload_marker` is given.
+    /// `key-marker`: lists the uploads of keys after this one, and those of this key too if `upload_marker` is given.
     pub key_marker: Option<String>,
-    /// `upload-id-marker`: uploads of `key_marker` later than this one. Without a key marker it is ignored.
+    /// `upload-id-marker`: lists the uploads of `key_marker` that follow this upload id. Without a key marker it is
+    /// ignored.
     pub upload_marker: Option<String>,
     /// Maximum number of entries, counting both uploads and common prefixes.
     pub limit: usize,

@@ -21,11 +21,11 @@ pub(crate) struct Sources {
 
 /// A segment that overlaps the requested range.
 struct Source {
-    /// Its index among the object's segments.
+    /// The segment's index among the object's segments.
     position: usize,
-    /// Its plaintext range within the object.
+    /// The segment's plaintext range within the object.
     plain: Range<u64>,
-    /// `None` if the segment is unencrypted.
+    /// The cipher that decrypts the segment; `None` if the segment is unencrypted.
     cipher: Option<Arc<SegmentCipher>>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Portion {
     pub(crate) range: StripeRange,
     /// The number of plaintext bytes that the read yields.
     pub(crate) size: u64,
-    /// `None` if the data is unencrypted.
+    /// The decryptor for the data that is read; `None` if the data is unencrypted.
     pub(crate) decryptor: Option<Decryptor>,
 }
 

@@ -26,14 +26,15 @@ use crate::error::Result;
 use crate::read::decrypt::{Portion, Sources};
 use crate::read::stripe_reader::read_stripe;
 
-/// The initial and the maximum read-ahead window of a download, in portions.
+/// The initial and the maximum read-ahead window of a download, in portions (reads within one stripe).
 const WINDOW_MIN: usize = 2;
 const WINDOW_MAX: usize = 8;
 
-/// A portion for a slow client is the amount that it consumes in this time.
+/// One read (portion) for a slow client is as large as the amount that the client consumes in this time.
 const PORTION_TIME: Duration = Duration::from_millis(250);
 
-/// The minimum size of a portion. While memory is short, larger pieces are also sent in chunks of this size.
+/// The minimum size of one read (portion) of a download. While memory is short, larger pieces are also sent in chunks
+/// of this size.
 const PORTION_SIZE_MIN: usize = 64 * 1024;
 
 /// A client that consumes more than this in [`PORTION_TIME`] receives whole stripes, unless memory is short.
@@ -47,7 +48,7 @@ pub(crate) struct Download {
     reader: Arc<Mutex<Reader>>,
 }
 
-/// The data of one portion, and its memory reservation.
+/// The data of one read (portion) of a download, and its memory reservation.
 struct Pieces {
     pieces: VecDeque<Bytes>,
     size: u64,
@@ -59,20 +60,20 @@ struct Reader {
     sources: Arc<Sources>,
     /// The range that has not been passed to the client yet.
     left: Range<u64>,
-    /// The offset of the next portion to read.
+    /// The offset in the object at which the download's next read starts.
     next: u64,
     portion_size_max: usize,
     current: Option<Pieces>,
     current_since: Duration,
     ahead: VecDeque<MaybeDone<BoxFuture<'static, Result<Pieces>>>>,
-    /// The current maximum length of `ahead`.
+    /// The current read-ahead window: the maximum number of reads in `ahead`.
     window: usize,
-    /// The time of the last poll.
+    /// The time at which the client's connection last polled the download.
     requested_at: Duration,
     /// Whether the client is waiting for a read.
     is_awaited: bool,
     has_begun: bool,
-    /// Keeps garbage collection from freeing the shards.
+    /// Keeps garbage collection from freeing the object's shards during the download.
     _reading: ActiveRead,
 }
 
@@ -118,7 +119,7 @@ impl Stream for Download {
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Bytes>>> {
         let mut reader = self.reader.lock();
         if let Err(error) = ready!(reader.poll_ready(context)) {
-            // An error ends the stream.
+            // An error ends the download, so nothing is left to send.
             reader.left.start = reader.left.end;
             reader.ahead.clear();
             return Poll::Ready(Some(Err(error)));
@@ -129,7 +130,7 @@ impl Stream for Download {
 
 impl Reclaimable for Mutex<Reader> {
     fn reclaim(&self, now: Duration) {
-        // A download whose lock is held is active.
+        // A download whose lock is held is active, so its memory is not reclaimed.
         let Some(mut reader) = self.try_lock() else { return };
         if !reader.is_awaited && reader.requested_at + IDLE_TIME <= now {
             reader.give_up();
@@ -148,7 +149,8 @@ impl Reader {
             }
             while self.ahead.len() < self.window && self.next < self.left.end && self.read_next() {}
         }
-        // Always poll all portions: an unpolled read neither starts nor receives data from another node.
+        // Always poll all reads of the read-ahead window: an unpolled read neither starts nor receives data from
+        // another node.
         for portion in &mut self.ahead {
             let _ = Pin::new(portion).poll(context);
         }
@@ -169,7 +171,7 @@ impl Reader {
         Poll::Ready(Ok(()))
     }
 
-    /// Starts to read the next portion if memory allows. Returns whether read-ahead may continue.
+    /// Starts the download's next read if memory allows. Returns whether read-ahead may continue.
     fn read_next(&mut self) -> bool {
         let budget = self.store.budget.clone();
         let size_max =
@@ -206,7 +208,7 @@ impl Reader {
         } else if let Some(reservation) = self.store.budget.try_send(piece.len()) {
             Bytes::from_owner(Sent { bytes: std::mem::take(piece), _reservation: reservation })
         } else {
-            // A slice would keep the whole piece in memory until the client consumes it, so copy.
+            // Copy the chunk, because a slice would keep the whole buffer in memory until the client consumes it.
             Bytes::copy_from_slice(&piece.split_to(PORTION_SIZE_MIN))
         };
         if piece.is_empty() {
@@ -220,7 +222,7 @@ impl Reader {
         Some(taken)
     }
 
-    /// Adapts the portion size to the time that the client took to consume the current portion.
+    /// Adapts the size of a download's reads to the time that the client took to consume the current one.
     fn adapt(&mut self) {
         let Some(current) = &self.current else { return };
         let elapsed = self.requested_at.saturating_sub(self.current_since).as_millis().max(1);
@@ -229,7 +231,7 @@ impl Reader {
         self.portion_size_max = if size <= PORTION_SIZE_MAX { size } else { usize::MAX };
     }
 
-    /// Drops the buffered data. It is read again later, starting with small portions.
+    /// Drops the buffered data of a download. It is read again later, starting with small reads.
     fn give_up(&mut self) {
         if self.current.is_some() || !self.ahead.is_empty() {
             self.current = None;
@@ -241,11 +243,12 @@ impl Reader {
     }
 }
 
-/// Reads a portion, and decrypts it if it is encrypted.
+/// Reads one range of a stripe for a download, and decrypts it if it is encrypted.
 async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> Result<Pieces> {
     let Portion { stripe, range, size, decryptor } = portion;
     let mut pieces = match read_stripe(&store.shards, &stripe, &range).await {
-        // The record has the shard locations from the time of the commit, and they may have changed since.
+        // Retry with the current manifest: the object's record has the shard locations from the time of the commit, and
+        // they may have changed since.
         Err(error) => match store.newer_stripe(&stripe).await? {
             Some(newer) => read_stripe(&store.shards, &newer, &range).await?,
             None => return Err(error),

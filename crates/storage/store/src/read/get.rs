@@ -28,17 +28,17 @@ pub enum ByteRange {
     Last(u64),
 }
 
-/// The parameters of a read.
+/// The parameters of reading an object.
 #[derive(Clone, Debug, Default)]
 pub struct GetRequest {
     /// The version to read; `None` reads the current one.
     pub version: Option<VersionName>,
-    /// One range; `None` reads everything.
+    /// The byte range to read; `None` reads the whole object.
     pub range: Option<ByteRange>,
     /// One part of a multipart object, by its position from 1. `range` must then be `None`. An object without parts
     /// counts as part 1.
     pub part_number: Option<u16>,
-    /// The conditions of the read.
+    /// The preconditions of the read, such as `If-Match`.
     pub conditions: ReadConditions,
     /// The SSE-C key of the object, if any.
     pub customer_key: Option<CustomerKey>,
@@ -59,11 +59,11 @@ pub struct Selection {
 pub struct ObjectReader {
     /// The object's metadata.
     pub object: Object,
-    /// The bytes that `body` yields.
+    /// The byte range of the object that `body` yields.
     pub range: Range<u64>,
     /// The requested part, if the object has parts.
     pub part: Option<PartSummary>,
-    /// The data. After an error that follows the first chunk, the caller must abort the connection.
+    /// The object's data. After an error that follows the first chunk, the caller must abort the connection.
     pub body: ObjectBody,
 }
 
@@ -94,7 +94,7 @@ impl Store {
             let keys = self.keys().decrypt_keys(object.encryption.as_ref(), request.customer_key.as_ref()).await?;
             match self.bodies().open(&found.record, keys.as_deref(), range.clone(), reading).await {
                 Ok(body) => return Ok(ObjectReader { object, range, part, body }),
-                // The object may have been replaced and its shards freed. If so, read the current one (§2.4).
+                // The object may have been replaced and its shards freed. If so, read the current one.
                 Err(error) => {
                     // Get a new read index, because this node may not have applied the latest writes yet.
                     self.metadata().read().await?;

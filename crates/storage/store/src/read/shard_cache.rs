@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 /// Maximum number of uncached shards whose last read is remembered. This covers 8 GiB of large objects.
 const NOTES_MAX: NonZero<usize> = NonZero::new(16 * 1024).expect("not zero");
 
-/// The memory overhead of an entry, in bytes: the rest of its pages, and its list node.
+/// The memory overhead of a cache entry, in bytes: the unused rest of its memory pages, and its LRU list node.
 const OVERHEAD: usize = 4096;
 
 /// The cache of frequently read shard data.
@@ -35,12 +35,12 @@ struct State {
     /// The time of the last read of shards that are not cached (ghost entries).
     noted: LruCache<ShardIdentity, Turn>,
     kept: LruCache<ShardIdentity, Kept>,
-    /// The size of `kept` in bytes.
+    /// The total size of the cached shard data, in bytes.
     size: usize,
     now: Turn,
 }
 
-/// A logical time that counts lookups.
+/// A logical clock that counts cache lookups.
 type Turn = u64;
 
 /// A cached range of a shard.
@@ -75,7 +75,7 @@ impl ShardCache {
     pub(crate) fn learn(&self, shard: ShardIdentity, start: usize, bytes: &Bytes) {
         let mut state = self.state.lock();
         let read_at = state.now;
-        // An existing entry covers a different range, so it is replaced.
+        // An existing cache entry for this shard covers a different range, so it is replaced.
         let replaced = state.remove(&shard);
         let read_before = state.noted.put(shard, read_at);
         let newcomer = Kept { start, bytes: bytes.clone(), read_at };

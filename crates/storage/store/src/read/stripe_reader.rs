@@ -21,7 +21,7 @@ use crate::error::{Error, Result};
 use crate::layout::{ShardRange, StripeRange};
 use crate::shards::{Effort, ShardFault, Shards, Stripe};
 
-/// Up to this size, decoding runs on the reactor, where it takes less than 20 µs.
+/// Up to this size in bytes, erasure decoding runs on the async reactor, where it takes less than 20 µs.
 const INLINE_DECODE_SIZE_MAX: usize = 64 * 1024;
 
 /// Reads the bytes `range` of `stripe`, and returns them as consecutive pieces.
@@ -139,7 +139,7 @@ impl<'a> StripeRead<'a> {
         paid
     }
 
-    /// Reads the unreachable shards again as the last resort. Returns whether a read was started.
+    /// Retries the reads of unreachable shards as the last resort. Returns whether a read was started.
     fn retry_unreachable(&mut self) -> bool {
         if std::mem::replace(&mut self.effort, Effort::LastResort) == Effort::LastResort {
             return false;
@@ -205,7 +205,7 @@ impl<'a> StripeRead<'a> {
         indices
     }
 
-    /// Returns the number of shards that have arrived with the whole span.
+    /// Returns the number of shards that have arrived with the whole byte range that decoding needs.
     fn covering(&self) -> usize {
         self.arrived.values().filter(|(bytes, _)| *bytes == self.span).count()
     }

@@ -11,10 +11,10 @@ use crate::error::{Error, Result};
 use crate::snapshot::{Snapshot, SnapshotTerm};
 
 const UNCONFIRMED_MILLIS: u64 = BACKUP_PIN_MILLIS - 1;
-/// A new term is relative to the leader's clock, so the resulting expiry can be off by this much.
+/// A snapshot's new lifetime is relative to the leader's clock, so the resulting expiry time can be off by this much.
 const TOLERANCE_MILLIS: u64 = 30 * 60_000;
 
-/// Returns the term to grant to a new pinned snapshot for which `requested` milliseconds were requested.
+/// Returns the lifetime in milliseconds to grant to a new pinned snapshot, given the `requested` one.
 pub(super) fn initial(requested: u64) -> u64 {
     if requested == BACKUP_PIN_MILLIS { UNCONFIRMED_MILLIS } else { requested }
 }
@@ -25,7 +25,8 @@ pub(crate) fn is_confirmed(taken: UnixMillis, expires: UnixMillis) -> bool {
 }
 
 impl Records<'_> {
-    /// Confirms `snapshot` if it is an unconfirmed backup snapshot.
+    /// Extends the lifetime of `snapshot` to mark it as part of a restore point, if it is a backup snapshot without
+    /// that mark.
     pub(super) async fn confirm_backup(self, snapshot: &Snapshot) -> Result<()> {
         let taken = snapshot.bucket.created.0;
         if snapshot.expires != Some(UnixMillis(taken + UNCONFIRMED_MILLIS)) {

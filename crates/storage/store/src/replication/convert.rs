@@ -15,7 +15,7 @@ use crate::etag::Etag;
 use crate::multipart::complete_upload::MULTIPART_SIZE_MAX;
 use crate::object::{LegalHold, Retention, RetentionMode, VersionLock};
 
-/// The error for an inconsistent record.
+/// The error for a received version record that is inconsistent.
 pub(super) const INVALID: Error = Error::InvalidRequest("The version record is inconsistent");
 
 pub(super) fn version_key(name: &Name) -> VersionKey {

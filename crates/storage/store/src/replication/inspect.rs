@@ -20,11 +20,11 @@ use crate::layout::Layout;
 use crate::presence::Presence;
 use crate::shards::{ShardFault, Stripe};
 
-/// Maximum number of versions in a page.
+/// Maximum number of versions in one page of an inspection.
 const VERSIONS_MAX: usize = 256;
-/// Maximum number of stripes in a page whose shards are looked up in the disk indexes.
+/// Maximum number of stripes in one page of an inspection that looks up their shards in the disk indexes.
 const LOOKED_UP_STRIPES_MAX: usize = 1024;
-/// Maximum number of stripes in a page whose shards are read.
+/// Maximum number of stripes in one page of an inspection that reads their shards.
 const READ_STRIPES_MAX: usize = 128;
 const READS_AT_ONCE: usize = 4;
 
@@ -38,8 +38,8 @@ struct Selected {
     shard_size: usize,
 }
 
-/// The keys that the key service has refused during one page. A success is never reused: a key that was created again
-/// under its old name unwraps only the newer data keys.
+/// The encryption keys that the key service has refused during one page of an inspection. A success is never reused: a
+/// key that was created again under its old name unwraps only the newer data keys.
 type RefusedKeys = BTreeMap<Vec<String>, Cause>;
 
 impl Records<'_> {
@@ -57,7 +57,8 @@ impl Records<'_> {
     }
 
     pub(super) async fn inspect_page(self, bucket: &Bucket, position: &Position, depth: Depth) -> Result<Inspection> {
-        // The shards of a version that is deleted meanwhile must not look lost.
+        // Register a read, so that the shards of a version that is deleted meanwhile are not freed and reported as
+        // lost.
         let _reading = self.store.metadata().begin_read();
         let (id, after) = (bucket.id, position.after.clone());
         let (mut versions, has_more) = self.store.metadata().query(move |view| Ok(page(view, id, after))).await??;
@@ -76,7 +77,7 @@ impl Records<'_> {
             }
         }
         let has_more = has_more || partial.is_some();
-        // One finding makes the whole version unreadable, so its remaining stripes are skipped.
+        // One problem makes the whole version unreadable, so its remaining stripes are skipped.
         let partial = partial.filter(|(name, _)| !causes.contains_key(name));
         let finished = versions.iter().rev().nth(usize::from(partial.is_some()));
         let after = finished.map(|(name, _)| name).or(position.after.as_ref()).cloned();
@@ -156,7 +157,7 @@ impl Records<'_> {
         Some(if is_lost && needed <= after_repair.count() { Cause::ShardsLost } else { Cause::Unavailable })
     }
 
-    /// Returns why the data key of a piece cannot be unwrapped, or `None` if it can.
+    /// Returns why the data key of a version's body or annotation cannot be unwrapped, or `None` if it can.
     async fn inspect_key(
         self,
         bucket: &Bucket,
@@ -170,8 +171,8 @@ impl Records<'_> {
         let encryption = ObjectEncryption::of(record, bucket.origin)?;
         let cause = match self.store.keys().decrypt_keys(Some(&encryption), None).await {
             Ok(_) => None,
-            // A different key has this name now. It may still unwrap the data keys of newer versions, so do not cache
-            // this.
+            // A different encryption key has this name now. It may still unwrap the data keys of newer versions, so do
+            // not cache this failure.
             Err(Error::Key(encryption::Error::Damaged { .. })) => return Ok(Some(Cause::KeyMissing)),
             Err(Error::Key(encryption::Error::NoSuchKey { .. })) => Some(Cause::KeyMissing),
             Err(_) => Some(Cause::Unavailable),
@@ -181,7 +182,8 @@ impl Records<'_> {
     }
 }
 
-/// Returns the pieces of an object, with the current manifests from the write index. Returns none for SSE-C.
+/// Returns the body and the annotations of an object, with the current manifests from the write index. Returns none for
+/// SSE-C.
 pub(super) fn stored_pieces(
     view: &dyn View,
     bucket: BucketId,

@@ -15,7 +15,7 @@ const AHEAD: Error = Error::InvalidRequest(
 );
 
 impl Records<'_> {
-    /// Checks that receiving `record` does not move the log's clock too far ahead.
+    /// Checks that receiving `record` does not move the clock of the metadata log too far ahead.
     pub(super) async fn check_lead(self, record: &Record) -> Result<()> {
         let time = record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default();
         let (time, now) = (Hlc::from_bits(time).millis().0, self.store.env().clock.now().0);
@@ -24,7 +24,8 @@ impl Records<'_> {
             return Ok(());
         }
         let log = self.store.metadata().query(query::last_change).await?.map_or(0, |log| log.0);
-        // A log that is already far ahead is the reference. The margin keeps accepted ids from raising the limit.
+        // If the log's clock is already far ahead, compare the version id with it instead of the local clock. The
+        // margin keeps accepted ids from raising the limit.
         let is_log_ahead = now.saturating_add(lead).saturating_add(lead) < log;
         if is_log_ahead && time <= log.saturating_add(lead) { Ok(()) } else { Err(AHEAD) }
     }

@@ -31,16 +31,16 @@ use crate::read::get::{ByteRange, GetRequest, ObjectBody};
 use crate::snapshot::{Snapshot, TakeSnapshot};
 use crate::store::Store;
 
-/// Maximum number of changes in a page.
+/// Maximum number of changed versions in one exported page.
 const PAGE_COUNT_MAX: usize = 1000;
-/// A page ends once its records have this many annotations.
+/// A page of changes ends once its records have this many annotations.
 const PAGE_ANNOTATIONS_MAX: usize = 4000;
-/// Maximum number of pages that one request adds to a digest.
+/// Maximum number of pages of changes that one request adds to a digest.
 const SUMMED_PAGES_MAX: usize = 20;
 /// An id that no bucket has, whose tree is therefore empty.
 const NO_BUCKET: BucketId = BucketId(u64::MAX);
 
-/// Reads and writes canonical records.
+/// Reads and writes object versions as canonical (cluster-independent) records, for replication and backup.
 #[derive(Clone, Copy)]
 pub struct Records<'a> {
     store: &'a Store,
@@ -114,7 +114,7 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// Returns the first page of changes in `span`. The cost is proportional to the changes.
+    /// Returns the first page of the versions that have changed in `span`. The cost is proportional to the changes.
     ///
     /// # Errors
     ///
@@ -124,7 +124,8 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(page(view, id, &span))).await?
     }
 
-    /// Returns the set digest of the first changes in `span`, and the name after which to continue.
+    /// Returns the set digest of a bounded number of the changes in `span`, and the name of the version after which to
+    /// continue.
     ///
     /// # Errors
     ///
@@ -218,7 +219,7 @@ fn record(view: &dyn View, bucket: BucketId, name: &Name) -> Result<Option<Recor
 
 /// Checks that `bucket` exists, and returns the id of its snapshot `name` if a name is given.
 fn state(view: &dyn View, bucket: BucketId, name: Option<&str>) -> Result<Option<BucketId>> {
-    // A deleted bucket would look empty, which would cause its replica to be emptied.
+    // Fail for a deleted bucket: it would look empty, which would cause its replica to be emptied.
     query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
     let Some(name) = name else { return Ok(None) };
     Ok(Some(query::snapshot_by_name(view, bucket, name)?.ok_or(Error::NoSuchSnapshot)?.bucket.id))

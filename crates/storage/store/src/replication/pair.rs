@@ -42,7 +42,7 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(pairing(view))).await?
     }
 
-    /// Pairs a bucket, or starts its next round.
+    /// Enables two-way replication for a bucket, or starts its next replication round.
     ///
     /// # Errors
     ///
@@ -113,8 +113,8 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(look_up(view))).await?
     }
 
-    /// Checks that a version still has `stamp`, and returns the fingerprint that the state machine compares in the
-    /// swap.
+    /// Checks that a version's record still has the hash `stamp`, and returns the fingerprint that the state machine
+    /// checks in the compare-and-swap.
     pub(super) async fn fingerprint(
         self,
         bucket: &Bucket,

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::error::Result;
 use crate::write::body::{Body, BodyError};
 
-/// A request body that contains the pieces of a version, one after the other.
+/// A request body that contains the data and the annotations of a replicated version, one after the other.
 pub struct Payload(Arc<Mutex<Unread>>);
 
 struct Unread {

@@ -1,4 +1,4 @@
-//! Writes canonical records into a replica. Every piece is verified against the checksum in its record.
+//! Writes canonical records into a replica. Every body and annotation is verified against the checksum in its record.
 
 use std::collections::BTreeMap;
 
@@ -25,11 +25,12 @@ use crate::write::encrypt::ObjectEncryptor;
 use crate::write::put::{ExpectedBody, OBJECT_SIZE_MAX};
 use crate::write::retarget::WrittenTargets;
 
-/// Maximum number of pieces of one version that are stored inline in its command. Further pieces are striped,
-/// regardless of their size.
+/// Maximum number of pieces (body and annotations) of one received version that are stored inline in its command.
+/// Further pieces are striped, regardless of their size.
 const INLINE_COUNT_MAX: usize = 64;
 
-/// Stores the pieces of one version. Their shards are deleted unless it is committed.
+/// Stores the body and the annotations of one received version. Their shards are deleted unless the version is
+/// committed.
 pub(super) struct PieceWriter<'a> {
     store: &'a Store,
     bucket: &'a Bucket,
@@ -194,7 +195,7 @@ impl<'a> PieceWriter<'a> {
         Ok(())
     }
 
-    /// Stores a whole body, or the part with this number.
+    /// Stores the whole body of a received version or annotation, or the part with this number.
     async fn write(
         &mut self,
         encryptor: Option<&ObjectEncryptor>,

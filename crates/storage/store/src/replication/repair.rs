@@ -28,7 +28,7 @@ use crate::shards::{ShardFault, Stripe};
 use crate::write::encrypt::SegmentEncryptor;
 use crate::write::stripe_writer::frame;
 
-/// The verified bytes of a piece, in a temporary write.
+/// The verified bytes of a body or an annotation, stored in a temporary write as the source for a repair.
 struct GoodCopy {
     record: ObjectRecord,
     keys: Option<DataKeys>,
@@ -37,13 +37,14 @@ struct GoodCopy {
 /// A segment to repair.
 struct Damaged<'a> {
     segment: &'a Segment,
-    /// Its plaintext range within the piece.
+    /// The segment's plaintext range within the body or annotation.
     plain: Range<u64>,
     encryptor: Option<SegmentEncryptor>,
 }
 
 impl Records<'_> {
-    /// Repairs the unreadable stripes of `pieces`, whose bytes are the payload. Changes no record.
+    /// Repairs the unreadable stripes of `pieces` (a version's body and annotations) from the bytes in the request
+    /// payload. Changes no record.
     pub(super) async fn repair(
         self,
         bucket: &Bucket,
@@ -61,7 +62,8 @@ impl Records<'_> {
             writer.fill(&mut copy).await?;
             received.push((original, copy));
         }
-        // The other fields of the writer keep the temporary writes until this function returns.
+        // Finishing the payload does not discard the temporary writes: the writer's other fields keep them until this
+        // function returns.
         writer.payload.finish().await?;
         let _turn = self.store.begin_copy().await?;
         for (original, record) in received {
@@ -151,7 +153,8 @@ impl Records<'_> {
     }
 }
 
-/// Returns the stored pieces of the version that `wanted` describes, except annotations that differ from `wanted`.
+/// Returns the stored body and annotations of the version that `wanted` describes, except annotations that differ from
+/// `wanted`.
 fn find(view: &dyn View, bucket: BucketId, wanted: &Record) -> Result<StoredPieces> {
     let (key, version) = convert::version_key(&wanted.name);
     let placed = query::placed_version(view, bucket, &key, version)?.ok_or(Error::NoSuchVersion(version))?;

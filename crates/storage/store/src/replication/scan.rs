@@ -11,16 +11,18 @@ use super::Records;
 use crate::bucket::Bucket;
 use crate::error::Result;
 
-/// Maximum number of buckets whose scans are cached.
+/// Maximum number of buckets whose readability scans are cached.
 const BUCKETS_MAX: usize = 16_384;
-/// Maximum number of pages that one request adds to an incomplete scan.
+/// Maximum number of pages that one request adds to an incomplete readability scan.
 const PAGES_MAX: usize = 32;
-/// A request starts no further page after this time.
+/// A request starts no further page of a readability scan after this time.
 const TIME_MAX: Duration = Duration::from_secs(2);
-/// Entries of the repair index that are part of the conditions. The rolling scan finds losses beyond them.
+/// Maximum number of repair index entries in the hash whose change invalidates a readability scan. The rolling scan
+/// finds losses beyond them.
 const LOST_STRIPES_MAX: usize = 256;
 
-/// The scan of each bucket on this node. A restart discards them, because disks and key files may have changed.
+/// The readability scan of each bucket on this node. A restart discards the scans, because disks and key files may have
+/// changed.
 #[derive(Default)]
 pub(crate) struct Scans(Mutex<BTreeMap<BucketId, Scan>>);
 
@@ -55,7 +57,7 @@ impl Scans {
 }
 
 impl Records<'_> {
-    /// Advances the scan of a bucket, and reports its result.
+    /// Advances the scan that checks whether a bucket's versions are readable, and reports its result.
     ///
     /// # Errors
     ///
@@ -68,8 +70,8 @@ impl Records<'_> {
         for _ in 0..PAGES_MAX {
             let Inspection { unreadable, next } = self.inspect_page(bucket, &scan.position, Depth::Index).await?;
             if !unreadable.is_empty() {
-                // The next request reports this page again. A finding after a complete scan restarts it, because the
-                // conditions did not reveal the loss.
+                // Keep the position, so that the next request reports the same unreadable versions. If the scan was
+                // complete, restart it, because its hash of disks and lost stripes did not reveal the loss.
                 scans.discard(bucket.id);
                 let position = if scan.is_complete { Position::default() } else { scan.position };
                 scans.replace(bucket.id, None, Scan { conditions, position, is_complete: false });

@@ -1,4 +1,4 @@
-//! Settles a key by copying its versions from the migration source, oldest first.
+//! Copies the versions of one key from the migration source, oldest first, so that the key is settled.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,12 +25,12 @@ use crate::write::copy::SourceBody;
 use crate::write::delete::Deletion;
 use crate::write::put::{ExpectedBody, PutRequest};
 
-/// Maximum number of keys that one node copies concurrently.
+/// Maximum number of keys that one node copies concurrently from migration sources.
 const FILLS_MAX: usize = 1024;
-/// Larger objects are copied in parts of at least this size, in bytes.
+/// Objects larger than this size, in bytes, are copied from the migration source in parts of at least this size.
 const PART_SIZE: u64 = 256 << 20;
 
-/// The copies in progress. Concurrent requests for one key wait for the same copy.
+/// The copies from migration sources that are in progress. Concurrent requests for one key wait for the same copy.
 pub(super) type Fills = Mutex<BTreeMap<(BucketId, String), Shared<oneshot::Receiver<Result<()>>>>>;
 
 /// The copy of one key from the migration source into a bucket.
@@ -54,8 +54,8 @@ impl Shadows<'_> {
         Ok(())
     }
 
-    /// Settles a key before a write. An unconditional write to an unversioned bucket skips this, because it replaces
-    /// the key anyway.
+    /// Copies a key from the migration source before a write to it. An unconditional write to an unversioned bucket
+    /// skips this, because it replaces the key anyway.
     pub(crate) async fn before_write(self, bucket: &Bucket, key: &str, condition: &Precondition) -> Result<()> {
         let is_blind = *condition == Precondition::default() || Bug::ShadowConditionsLocal.is_injected();
         if is_blind && bucket.versioning.is_none() { Ok(()) } else { self.settle(bucket, key).await }
@@ -67,7 +67,7 @@ impl Shadows<'_> {
             return Ok(None);
         }
         let Some(source_bucket) = self.source_bucket(bucket).await? else { return Ok(None) };
-        // The key sorts first among all keys that have it as a prefix.
+        // Listing one entry is enough, because the key sorts first among all keys that have it as a prefix.
         let page = source_bucket
             .histories(&ListRequest { prefix: key.to_owned(), limit: 1, ..ListRequest::default() })
             .await?;
@@ -81,7 +81,8 @@ impl Shadows<'_> {
 }
 
 impl KeyCopy {
-    /// Starts the copy, or joins one in progress. It runs in its own task, so it continues if the client disconnects.
+    /// Starts to copy the key from the migration source, or joins a copy in progress. The copy runs in its own task, so
+    /// it continues if the client disconnects.
     pub(super) fn start(self) -> BoxFuture<'static, Result<()>> {
         let (store, name) = (self.store.clone(), (self.bucket.id, self.history.key.clone()));
         let mut fills = store.shadow_state().fills.lock();
@@ -93,7 +94,7 @@ impl KeyCopy {
             let task = async move {
                 let copied = self.copy_all().await;
                 self.store.shadow_state().fills.lock().remove(&name);
-                // There may be no waiter.
+                // Ignore a failed send, because no request may be waiting for the copy any more.
                 let _ = sender.send(copied);
             };
             drop(store.env().spawn.task("shadow fill", Box::pin(task)));

@@ -13,11 +13,12 @@ use crate::version::{ListVersionsRequest, Listed, VersionName, VersionPage};
 
 /// Minimum page size for listing the migration source, because many of its entries may have been deleted here.
 const PAGE_SIZE_MIN: usize = 100;
-/// Maximum number of keys that are copied for one page of versions, and how many are copied concurrently.
+/// Maximum number of keys that are copied from the migration source for one page of a version listing, and how many are
+/// copied concurrently.
 const VERSIONED_KEYS_MAX: usize = 250;
 const COPIES_AT_ONCE: usize = 16;
 
-/// An entry of a merged listing.
+/// An entry of a listing that merges this cluster's keys with those of the migration source.
 enum Entry {
     Object(ListedObject),
     Prefix,
@@ -26,7 +27,8 @@ enum Entry {
 }
 
 impl Shadows<'_> {
-    /// Lists a page of the objects of both stores. Returns `None` once the migration has ended, or if the limit is 0.
+    /// Lists a page of the objects of this cluster and the migration source together. Returns `None` once the migration
+    /// has ended, or if the limit is 0.
     pub(crate) async fn objects(self, bucket: &Bucket, request: &ListRequest) -> Result<Option<ListPage>> {
         let Some(source_bucket) = self.source_bucket(bucket).await?.filter(|_| 0 < request.limit) else {
             return Ok(None);
@@ -120,7 +122,8 @@ impl Shadows<'_> {
     }
 }
 
-/// The entries by name, and the name up to which they are complete (`None` at the end of the listing).
+/// The entries of a merged listing by name, and the name up to which they are complete (`None` at the end of the
+/// listing).
 type Joined = (BTreeMap<String, Entry>, Option<String>);
 
 /// Merges a page of the migration source with the same page of this cluster.
@@ -144,7 +147,8 @@ fn join(view: &dyn View, bucket: BucketId, request: &ListRequest, theirs: ListPa
     Ok((entries, next))
 }
 
-/// Truncates a page at the earlier end of the two stores' pages, and to `limit` entries.
+/// Truncates a merged page where this cluster's page or the migration source's page ends, whichever is earlier, and to
+/// `limit` entries.
 fn cut(mut page: VersionPage, their_next: Option<String>, limit: usize) -> VersionPage {
     if let Some(theirs) = their_next.filter(|theirs| page.next.as_ref().is_none_or(|(ours, _)| theirs < ours)) {
         page.next = Some((theirs, None));

@@ -28,7 +28,7 @@ use crate::bucket::{Bucket, ConfigurationKind};
 use crate::error::{Error, Result};
 use crate::store::Store;
 
-/// The format version of the source and progress documents.
+/// The format version of the metadata documents that store a migration's source and progress.
 const VERSION: u8 = 1;
 
 /// The location of the migration source, and the settings of the copy.
@@ -38,11 +38,11 @@ pub struct Source {
     pub endpoint: String,
     /// The name of the source bucket.
     pub bucket: String,
-    /// The region to sign for.
+    /// The region with which requests to the migration source are signed.
     pub region: String,
-    /// Access key and sealed secret. `None` sends anonymous requests.
+    /// The access key and the encrypted secret key for the migration source. `None` sends anonymous requests.
     pub credentials: Option<(String, String)>,
-    /// Whether that bucket has versions.
+    /// Whether the source bucket has versions.
     pub is_versioned: bool,
     /// Whether the background copy is paused.
     pub is_paused: bool,
@@ -71,8 +71,8 @@ pub struct Shadows<'a> {
 }
 
 impl Shadows<'_> {
-    /// Sets the connector for migration sources. Later calls have no effect. Without one, unsettled keys are
-    /// unavailable.
+    /// Sets the connector for migration sources. Later calls have no effect. Without one, keys that still need the
+    /// source are unavailable.
     pub fn connect_by(self, connector: Arc<dyn Connector>) {
         self.store.shadow_state().connector.get_or_init(|| connector);
     }

@@ -10,8 +10,8 @@ use crate::object::Object;
 use crate::read::get::{GetRequest, ObjectReader, Selection};
 use crate::write::put::PutRequest;
 
-/// A read waits for the copy of a key if it has at most this many versions, and at most this many shard units of data
-/// (8 MiB by default).
+/// A read waits for a key's copy from the migration source if the key has at most this many versions, and at most this
+/// many shard units of data (8 MiB by default).
 const AWAITED_MAX: usize = 16;
 /// While this node is copying this many keys, a proxied read starts no copy and leaves its key to the background copy.
 const UNAWAITED_FILLS_MAX: usize = 32;
@@ -23,9 +23,9 @@ pub(crate) struct PassThrough {
     pub(crate) selection: Selection,
 }
 
-/// The store that serves a read.
+/// The store that serves a read: this cluster or the migration source.
 pub(crate) enum Route<'a> {
-    /// This cluster, from the given bucket.
+    /// This cluster serves the read, from the given bucket.
     Here(Cow<'a, Bucket>),
     /// The migration source.
     Source(Box<PassThrough>),
@@ -43,7 +43,8 @@ impl Shadows<'_> {
         })
     }
 
-    /// Settles the key, or prepares to proxy the read. Returns `None` if this cluster can serve the read.
+    /// Copies the key from the migration source, or prepares to proxy the read to it. Returns `None` if this cluster
+    /// can serve the read.
     async fn pass_through(self, bucket: &Bucket, key: &str, request: &GetRequest) -> Result<Option<PassThrough>> {
         let Some(copy) = self.unsettled(bucket, key).await? else { return Ok(None) };
         if request.version.is_some() || request.part_number.is_some() || request.customer_key.is_some() {
@@ -75,7 +76,7 @@ impl PassThrough {
     }
 }
 
-/// Returns the metadata of the current object, which has no version id in this cluster yet.
+/// Returns the metadata of a key's current object in the migration source, which has no version id in this cluster yet.
 async fn describe(copy: &KeyCopy) -> Result<Object> {
     let version = copy.history.versions.last().ok_or(Error::NoSuchKey)?;
     let etag = version.etag.clone().ok_or(Error::NoSuchKey)?;

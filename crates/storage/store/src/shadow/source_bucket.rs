@@ -47,13 +47,13 @@ pub trait SourceBucket: Send + Sync {
 /// One version in the migration source.
 #[derive(Clone, Debug)]
 pub struct SourceVersion {
-    /// Its version id in the source; `None` in a bucket without versions.
+    /// The version id in the migration source; `None` in a bucket without versions.
     pub id: Option<String>,
-    /// When it was written.
+    /// The time at which the version was written in the migration source.
     pub modified: UnixMillis,
     /// Its size.
     pub size: u64,
-    /// Its ETag; `None` for a delete marker.
+    /// The version's ETag; `None` for a delete marker.
     pub etag: Option<Etag>,
 }
 
@@ -62,18 +62,18 @@ pub struct SourceVersion {
 pub struct History {
     /// The key.
     pub key: String,
-    /// Its versions, the oldest first.
+    /// The key's versions in the migration source, the oldest first.
     pub versions: Vec<SourceVersion>,
 }
 
-/// One page of keys.
+/// One page of the keys of the migration source, with their versions.
 #[derive(Clone, Debug, Default)]
 pub struct HistoryPage {
-    /// In order of key.
+    /// The listed keys with their versions, in order of key.
     pub histories: Vec<History>,
     /// Common prefixes in order.
     pub common_prefixes: Vec<String>,
-    /// `after` for the next page, which is the last entry of this one; `None` when nothing follows.
+    /// The value of `after` for the next page, which is the last entry of this page; `None` when nothing follows.
     pub next: Option<String>,
 }
 
@@ -91,7 +91,7 @@ impl History {
         placed.filter(|(position, _)| mark.copied < Some(*position)).collect()
     }
 
-    /// Returns the total bytes of all its versions.
+    /// Returns the total bytes of all versions of the key.
     pub(super) fn size(&self) -> u64 {
         self.versions.iter().fold(0, |size, version| size.saturating_add(version.size))
     }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::read::get::ObjectBody;
 
-/// A body, and the rest of the piece that was read last.
+/// A body that is being split into parts, and the unconsumed rest of the chunk that was read last.
 pub(super) struct Splitter(Arc<Mutex<(ObjectBody, Bytes)>>);
 
 impl Splitter {

@@ -16,14 +16,16 @@ use crate::bucket::{Bucket, BucketId, Hlc};
 use crate::error::Result;
 use crate::list::ListRequest;
 
-/// Keys of one listing, and marks that one command removes.
+/// Number of keys in one listing of the migration source, and of per-key migration records (marks) that one command
+/// removes.
 const PAGE_SIZE: u16 = 1000;
 const COPIES_AT_ONCE: usize = 32;
-/// Maximum number of problems that a pass lists.
+/// Maximum number of failed or conflicting keys that one pass over the migration source lists.
 const PROBLEMS_MAX: usize = 20;
-/// Interval for checking for new work, checking whether the current work is still wanted, and saving progress.
+/// Interval at which the background copy checks for new work, checks whether its current work is still wanted, and
+/// saves its progress.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
-/// Backoff after a failure.
+/// Backoff after a failure of the background copy.
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
 /// The progress of a migration's background copy.
@@ -31,11 +33,11 @@ const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 pub struct Progress {
     /// The URL of the source bucket.
     pub from: String,
-    /// The last key that the current pass has processed.
+    /// The last key that the current pass over the migration source has processed.
     pub after: String,
-    /// The counters of the current pass.
+    /// The counters of the current pass over the migration source.
     pub current: Pass,
-    /// The counters of the last complete pass.
+    /// The counters of the last complete pass over the migration source.
     pub previous: Option<Pass>,
     /// The error of the last attempt to list the migration source.
     pub error: Option<String>,
@@ -48,30 +50,30 @@ pub struct Progress {
 pub struct Pass {
     /// Keys in the migration source.
     pub keys: u64,
-    /// Their versions and delete markers.
+    /// Versions and delete markers in the migration source.
     pub versions: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Keys that were missing here and have been copied.
+    /// Keys that were missing in this cluster and have been copied.
     pub copied: u64,
-    /// Keys that are missing here and could not be copied.
+    /// Keys that are missing in this cluster and could not be copied.
     pub failed: u64,
     /// Keys that were written in both stores. This cluster's version is kept.
     pub conflicts: u64,
-    /// The first keys that failed or conflict, each with the reason.
+    /// The first keys that could not be copied or were written in both stores, each with the reason.
     pub problems: Vec<(String, String)>,
 }
 
 /// How a migration ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// A whole pass found nothing missing.
+    /// A whole pass over the migration source found no key that was missing in this cluster.
     Complete,
-    /// The operator has ended it.
+    /// The operator has ended the migration before it was complete.
     Abandoned,
 }
 
-/// The result of visiting one key.
+/// The result of checking one key of the migration source, and copying it if necessary.
 enum Found {
     Here,
     Copied,
@@ -147,7 +149,7 @@ impl Shadows<'_> {
         let (clock, mut ahead, mut counted) = (&self.store.env().clock, BTreeMap::new(), 0);
         let mut noted_at = clock.monotonic();
         while let Some((number, visited)) = visits.next().await {
-            // Count keys in order, so that the pass can resume after the last counted key.
+            // Count keys in listing order, so that the background copy can resume after the last counted key.
             ahead.insert(number, visited);
             while let Some((found, history)) = ahead.remove(&counted) {
                 progress.after.clone_from(&history.key);

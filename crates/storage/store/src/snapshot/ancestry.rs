@@ -12,7 +12,7 @@ use super::range::KeyRange;
 use super::run::State;
 use crate::bucket::BucketId;
 
-/// A sentinel for the current state of a bucket, which contains all its snapshots.
+/// A sentinel snapshot id for the current state of a bucket, which contains the changes of all its snapshots.
 const PRESENT: BucketId = BucketId(u64::MAX);
 /// The only bucket whose snapshot can have the id [`UNKNOWN`].
 const FIRST_BUCKET: BucketId = BucketId(0);
@@ -22,15 +22,15 @@ const FIRST_BUCKET: BucketId = BucketId(0);
 pub(super) struct Ancestors {
     /// The latest common ancestors. There are several if none of them contains the others.
     pub(super) snapshots: Vec<BucketId>,
-    /// Whether a base is lost, so that an older snapshot is used in its place.
+    /// Whether a merge base is lost, so that an older snapshot is used in its place.
     pub(super) is_incomplete: bool,
 }
 
 /// The common ancestors of the keys of a merge.
 pub(super) struct Ancestry {
-    /// The versions that the source contains.
+    /// The version vector of the merge source: the snapshots of its relatives whose changes it contains.
     pub(super) source: VersionVector,
-    /// An interval map, as in [`Bases`].
+    /// The common ancestors by key range, as an interval map like [`Bases`].
     ranges: BTreeMap<String, Ancestors>,
 }
 
@@ -45,8 +45,8 @@ struct Reader<'a> {
 }
 
 impl Ancestry {
-    /// Finds the ancestors of `range` for a merge from `source`, which is `fork` or a snapshot of it. Returns `None` if
-    /// a key has none.
+    /// Finds the common ancestors of the keys in `range` for a merge from `source`, which is `fork` or a snapshot of
+    /// it. Returns `None` if a key has none.
     pub(super) fn find(
         view: &dyn View,
         [fork, source, target]: [BucketId; 3],
@@ -54,7 +54,8 @@ impl Ancestry {
     ) -> meta::Result<Option<Self>> {
         let mut sides =
             [vector(view, fork, if source == fork { PRESENT } else { source })?, vector(view, target, PRESENT)?];
-        // Release 0.6 did not record the parent of a fork. Its first snapshot counts as common.
+        // Release 0.6 did not record the parent of a fork, so the first snapshot of such a fork counts as a common
+        // ancestor.
         if let Some([parentless, forked]) = parentless_ancestor(view, fork)? {
             for side in &mut sides {
                 let versions = side.entry(parentless).or_default();
@@ -72,12 +73,12 @@ impl Ancestry {
         Ok(Some(Self { source, ranges }))
     }
 
-    /// Returns the ancestors of `key`, unless it is below the range.
+    /// Returns the common ancestor snapshots of `key`, unless it is below the key range of the merge.
     pub(super) fn at(&self, key: &str) -> Option<&Ancestors> {
         self.ranges.range(..=key.to_owned()).next_back().map(|(_, ancestors)| ancestors)
     }
 
-    /// Returns the ancestors of all keys.
+    /// Returns the common ancestor snapshots of all keys of the merge.
     pub(super) fn all(&self) -> impl Iterator<Item = &Ancestors> {
         self.ranges.values()
     }
@@ -158,7 +159,7 @@ fn find_snapshot(
     Ok(None)
 }
 
-/// Returns the versions that the snapshot `state` of `bucket` contains, or its [`PRESENT`] state.
+/// Returns the version vector of the snapshot `state` of `bucket`, or of its [`PRESENT`] state.
 fn vector(view: &dyn View, bucket: BucketId, state: BucketId) -> meta::Result<VersionVector> {
     let journal = State::read(view, bucket, 0)?.journal;
     let mut vector: VersionVector =

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::range::{KeyRange, successor};
 use crate::bucket::BucketId;
 
-/// A sentinel base that contains none of the relative's own changes. It sorts before all snapshots, whose ids ascend
-/// with time.
+/// A sentinel merge base that contains none of the related bucket's own changes. It sorts before all snapshots, whose
+/// ids ascend with time.
 pub(super) const FORKED: BucketId = BucketId(0);
-/// A sentinel for a base that is no longer known. No snapshot of a fork has this id.
+/// A sentinel for a merge base that is no longer known. No snapshot of a fork has this id.
 pub(super) const UNKNOWN: BucketId = BucketId(1);
 
 /// An interval map from keys to merge bases. Each entry covers the keys from its own up to that of the next entry. Keys
@@ -20,49 +20,49 @@ pub(super) const UNKNOWN: BucketId = BucketId(1);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Bases(BTreeMap<String, BucketId>);
 
-/// The version vector of each key of a bucket or a snapshot: its bases, by relative.
+/// The version vector of each key of a bucket or a snapshot: its merge bases, by related bucket.
 pub(super) type VersionVector = BTreeMap<BucketId, Bases>;
 
 /// The keys that one page of a restore or a merge has resolved.
 pub(super) struct Settled<'a> {
     pub(super) range: &'a KeyRange,
-    /// Keys of the range that were skipped, or are unresolved conflicts.
+    /// Keys within the page's range that were skipped, or are unresolved conflicts.
     pub(super) except: BTreeSet<&'a str>,
 }
 
-/// The bases of one fork in one bucket, and in each snapshot of that bucket.
+/// The merge bases that one bucket has for one fork, now and in each snapshot of that bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct BaseHistory {
     pub(super) current: Bases,
-    /// Earlier bases, in ascending order. Each entry applies to the bucket's snapshots up to its id. Later snapshots
-    /// have the current bases.
+    /// Earlier merge bases, in ascending order. Each entry applies to the bucket's snapshots up to its id. Later
+    /// snapshots have the current bases.
     past: Vec<(BucketId, Bases)>,
 }
 
 impl Bases {
-    /// Returns the same base for all keys.
+    /// Returns a map that gives all keys the same merge base.
     pub(super) fn all(base: BucketId) -> Self {
         Self(BTreeMap::from([(String::new(), base)]))
     }
 
-    /// Returns the base of `key`.
+    /// Returns the merge base of `key`.
     pub(super) fn at(&self, key: &str) -> BucketId {
         let below = self.0.range::<str, _>((Bound::Unbounded, Bound::Included(key))).next_back();
         below.map_or(FORKED, |(_, base)| *base)
     }
 
-    /// Returns the smallest key above `key` that may have a different base.
+    /// Returns the smallest key above `key` that may have a different merge base.
     pub(super) fn next_start(&self, key: &str) -> Option<&String> {
         self.0.range::<str, _>((Bound::Excluded(key), Bound::Unbounded)).next().map(|(start, _)| start)
     }
 
-    /// Returns for each key the newer of its two bases.
+    /// Returns for each key the newer of its merge bases in this map and in `other`.
     fn newest(&self, other: &Self) -> Self {
         let starts = self.0.keys().chain(other.0.keys());
         Self(starts.map(|start| (start.clone(), self.at(start).max(other.at(start)))).collect())
     }
 
-    /// Returns these bases with `base` for the keys that have none. An unknown base stays unknown.
+    /// Returns these merge bases with `base` for the keys that have none. An unknown base stays unknown.
     pub(super) fn or(&self, base: BucketId) -> Self {
         let starts = self.0.keys().map(String::as_str).chain([""]);
         Self(
@@ -72,7 +72,7 @@ impl Bases {
         )
     }
 
-    /// Returns these bases with those of `other` for the settled keys.
+    /// Returns these merge bases, replaced by those of `other` for the keys that a restore or a merge has resolved.
     fn with(&self, other: &Self, Settled { range, except }: &Settled<'_>) -> Self {
         let mut bounds: BTreeSet<String> = self.0.keys().chain(other.0.keys()).chain(&range.end).cloned().collect();
         bounds.insert(range.start.clone());
@@ -91,7 +91,7 @@ impl Bases {
 }
 
 impl BaseHistory {
-    /// Returns the history of a new fork that starts with `current`.
+    /// Returns the merge base history of a new fork that starts with the bases `current`.
     pub(super) fn new(current: Bases) -> Self {
         Self { current, past: Vec::new() }
     }
@@ -102,7 +102,7 @@ impl BaseHistory {
         self.set(self.current.with(&self.current.newest(source), settled), newest);
     }
 
-    /// Records a restore to the bucket's snapshot `snapshot`: the keys get the bases that they had in it.
+    /// Records a restore to the bucket's snapshot `snapshot`: the keys get the merge bases that they had in it.
     pub(super) fn rewind(&mut self, snapshot: BucketId, settled: &Settled<'_>, newest: Option<BucketId>) {
         self.set(self.current.with(self.in_snapshot(snapshot), settled), newest);
     }
@@ -115,12 +115,12 @@ impl BaseHistory {
         self.set(Bases(bases.collect()), newest);
     }
 
-    /// Returns the history of a new fork of the bucket, or of its snapshot `snapshot`.
+    /// Returns the merge base history for a new fork of the bucket, or of its snapshot `snapshot`.
     pub(super) fn inherited(&self, snapshot: Option<BucketId>) -> Self {
         Self::new(snapshot.map_or(&self.current, |id| self.in_snapshot(id)).clone())
     }
 
-    /// Removes the earlier bases that apply to none of the bucket's `snapshots`.
+    /// Removes the earlier merge bases that apply to none of the bucket's `snapshots`.
     pub(super) fn prune(&mut self, snapshots: &BTreeSet<BucketId>) {
         let mut previous = None;
         self.past.retain(|(last, _)| {
@@ -129,13 +129,13 @@ impl BaseHistory {
         });
     }
 
-    /// Returns whether the fork's snapshot `base` is the base of any key, now or after a restore.
+    /// Returns whether the fork's snapshot `base` is the merge base of any key, now or after a restore.
     pub(super) fn uses(&self, base: BucketId) -> bool {
         let all = self.past.iter().map(|(_, bases)| bases).chain([&self.current]);
         all.flat_map(|bases| bases.0.values()).any(|used| *used == base)
     }
 
-    /// Returns the bases that the bucket's snapshot `snapshot` has.
+    /// Returns the merge bases that the bucket's snapshot `snapshot` has.
     pub(super) fn in_snapshot(&self, snapshot: BucketId) -> &Bases {
         self.past.iter().find(|(last, _)| snapshot <= *last).map_or(&self.current, |(_, bases)| bases)
     }

@@ -12,9 +12,9 @@ use super::Snapshots;
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
 
-/// Versions that are compared in one step.
+/// Versions that are compared in one step to find the effects of a restore.
 pub(super) const VERSION_COUNT_MAX: usize = 1000;
-/// Maximum number of pages in which removed versions are counted.
+/// Maximum number of pages that are read to count the versions that a restore would remove.
 const COUNTED_PAGES_MAX: usize = 100;
 
 /// One change that a restore or a merge would make.
@@ -22,9 +22,9 @@ const COUNTED_PAGES_MAX: usize = 100;
 pub struct Effect {
     /// The key.
     pub key: String,
-    /// The equivalent S3 operation.
+    /// The S3 operation that the change is equivalent to.
     pub kind: EffectKind,
-    /// Zero unless the change counts against a quota.
+    /// The bytes and objects that the change adds to the bucket. Zero unless the change counts against a quota.
     pub(super) growth: Growth,
 }
 
@@ -33,9 +33,9 @@ pub struct Effect {
 pub enum EffectKind {
     /// PutObject.
     Put(NewObject),
-    /// DeleteObject without a version id.
+    /// The change is equivalent to DeleteObject without a version id.
     Delete,
-    /// DeleteObject with a version id.
+    /// The change is equivalent to DeleteObject with this version id.
     DeleteVersion(VersionName),
 }
 
@@ -44,16 +44,16 @@ pub enum EffectKind {
 pub struct NewObject {
     /// Its tags.
     pub tags: BTreeMap<String, String>,
-    /// Its storage class, unless that is the standard one.
+    /// The new object's storage class, unless that is the standard one.
     pub storage_class: Option<String>,
     /// Its encryption method.
     pub encryption: Option<Method>,
-    /// The ETag of the object that it replaces.
+    /// The ETag of the object that the new object replaces.
     pub replaces: Option<String>,
     /// Further attributes that an atomic restore sets. A key-by-key copy sets none.
     pub sets: Vec<Attribute>,
     pub(super) envelopes: Vec<Envelope>,
-    /// The bucket and the version that it is copied from. `None` if it cannot have any shards.
+    /// The bucket and the version that the new object is copied from. `None` if it cannot have any shards.
     pub(super) striped: Option<(BucketId, VersionName)>,
 }
 
@@ -62,15 +62,15 @@ pub struct NewObject {
 pub enum Attribute {
     /// An ACL that differs from the version's current one, in stored form.
     Acl(String),
-    /// The tags of an existing version.
+    /// The restore sets the tags of an existing version.
     Tags,
-    /// The annotations of an existing version.
+    /// The restore sets the annotations of an existing version.
     Annotations,
-    /// The encryption of an existing version.
+    /// The restore sets the encryption of an existing version.
     Encryption,
 }
 
-/// An amount that is added to a bucket, or removed from it if negative.
+/// The bytes and objects that are added to a bucket, or removed from it if negative.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Growth {
     /// Bytes of all versions and annotations.
@@ -171,7 +171,8 @@ impl Effect {
             };
             growth.objects = i64::from(after.is_some()) - i64::from(before.is_some());
             growth.bytes = size(view, source, key, after.as_ref())? - size(view, target.id, key, removed.as_ref())?;
-            // A new key is copied in the second phase, so other keys cannot rely on the space that it frees.
+            // New keys are copied after the other keys, so the quota check must not count any space that a new key
+            // frees.
             if 0 < growth.objects {
                 growth.bytes = growth.bytes.max(0);
             }
@@ -195,7 +196,7 @@ impl Growth {
     }
 }
 
-/// Returns the envelope of a version, and one for each further set of keys that its annotations use.
+/// Returns the encryption key envelope of a version, and one for each further set of keys that its annotations use.
 pub(super) fn envelopes(
     view: &dyn View,
     bucket: BucketId,

@@ -13,7 +13,7 @@ use crate::error::Result;
 
 /// Buckets listed per query.
 const PAGE_SIZE: usize = 1000;
-/// A result is cached for one second plus this multiple of the time that it took to compute.
+/// The space that snapshots retain is cached for one second, plus this multiple of the time that it took to compute.
 const REST_FACTOR: u32 = 20;
 
 /// The space that one snapshot retains.
@@ -26,7 +26,7 @@ pub struct Held {
     pub bytes: u64,
 }
 
-/// The last result, and the time at which it expires.
+/// The cached list of the space that snapshots retain, and the time at which it expires.
 pub(crate) struct HeldCache {
     clock: Arc<dyn Clock>,
     last: tokio::sync::Mutex<(Arc<[Held]>, Duration)>,
@@ -54,7 +54,7 @@ impl Snapshots<'_> {
         let mut last = self.held.last.lock().await;
         let started = self.held.clock.monotonic();
         if last.1 <= started {
-            // Set the expiry first, because the caller may be cancelled.
+            // Set the cache's expiry before the computation, because the caller may be cancelled during it.
             last.1 = started + Duration::from_secs(1);
             last.0 = self.count_held(COMPARED_MAX).await.unwrap_or_default().into();
             last.1 += self.held.clock.monotonic().saturating_sub(started) * REST_FACTOR;

@@ -12,17 +12,19 @@ use super::range::KeyRange;
 use super::{KeySelection, Snapshot, SnapshotKind};
 use crate::bucket::{Bucket, BucketId};
 
-/// The prefix of a journal's document name. The bucket id follows.
+/// The name prefix of the metadata document that stores a bucket's journal of restores and merges. The bucket id
+/// follows.
 pub(super) const NAME_PREFIX: &str = "restores/";
-/// The format version, stored in the first byte of the document.
+/// The format version of the journal, stored in the first byte of its document.
 const VERSION: u8 = 1;
-/// Maximum number of recorded runs. A finished run is kept only while it has an undo snapshot.
+/// Maximum number of restores and merges that a journal records. A finished one is kept only while it has an undo
+/// snapshot.
 const RUN_COUNT_MAX: usize = 100;
 
-/// The restores and merges of one bucket.
+/// The journal of the restores and merges of one bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Journal {
-    /// The leases, and then the runs in the order of their last requests.
+    /// The merge leases, followed by the restores and merges in the order of their last requests.
     runs: Vec<Run>,
     /// The merge bases, by relative. The entry of the bucket itself is its [fork point](Journal::fork_point).
     pub(super) forks: BTreeMap<BucketId, BaseHistory>,
@@ -39,7 +41,7 @@ pub(super) struct Run {
     attempts: Vec<String>,
     /// The snapshot of the fork that all pages of the last attempt merge.
     pub(super) pinned: Option<BucketId>,
-    /// Whether the last attempt has skipped a key.
+    /// Whether the last attempt of the restore or merge has skipped a key.
     has_skipped: bool,
     pub(super) is_finished: bool,
 }
@@ -48,7 +50,7 @@ pub(super) struct Run {
 /// unfinished run with an empty key range, with these two values as its attempts.
 pub(super) type Lease = [String; 2];
 
-/// Identifies the run and the attempt to which a request belongs.
+/// Identifies the restore or merge (the run), and the attempt of it, to which a request belongs.
 #[derive(Clone, Debug)]
 pub struct Attempt {
     source: BucketId,
@@ -66,7 +68,7 @@ impl Attempt {
 }
 
 impl Journal {
-    /// Returns the name of the document of `bucket`.
+    /// Returns the name of the metadata document that stores the journal of `bucket`.
     pub(super) fn name(bucket: BucketId) -> String {
         format!("{NAME_PREFIX}{}", bucket.0)
     }
@@ -98,7 +100,7 @@ impl Journal {
         }
     }
 
-    /// Returns the forks that may have snapshots from merges into this bucket.
+    /// Returns the forks that may have snapshots that were taken for merges into this bucket.
     pub(super) fn sources(&self) -> BTreeSet<BucketId> {
         let pinning = self.runs.iter().filter(|run| run.pinned.is_some()).map(|run| run.source);
         self.forks.keys().copied().chain(pinning).collect()
@@ -118,22 +120,23 @@ impl Journal {
         self.runs.iter().any(|run| run.pinned == Some(base)) || self.forks.values().any(|history| history.uses(base))
     }
 
-    /// Returns the run of which `attempt` is the last attempt.
+    /// Returns the restore or merge of which `attempt` is the last attempt.
     pub(super) fn run(&self, attempt: &Attempt) -> Option<&Run> {
         self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.last() == Some(&attempt.undo))
     }
 
-    /// Returns the snapshot of the fork that the run of `attempt` merges. A concurrent attempt may have taken it.
+    /// Returns the snapshot of the fork that the merge of `attempt` copies from. A concurrent attempt may have taken
+    /// it.
     pub(super) fn pinned(&self, attempt: &Attempt) -> Option<BucketId> {
         self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.contains(&attempt.undo))?.pinned
     }
 
-    /// Returns the holder of the lease for `fork`, and its number of renewals.
+    /// Returns the holder of the lease for merging `fork`, and its number of renewals.
     pub(super) fn lease(&self, fork: BucketId) -> Option<Lease> {
         self.runs.iter().find(|run| run.is_lease() && run.source == fork)?.attempts.clone().try_into().ok()
     }
 
-    /// Replaces or removes the lease for `fork`.
+    /// Replaces or removes the lease for merging `fork`.
     pub(super) fn set_lease(&mut self, fork: BucketId, lease: Option<Lease>) {
         self.runs.retain(|run| !run.is_lease() || run.source != fork);
         if let Some(lease) = lease {
@@ -142,14 +145,16 @@ impl Journal {
         }
     }
 
-    /// Records a request, and returns its run. An unfinished run with the same source and scope is continued.
+    /// Records a request in the journal, and returns its restore or merge. An unfinished one with the same source and
+    /// key range is continued.
     pub(super) fn enter(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) -> &mut Run {
         let is_last = |run: &Run| run.attempts.last() == Some(&attempt.undo);
         let index = self.runs.iter().rposition(|run| run.is_for(attempt) && (!run.is_finished || is_last(run)));
         let mut run =
             index.map_or_else(|| Run::new(attempt.source, attempt.scope.clone()), |index| self.runs.remove(index));
         if !is_last(&run) {
-            // Concurrent attempts alternate, and share the newer one's snapshot of the fork.
+            // Requests of concurrent merge attempts alternate, so the attempts share the snapshot of the fork that the
+            // newer one took.
             run.pinned = run.pinned.filter(|_| run.attempts.contains(&attempt.undo));
             let mut seen = BTreeSet::new();
             run.attempts.retain(|name| undo_snapshot(snapshots, name).is_some() && seen.insert(name.clone()));
@@ -161,25 +166,26 @@ impl Journal {
         self.runs.last_mut().expect("a run was just added")
     }
 
-    /// Reopens the last run if it has the same source and scope, so that `attempt` continues it even if it was
-    /// finished.
+    /// Reopens the last restore or merge if it has the same source and key range, so that `attempt` continues it even
+    /// if it was finished.
     pub(super) fn reopen(&mut self, attempt: &Attempt) {
         if let Some(run) = self.runs.last_mut().filter(|run| run.is_for(attempt)) {
             run.is_finished = false;
         }
     }
 
-    /// Records that `attempt` has skipped a key, so that its run stays unfinished.
+    /// Records that `attempt` has skipped a key, so that its restore or merge stays unfinished.
     pub(super) fn skip(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
         self.enter(attempt, snapshots).has_skipped = true;
     }
 
-    /// Records the last page of a merge. A complete merge finishes the merges of the same source within its scope.
+    /// Records the last page of a merge. A complete merge finishes the merges of the same source within its key range.
     pub(super) fn finish_merge(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
         self.finish(attempt, snapshots, |run| run.source == attempt.source);
     }
 
-    /// Records the last page of a restore. A complete restore sets all keys of its scope, and finishes all runs in it.
+    /// Records the last page of a restore. A complete restore sets all keys of its range, and so finishes all restores
+    /// and merges within that range.
     pub(super) fn finish_restore(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
         self.finish(attempt, snapshots, |_| true);
     }
@@ -193,21 +199,23 @@ impl Journal {
         }
     }
 
-    /// Returns the snapshot that `--undo` restores: that of the last run which includes a key of `scope`.
+    /// Returns the snapshot that `--undo` restores: the undo snapshot of the last restore or merge that includes a key
+    /// of `scope`.
     pub(super) fn undo_target<'a>(&self, scope: &KeyRange, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
         let newest = snapshots.iter().rfind(|snapshot| snapshot.kind == SnapshotKind::Undo)?;
-        // The journal omits the runs of older releases.
+        // The journal omits the restores and merges of older releases, so use the newest undo snapshot if it is not
+        // recorded.
         if !self.has_attempt(newest.name()) {
             return Some(newest);
         }
         let mut runs = self.runs.iter().rev().filter(|run| run.scope.overlaps(scope));
         let (run, first) = runs.find_map(|run| Some((run, run.first_snapshot(snapshots)?)))?;
-        // An interrupted undo is repeated. It is not undone in turn.
+        // If the last restore was an interrupted undo, it is repeated rather than undone in turn.
         let is_undone = |snapshot: &&Snapshot| snapshot.bucket.id == run.source && snapshot.kind == SnapshotKind::Undo;
         snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
     }
 
-    /// Removes the runs and bases that no later request can need.
+    /// Removes the restores, merges and merge bases that no later request can need from the journal.
     pub(super) fn prune(&mut self, snapshots: &[Snapshot]) {
         self.runs.retain(|run| !run.is_finished || run.first_snapshot(snapshots).is_some());
         let leases = self.runs.iter().take_while(|run| run.is_lease()).count();
@@ -222,7 +230,7 @@ impl Run {
         Self { source, scope, attempts: Vec::new(), pinned: None, has_skipped: false, is_finished: false }
     }
 
-    /// Returns the state before the first attempt that has changed anything.
+    /// Returns the undo snapshot that has the bucket's state before the first attempt that changed anything.
     pub(super) fn first_snapshot<'a>(&self, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
         self.attempts.iter().find_map(|name| undo_snapshot(snapshots, name))
     }

@@ -16,11 +16,12 @@ use super::effect::{VERSION_COUNT_MAX, envelopes, format_cursor, parse_cursor};
 use crate::bucket::BucketId;
 use crate::error::Result;
 
-/// A page ends after about this many versions.
+/// A page of the encryption key usage scan ends after about this many versions.
 const PAGE_COST_MAX: usize = 50_000;
-/// A page starts no further step after this time, because each version can need a request to the key service.
+/// A page of the encryption key usage scan starts no further step after this time, because each version can need a
+/// request to the key service.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(5);
-/// The cost of one comparison of two states, in versions.
+/// The cost of comparing two consecutive states of a bucket, counted in versions toward the limit of a page.
 const COMPARISON_COST: usize = 20;
 /// An id that no bucket has. Its tree is empty.
 const NO_BUCKET: BucketId = BucketId(u64::MAX);
@@ -28,36 +29,37 @@ const NO_BUCKET: BucketId = BucketId(u64::MAX);
 /// The use of one encryption key in one bucket, fork or snapshot. The caller sums the counts of all pages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyUsage {
-    /// The name of the key.
+    /// The name of the encryption key.
     pub key: String,
     /// The name of the bucket or fork, or the full name of the snapshot.
     pub bucket: String,
-    /// `bucket`, `fork` or `snapshot`.
+    /// The kind of container that uses the encryption key: `bucket`, `fork` or `snapshot`.
     pub kind: &'static str,
-    /// Versions and unfinished uploads that need the key.
+    /// Versions and unfinished uploads that need the encryption key.
     pub versions: u64,
-    /// Those of them that this server cannot decrypt with it.
+    /// Versions and unfinished uploads that need the encryption key, but that this server cannot decrypt with it.
     pub unreadable: u64,
 }
 
-/// The envelopes of a version, and 1 if a state has gained that version or -1 if it has lost it.
+/// The key envelopes of a version, and 1 if a bucket or snapshot has gained that version or -1 if it has lost it.
 type Delta = (i64, Vec<Envelope>);
 
-/// Numbers of versions and of unreadable versions, by the name of their key.
+/// Numbers of versions and of unreadable versions, by the name of their encryption key.
 type Counts = BTreeMap<String, [i64; 2]>;
 
-/// The state of the scan for one page.
+/// The state of the scan that computes one page of encryption key usage.
 struct Scan<'a> {
     store_snapshots: Snapshots<'a>,
     reading: Reading,
     check: KeyCheck,
     cost: usize,
-    /// The results, by encryption key and bucket.
+    /// The usage counts, by encryption key and bucket.
     rows: BTreeMap<(String, String), KeyUsage>,
 }
 
 impl Snapshots<'_> {
-    /// Returns one page of key usage for all buckets, and the cursor of the next page. The first cursor is empty.
+    /// Returns one page of encryption key usage for all buckets, and the cursor of the next page. The first cursor is
+    /// empty.
     ///
     /// # Errors
     ///
@@ -92,8 +94,8 @@ impl Snapshots<'_> {
 }
 
 impl Scan<'_> {
-    /// Counts one range of object keys, and returns the next cursor. A cursor is the name of a finished bucket, or the
-    /// name of an unfinished bucket followed by the last version that was counted.
+    /// Counts the encryption key usage in one range of object keys, and returns the next cursor. A cursor is the name
+    /// of a finished bucket, or the name of an unfinished bucket followed by the last version that was counted.
     async fn step(&mut self, cursor: &str) -> Result<Option<String>> {
         let (name, after) = match cursor.split_once('/') {
             Some((name, version)) => (name.to_owned(), Some(parse_cursor(version)?)),
@@ -155,7 +157,8 @@ impl Scan<'_> {
     }
 }
 
-/// A range of one bucket's versions, small enough that one step can compare any two consecutive states.
+/// A range of one bucket's versions, small enough that one step can compare it between any two consecutive states
+/// (snapshots, and the current contents).
 struct Range {
     bucket: query::Bucket,
     /// The bucket's snapshots, oldest first.

@@ -15,7 +15,7 @@ use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 
-/// Keys that are copied concurrently. They share a log batch.
+/// Keys that a restore or a merge copies concurrently. They share a log batch.
 const BATCH_SIZE: usize = 128;
 /// The error messages for buckets that cannot be merged.
 pub(super) const NO_FORK: &str = "Only a fork can be merged";
@@ -28,15 +28,15 @@ const NO_BASE: &str = "The two buckets have no merge base: their common snapshot
 pub enum Conflicts {
     /// Keeps the target's version and reports a conflict.
     Report,
-    /// Takes the source's version.
+    /// Resolves a merge conflict with the source's version.
     Source,
-    /// Keeps the target's version.
+    /// Resolves a merge conflict by keeping the target's version.
     Target,
     /// Takes the object that was modified last. An object wins over a deletion, which has no timestamp.
     Newest,
 }
 
-/// The outcome for a key that differs.
+/// The outcome of a restore or a merge for a key that differs between source and target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyOutcome {
     /// The key is copied from the source.
@@ -45,18 +45,18 @@ pub enum KeyOutcome {
     Kept,
     /// A conflict is unresolved.
     Conflict,
-    /// The key was written after planning, and is not changed.
+    /// The key was written after the restore or merge was planned, so it is left unchanged.
     Skipped,
 }
 
-/// One page of a restore or a merge.
+/// The plan for one page of keys of a restore or a merge.
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub(super) source: BucketId,
     pub(super) target: BucketId,
     /// The fork that is merged; `None` for a restore.
     pub(super) fork: Option<BucketId>,
-    /// The versions that the source of a merge contains.
+    /// The version vector of the merge source: the snapshots of its relatives whose changes it contains.
     pub(super) merged: VersionVector,
     /// Whether a merge base is lost, so that the merge may miss changes of the fork.
     pub lacks_base: bool,
@@ -67,7 +67,7 @@ pub struct Plan {
     effects: Vec<Effect>,
     /// The remaining quota of the target.
     headroom: Growth,
-    /// The keys that differ, from the target to the source.
+    /// The keys that differ, each with its change from the target to the source and its outcome.
     pub keys: Vec<(ChangedKey, KeyOutcome)>,
     /// The key after which the next page starts; `None` at the end.
     pub next: Option<String>,
@@ -207,7 +207,7 @@ impl Snapshots<'_> {
     }
 }
 
-/// The differing keys of a page, and the key after which the next page starts.
+/// The keys that differ in one page of a restore or a merge, and the key after which the next page starts.
 type Page = (Vec<(ChangedKey, KeyOutcome)>, Option<String>);
 
 impl Plan {
@@ -237,7 +237,7 @@ impl Plan {
         &self.effects
     }
 
-    /// Returns what this page and `earlier` pages add to a bucket with a quota.
+    /// Returns the bytes and objects that this page and the `earlier` pages add to a bucket with a quota.
     pub fn growth(&self, earlier: Growth) -> Growth {
         self.effects.iter().fold(earlier, |sum, effect| sum.plus(effect.growth))
     }
@@ -286,7 +286,7 @@ fn merge_page(
     }
     let mut keys = Vec::new();
     for (key, ancestors) in candidates {
-        // Without the base it is unknown which side has changed a key, so every difference is a conflict.
+        // Without the merge base it is unknown which side has changed a key, so every difference is a conflict.
         let mut is_untouched = !ancestors.is_incomplete;
         for base in &ancestors.snapshots {
             is_untouched = is_untouched && query::is_same_key(view, [*base, target], &key)?;

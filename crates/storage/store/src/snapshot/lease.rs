@@ -16,7 +16,7 @@ use crate::error::{Error, Result};
 const RENEWAL_PERIOD: Duration = Duration::from_secs(2);
 const EXPIRY: Duration = Duration::from_secs(10);
 const POLL_PERIOD: Duration = Duration::from_millis(50);
-/// Timeout for acquiring the lease. It is longer than [`EXPIRY`], and shorter than the timeouts of clients.
+/// Timeout for acquiring the merge lease. It is longer than [`EXPIRY`], and shorter than the timeouts of clients.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 
 impl Snapshots<'_> {
@@ -80,7 +80,7 @@ impl Snapshots<'_> {
         }
     }
 
-    /// Replaces the lease by `new` if `holder` has it. Returns the lease that the journal has afterwards.
+    /// Replaces the merge lease by `new` if `holder` has it. Returns the lease that the journal has afterwards.
     async fn replace_own(
         self,
         target: BucketId,

@@ -56,22 +56,22 @@ const COMPARED_TOTAL_MAX: usize = 2_000_000;
 pub struct Snapshot {
     /// The snapshot as a read-only bucket.
     pub bucket: Bucket,
-    /// Why it was taken.
+    /// The reason why the snapshot was taken.
     pub kind: SnapshotKind,
-    /// Its expiry time. A lock postpones the deletion.
+    /// The snapshot's expiry time. A lock postpones the deletion.
     pub expires: Option<UnixMillis>,
-    /// The time until which it cannot be deleted.
+    /// The time until which the snapshot cannot be deleted.
     pub locked_until: Option<UnixMillis>,
 }
 
 /// The size of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotSize {
-    /// Its total objects and bytes.
+    /// The total objects and bytes in the snapshot.
     pub usage: Usage,
     /// Upper bound of the bytes that deleting only this snapshot frees. `None` if too much has changed to count them.
     pub frees: Option<u64>,
-    /// The bytes that it retains; see [`Held::bytes`].
+    /// The bytes that the snapshot retains; see [`Held::bytes`].
     pub holds: u64,
 }
 

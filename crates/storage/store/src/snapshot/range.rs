@@ -8,12 +8,12 @@ use super::KeySelection;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct KeyRange {
     pub(super) start: String,
-    /// `None` means no upper bound.
+    /// The exclusive upper bound of the key range. `None` means no upper bound.
     pub(super) end: Option<String>,
 }
 
 impl KeyRange {
-    /// Returns the keys of all pages of `selection`.
+    /// Returns the key range that all pages of `selection` cover together.
     pub(super) fn scope(selection: &KeySelection) -> Self {
         match selection {
             KeySelection::Key(key) => Self { start: key.clone(), end: Some(successor(key)) },
@@ -21,7 +21,7 @@ impl KeyRange {
         }
     }
 
-    /// Returns the keys of the page of `selection` that ends with the key `last`, or at the end of the scope.
+    /// Returns the key range of the page of `selection` that ends with the key `last`, or at the end of the selection.
     pub(super) fn page(selection: &KeySelection, last: Option<&str>) -> Self {
         let Self { mut start, end } = Self::scope(selection);
         if let KeySelection::Page { after: Some(after), .. } = selection {

@@ -15,22 +15,22 @@ use crate::bucket::{Bucket, BucketId};
 use crate::error::Result;
 use crate::shards::Stripe;
 
-/// Versions whose keys are checked concurrently. Each may need a request to the key service.
+/// Versions whose encryption keys are checked concurrently. Each may need a request to the key service.
 const KEY_CHECKS_AT_ONCE: usize = 16;
-/// Versions whose stripes are held in memory at a time.
+/// Versions whose stripes are held in memory at a time while their shards are looked up.
 const SAMPLED_VERSIONS_MAX: usize = 128;
 
-/// Collects the encryption keys that effects need and this server cannot use.
+/// Collects the encryption keys that a restore or a merge needs and this server cannot use.
 #[derive(Default)]
 pub struct MissingKeys {
-    /// The names of the keys.
+    /// The names of the unusable encryption keys.
     pub names: BTreeSet<String>,
-    /// The object key of the first object that needs one of them.
+    /// The object key of the first object that needs an unusable encryption key.
     pub first_object: Option<String>,
 }
 
 impl Snapshots<'_> {
-    /// Adds to `missing` the keys that the objects of `effects` need in `bucket` and this server cannot use.
+    /// Adds to `missing` the encryption keys that the objects of `effects` need in `bucket` and this server cannot use.
     ///
     /// # Errors
     ///
@@ -64,7 +64,8 @@ impl Snapshots<'_> {
         striped: &[(String, (BucketId, VersionName))],
     ) -> Result<Option<(String, Cause)>> {
         for batch in striped.chunks(SAMPLED_VERSIONS_MAX) {
-            // The shards of a version that is deleted meanwhile must not look lost.
+            // Register a read, so that the shards of a version that is deleted meanwhile are not freed and reported as
+            // lost.
             let _reading = self.metadata.begin_read();
             let batch = batch.to_vec();
             let stripes = self.metadata.query(move |view| sample(view, &batch)).await?;
@@ -75,7 +76,8 @@ impl Snapshots<'_> {
         Ok(None)
     }
 
-    /// Returns the keys that each of `versions` needs, and for each key whether it opens that version's envelopes.
+    /// Returns the encryption keys that each of `versions` needs, and for each key whether it opens that version's
+    /// envelopes.
     pub(super) async fn check_keys(
         self,
         check: &KeyCheck,

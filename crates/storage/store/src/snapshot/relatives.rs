@@ -15,7 +15,7 @@ use crate::error::{Error, Result};
 
 /// The name prefix of the snapshots that merges take. The id of the merge target follows.
 const MERGED: &str = "merged-";
-/// Maximum number of journals that the deletion of a bucket checks for orphaned ones.
+/// Maximum number of restore and merge journals that are checked for orphans when a bucket is deleted.
 const SWEPT_COUNT_MAX: usize = 1000;
 
 impl Snapshots<'_> {
@@ -103,7 +103,8 @@ fn unused_bases(view: &dyn View, [bucket, fork]: [BucketId; 2], last: Option<Buc
     let (mut unused, mut origin) = (Vec::new(), None);
     for snapshot in query::snapshots_by_age(view, fork)? {
         let snapshot = Snapshot::of(snapshot, 0);
-        // A merge into another bucket may be about to record its snapshot.
+        // Keep the snapshots of merges into other existing buckets, because such a merge may be about to record its
+        // snapshot as a base.
         if let Some(target) = merge_target(&snapshot)
             && last.is_none_or(|last| snapshot.bucket.id <= last)
             && (target == bucket || query::bucket_by_id(view, target)?.is_none())
@@ -118,8 +119,8 @@ fn unused_bases(view: &dyn View, [bucket, fork]: [BucketId; 2], last: Option<Buc
         if snapshots.is_empty() && query::bucket_by_id(view, relative)?.is_none() {
             continue;
         }
-        // A base snapshot does not retain its own bases. Otherwise merges in both directions would build an endless
-        // chain.
+        // A snapshot that is a merge base does not retain its own bases. Otherwise merges in both directions would
+        // build an endless chain.
         let restorable: Vec<_> = snapshots.into_iter().filter(|snapshot| merge_target(snapshot).is_none()).collect();
         journal.prune(&restorable);
         unused.retain(|base| !journal.uses(*base));

@@ -17,13 +17,14 @@ use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 use crate::lifecycle::Lifecycle;
 
-/// Maximum attempts of one compare-and-swap. Each failure means that a concurrent restore of the same bucket has made
-/// progress.
+/// Maximum attempts of one compare-and-swap of a journal. Each failure means that a concurrent restore of the same
+/// bucket has made progress.
 const TRY_COUNT_MAX: usize = 256;
-/// A journal above this size accepts no further unresolved conflicts, because each one splits a range of bases.
+/// A journal above this size accepts no further unresolved conflicts, because each one splits a key range of merge
+/// bases.
 const JOURNAL_SIZE_BYTES_MAX: usize = 256 * 1024;
-/// Maximum number of deleted relatives whose bases a journal keeps. They matter because two buckets that have both
-/// merged such a relative share its changes.
+/// Maximum number of deleted relatives whose merge bases a journal keeps. They matter because two buckets that have
+/// both merged such a relative share its changes.
 const DELETED_COUNT_MAX: usize = 100;
 
 /// A journal and the snapshots of its bucket, oldest first, from one view of the metadata.
@@ -40,7 +41,8 @@ impl State {
         let mut deleted_count = 0;
         for fork in journal.forks.keys().rev().copied().filter(|fork| *fork != bucket).collect::<Vec<_>>() {
             if query::bucket_by_id(view, fork)?.is_none() {
-                // The lease stays with the entry, because a snapshot of a deleted fork can be merged.
+                // A deleted fork keeps its merge lease as long as its merge bases, because a snapshot of it can still
+                // be merged.
                 deleted_count += 1;
                 if DELETED_COUNT_MAX < deleted_count {
                     journal.set_lease(fork, None);
@@ -55,7 +57,7 @@ impl State {
         Ok(Self { journal, version, snapshots })
     }
 
-    /// Returns the snapshot that undoes the run of `attempt`.
+    /// Returns the snapshot that undoes the restore or merge of `attempt`.
     fn undo(&self, attempt: &Attempt) -> Option<&Snapshot> {
         self.journal.run(attempt)?.first_snapshot(&self.snapshots)
     }
@@ -73,7 +75,7 @@ impl Snapshots<'_> {
     }
 
     /// Calls [`Snapshots::restore`] and records it in the journal. Returns the name of the snapshot that undoes the
-    /// run.
+    /// restore.
     ///
     /// # Errors
     ///
@@ -87,7 +89,7 @@ impl Snapshots<'_> {
     ) -> Result<Option<String>> {
         let state = self.load(bucket.id).await?;
         if state.snapshots.iter().any(|snapshot| snapshot.name() == attempt.undo) {
-            // A retried request completes the journal entry that its first copy left open.
+            // A retried restore request completes the journal entry that the original request left open.
             let is_open = state.journal.run(attempt).is_some_and(|run| !run.is_finished);
             if is_open && undo_snapshot(&state.snapshots, &attempt.undo).is_some() {
                 self.finish_whole(bucket, from, attempt).await?;
@@ -97,7 +99,8 @@ impl Snapshots<'_> {
         let (id, from_id) = (bucket.id, from.id);
         let differs = self.metadata.query(move |view| query::differ(view, id, from_id)).await?;
         let enter = |journal: &mut Journal, snapshots: &[Snapshot]| {
-            // The client of a finished restore may have been interrupted before it got the response.
+            // If nothing differs, continue the previous restore: its client may have been interrupted before it got the
+            // response.
             if !differs {
                 journal.reopen(attempt);
             }
@@ -138,8 +141,8 @@ impl Snapshots<'_> {
         if let Some(snapshot) = self.list(from).await?.into_iter().find(|snapshot| Some(snapshot.bucket.id) == pinned) {
             return Ok(snapshot.bucket);
         }
-        // Free unused bases first, because the new snapshot counts toward the same limit. They include the bases of
-        // expired undo snapshots.
+        // Free unused merge bases first, because the new snapshot counts toward the same snapshot limit. They include
+        // the bases of expired undo snapshots.
         self.drop_unused_bases(bucket.id, from.id, None).await?;
         let name = format!("{}{:012x}", base_prefix(bucket.id), self.metadata.new_write_id().0 & 0xffff_ffff_ffff);
         self.take(TakeSnapshot { kind: SnapshotKind::ForkBase, ..TakeSnapshot::manual(from.id, name.clone()) }).await?;
@@ -151,8 +154,8 @@ impl Snapshots<'_> {
         Ok(snapshot)
     }
 
-    /// Executes one page of `attempt`. The first page that changes a key or a base takes the undo snapshot. Returns the
-    /// name of the snapshot that undoes the run, if there is one.
+    /// Executes one page of the restore or merge `attempt`. The first page that changes a key or a merge base takes the
+    /// undo snapshot. Returns the name of the snapshot that undoes the operation, if there is one.
     ///
     /// # Errors
     ///
@@ -166,7 +169,8 @@ impl Snapshots<'_> {
         if plan.has(KeyOutcome::Conflict) && JOURNAL_SIZE_BYTES_MAX < state.journal.encode().len() {
             return Err(Error::InvalidRequest("Too many conflicts are unresolved. Choose a side with 'conflicts'"));
         }
-        // Bases can change without a copy: when a conflict is resolved for the target, or equal objects are restored.
+        // Merge bases can change without a copy: when a conflict is resolved for the target, or equal objects are
+        // restored.
         let mut after = state.journal.clone();
         record_page(&mut after, &state.snapshots, plan, attempt);
         let rewinds = plan.fork.is_none() && after.forks != state.journal.forks;
@@ -181,13 +185,14 @@ impl Snapshots<'_> {
         let plan = &*plan;
         let state = self.update(bucket, |journal, snapshots| record_page(journal, snapshots, plan, attempt)).await?;
         if let Some(fork) = plan.fork.filter(|_| plan.next.is_none()) {
-            // A newer snapshot may belong to a concurrent merge.
+            // Keep the fork's snapshots that are newer than the merged one, because they may belong to a concurrent
+            // merge.
             self.drop_unused_bases(bucket, fork, Some(plan.source)).await?;
         }
         Ok(state.undo(attempt).map(|undo| undo.name().to_owned()))
     }
 
-    /// Keeps the undo snapshot of a run's first attempt for as long as that of its last attempt.
+    /// Keeps the undo snapshot of the first attempt of a restore or merge for as long as that of its last attempt.
     async fn prolong_undo(self, bucket: BucketId, attempt: &Attempt) -> Result<()> {
         let state = self.load(bucket).await?;
         let Some((first, last)) = state.undo(attempt).zip(undo_snapshot(&state.snapshots, &attempt.undo)) else {
@@ -236,7 +241,7 @@ impl Snapshots<'_> {
     }
 }
 
-/// Updates the bases of the keys that `plan` has resolved, and finishes the run after its last page.
+/// Updates the merge bases of the keys that `plan` has resolved, and finishes the restore or merge after its last page.
 fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attempt: &Attempt) {
     let left = plan.keys.iter().filter(|(_, outcome)| matches!(outcome, KeyOutcome::Conflict | KeyOutcome::Skipped));
     let settled = Settled { range: &plan.range, except: left.map(|(change, _)| change.key.as_str()).collect() };

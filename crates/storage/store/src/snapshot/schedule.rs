@@ -22,17 +22,18 @@ const SYNTAX: &str = "A schedule has up to 8 rules of the form hourly:N, daily:N
                       every:PERIOD:SPAN or lock:SPAN, such as 'every:5m:24h daily:30 lock:1d'. A duration is a number \
                       followed by s, m, h or d";
 
-/// Rules such as `hourly:24 daily:30`.
+/// A snapshot schedule, with rules such as `hourly:24 daily:30`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
     text: String,
-    /// Each rule is a period and a count, and retains the first snapshot of that many periods. Never empty.
+    /// The rules of the schedule, at least one. Each is a period and a count, and retains the first snapshot in each of
+    /// that many periods.
     rules: Vec<(Period, u64)>,
     /// The duration of the lock on each snapshot.
     pub(crate) lock_millis: Option<u64>,
 }
 
-/// How a rule divides time, in UTC.
+/// The period into which a rule of a snapshot schedule divides time, in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Period {
     Millis(u64),
@@ -67,7 +68,7 @@ impl Schedule {
     /// The stored value that disables scheduled snapshots for a bucket, overriding the default.
     pub const OFF: &str = "off";
 
-    /// Parses space-separated rules.
+    /// Parses a snapshot schedule from space-separated rules.
     ///
     /// # Errors
     ///
@@ -130,12 +131,12 @@ impl Schedule {
         self.lock_millis.is_some()
     }
 
-    /// Returns whether a new period has started since the last snapshot.
+    /// Returns whether a new period of the schedule has started since the last snapshot.
     pub(crate) fn is_due(&self, last: UnixMillis, now: UnixMillis) -> bool {
         self.rules.iter().any(|(period, _)| period.number(last) != period.number(now))
     }
 
-    /// Returns a lower bound of the time from `now` until the next period starts.
+    /// Returns a lower bound of the time from `now` until the next period of the schedule starts.
     pub(crate) fn delay(&self, now: UnixMillis) -> Duration {
         let steps =
             self.rules.iter().map(|(period, _)| if let Period::Millis(length) = period { *length } else { DAY });

@@ -88,7 +88,8 @@ impl Store {
         self.append_part(bucket, key, (&record, encryptor.as_ref()), &request, body).await
     }
 
-    /// Creates the object. Fails with `InvalidWriteOffset` if another request has created it in the meantime.
+    /// Creates the object for an append at offset 0. Fails with `InvalidWriteOffset` if another request has created it
+    /// in the meantime.
     async fn create_first(
         &self,
         bucket: &Bucket,
@@ -128,7 +129,8 @@ impl Store {
         let intent_epoch = write.intent_epoch();
         let command = StripeBody { bucket, key: key.to_owned(), base: ObjectBase::of(record), body, intent_epoch };
         match self.bodies().commit(write, Command::StripeBody(Box::new(command)), &targets).await {
-            // Another append has moved the body, or the object was replaced. The commit of the append detects which.
+            // A refusal means that another append has moved the inline body, or the object was replaced. The commit of
+            // the append detects which.
             Ok(_) | Err(ProposeError::Refused(Refusal::BaseChanged { .. })) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -95,7 +95,7 @@ impl BodyReader {
         Ok(())
     }
 
-    /// Returns up to `size_max` further bytes, or `None` at the end. Cancel safe.
+    /// Returns up to `size_max` further bytes of the body, or `None` at its end. Cancel safe.
     ///
     /// # Errors
     ///
@@ -113,7 +113,7 @@ impl BodyReader {
         self.size
     }
 
-    /// Returns the number of bytes passed to the caller so far.
+    /// Returns the number of bytes of the body that were passed to the caller so far.
     pub(crate) fn handed_out(&self) -> u64 {
         self.size - self.rest.len() as u64
     }

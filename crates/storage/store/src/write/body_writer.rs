@@ -32,9 +32,9 @@ use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 /// Maximum number of stripes of one body that are written concurrently.
 const STRIPES_WRITING_MAX: usize = 3;
 
-/// A stored body that matches the client's declarations. No record references it yet.
+/// A stored body that has the size and digests that the client declared. No record references it yet.
 pub(crate) struct StoredBody {
-    /// The size before encryption.
+    /// The size of the body before encryption, in bytes.
     pub(crate) size: u64,
     pub(crate) digests: Digests,
     pub(crate) content: Content,
@@ -42,7 +42,7 @@ pub(crate) struct StoredBody {
 
 /// The location of a stored body.
 pub(crate) enum Content {
-    /// The bytes themselves, to be stored inline in the metadata.
+    /// The bytes of a small body, to be stored inline in the metadata.
     Inline(Bytes),
     /// A segment, and the disks that held its slots when it was written.
     Striped(Segment, WrittenTargets),
@@ -53,9 +53,9 @@ pub(crate) struct BodyPlan<'a> {
     pub(crate) expected: &'a ExpectedBody,
     /// Checksums to compute.
     pub(crate) algorithms: &'a [ChecksumAlgorithm],
-    /// Bodies up to this size are not striped.
+    /// Bodies up to this size, in bytes, are stored inline instead of in stripes.
     pub(crate) inline_size_max: usize,
-    /// Larger bodies are refused.
+    /// Maximum size of the body in bytes. A larger body is refused.
     pub(crate) size_max: u64,
     /// Encrypts the body. `None` stores it unencrypted.
     pub(crate) segment_encryptor: Option<SegmentEncryptor>,
@@ -111,16 +111,16 @@ struct BodyWriter<'a> {
     ticket: WriteTicket,
     /// Plaintext bytes in a data shard of a full stripe.
     plain_unit: usize,
-    /// Stored bytes in such a shard, including the encryption overhead.
+    /// Stored bytes in a data shard of a full stripe, including the encryption overhead.
     unit: usize,
     md5: EtagStream,
-    /// `None` while a stripe is being hashed.
+    /// The running digests of the body. `None` while a stripe is being hashed.
     digests: Option<BodyDigests>,
     steps: FuturesUnordered<BoxFuture<'a, Result<Step>>>,
     writing: usize,
     written: BTreeMap<u32, WrittenStripe>,
     targets: WrittenTargets,
-    /// Deletes the shards unless the body is kept.
+    /// A guard that deletes the written shards unless the body is stored completely and passed to the caller.
     discard: Option<DiscardOnDrop<'a>>,
 }
 
@@ -179,7 +179,8 @@ impl<'a> BodyWriter<'a> {
             }
             let whole = ended || self.plan.expected.size == Some(size as u64);
             if number == 0 && whole && size <= self.plan.inline_size_max {
-                // Copy the bytes, because they may be held for long and the buffer is larger.
+                // Copy an inline body out of the stripe buffer, because it may be held for long and the buffer is
+                // larger.
                 let bytes = Bytes::copy_from_slice(&buffer.as_ref()[..size]);
                 drop(self.hash(bytes.clone()));
                 self.finish_steps().await?;
@@ -227,7 +228,7 @@ impl<'a> BodyWriter<'a> {
         let geometry = self.ticket.geometry;
         match &self.plan.segment_encryptor {
             None => layout::shard_size(size, geometry.data_count()) * geometry.shard_count(),
-            // The plaintext stays in memory until it is hashed.
+            // Count the plaintext as well as the encrypted shards, because it stays in memory until it is hashed.
             Some(it) => {
                 size + layout::shard_size(it.encrypted_size(size), geometry.data_count()) * geometry.shard_count()
             }
@@ -261,7 +262,7 @@ impl<'a> BodyWriter<'a> {
         }));
     }
 
-    /// Awaits `future` while driving the pending steps.
+    /// Awaits `future` while driving the pending hashing and stripe writes.
     async fn meanwhile<T>(&mut self, future: impl Future<Output = T>) -> Result<T> {
         let mut future = pin!(future);
         loop {
@@ -273,7 +274,7 @@ impl<'a> BodyWriter<'a> {
         }
     }
 
-    /// Waits for one step.
+    /// Waits until one pending hashing step or stripe write is finished.
     async fn step(&mut self) -> Result<()> {
         if let Some(step) = self.steps.next().await {
             self.finish_step(step?);
@@ -341,7 +342,7 @@ pub(crate) struct DiscardOnDrop<'a> {
 }
 
 impl<'a> DiscardOnDrop<'a> {
-    /// Creates a guard that discards the shards of `write_id` unless it is cancelled.
+    /// Creates a guard that discards the shards of `write_id` on drop, unless the guard is cancelled.
     pub(crate) fn new(store: &'a BodyStore, write_id: WriteId) -> Self {
         Self { store, write_id }
     }

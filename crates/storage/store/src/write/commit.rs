@@ -30,12 +30,13 @@ impl BodyStore {
         command: Command,
         targets: &WrittenTargets,
     ) -> Result<Reply, ProposeError> {
-        // Only a command with shards can need a retry, so others are not cloned.
+        // Only a command with shards can need a retry after a placement change, so other commands are not cloned.
         let written = (!targets.is_empty()).then(|| command.clone());
         let mut committed = self.metadata.propose(command).await;
         for _ in 0..RETARGETS_MAX {
             let Err(ProposeError::Refused(Refusal::StaleGroup { group, epoch })) = committed else { break };
-            // Start from the original command, because `targets` lacks the epochs of earlier retries.
+            // Start each retry from the original command, because `targets` lacks the placement group epochs of earlier
+            // retries.
             let Some(mut command) = written.clone() else { break };
             let moved_on = |row: &Group| epoch < row.epoch;
             self.shards.wait_for_topology(|topology| topology.table().group(group).is_some_and(moved_on)).await;

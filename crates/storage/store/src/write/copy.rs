@@ -31,21 +31,23 @@ pub struct CopySource {
     pub key: String,
     /// Version of the source; `None` is the current one.
     pub version: Option<VersionName>,
-    /// `x-amz-copy-source-if-*`. `NotModified` is reported as `PreconditionFailed` here.
+    /// The preconditions on the source (`x-amz-copy-source-if-*`). A copy reports `NotModified` as
+    /// `PreconditionFailed`.
     pub conditions: ReadConditions,
     /// The SSE-C key of the source, if any.
     pub customer_key: Option<CustomerKey>,
 }
 
-/// The properties of the copy.
+/// The properties of the object that CopyObject creates.
 #[derive(Clone, Debug, Default)]
 pub struct CopyRequest {
-    /// `x-amz-metadata-directive: REPLACE` with the new standard headers and user metadata; `None` copies both.
+    /// The new standard headers and user metadata of the copy (`x-amz-metadata-directive: REPLACE`); `None` copies both
+    /// from the source.
     pub replaced_metadata: Option<(BTreeMap<String, String>, BTreeMap<String, String>)>,
     /// Standard headers that are never copied from the source, with their values for the copy. They apply only if
     /// `replaced_metadata` is `None`.
     pub own_headers: BTreeMap<&'static str, Option<String>>,
-    /// `x-amz-tagging-directive: REPLACE` with the new tags; `None` copies them.
+    /// The new tags of the copy (`x-amz-tagging-directive: REPLACE`); `None` copies the source's tags.
     pub replaced_tags: Option<BTreeMap<String, String>>,
     /// The source tags against which the copy was authorized. The copy fails with `ConcurrentChange` if they have
     /// changed. `None` accepts any tags.
@@ -72,12 +74,12 @@ pub enum AnnotationDirective {
     /// The annotations are not copied.
     #[default]
     Exclude,
-    /// The source must have none, because copying them was not authorized. Otherwise the copy fails with
+    /// The source must have no annotations, because copying them was not authorized. If it has any, the copy fails with
     /// `ConcurrentChange`.
     Absent,
     /// The copy gets a consistent snapshot of the source's annotations.
     Copy {
-        /// Their encryption if the copy itself is unencrypted.
+        /// The encryption of the copied annotations if the copied object is unencrypted.
         protection: Option<Protection>,
     },
 }
@@ -87,7 +89,7 @@ pub enum AnnotationDirective {
 pub struct Copied {
     /// The copy.
     pub result: PutResult,
-    /// The version that was read; `None` in a bucket whose objects never had versions.
+    /// The version of the source that was copied; `None` in a bucket whose objects never had versions.
     pub source_version: Option<VersionName>,
 }
 

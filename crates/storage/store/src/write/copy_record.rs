@@ -19,8 +19,9 @@ use crate::write::copy::{AnnotationDirective, Copied, CopyRequest, CopySource, w
 use crate::write::put::{CHECKSUM_DEFAULT, OBJECT_SIZE_MAX, PutResult};
 
 impl Store {
-    /// Copies only the record of an object. Returns `None`, without any change, if that is not possible. The caller
-    /// then falls back to a data copy, which also reports any error in the request.
+    /// Copies only the metadata record of an object, so that the copy shares its shards. Returns `None`, without any
+    /// change, if that is not possible. The caller then falls back to a data copy, which also reports any error in the
+    /// request.
     pub(crate) async fn copy_record(
         &self,
         source: &CopySource,
@@ -35,7 +36,8 @@ impl Store {
         if !is_stored_alike(&found.record, request) || source.conditions.check(&Object::of(&found)?).is_err() {
             return Ok(None);
         }
-        // A move to another bucket would end with the deletion of a replica's good copy (decision 0036).
+        // Do not share the shards of an unreadable object with another bucket: a move there would end with the deletion
+        // of a replica's good copy (decision 0036).
         if source.bucket.id != bucket.id && self.lacks_shards(source, &found.record).await? {
             return Ok(None);
         }

@@ -11,7 +11,7 @@ use crate::object::Governance;
 use crate::store::Store;
 use crate::version::{Deleted, VersionName};
 
-/// Maximum number of concurrent proposals for one request. They share log batches.
+/// Maximum number of concurrent deletion commands for one DeleteObjects request. They share log batches.
 const DELETIONS_AT_ONCE: usize = 128;
 
 /// The parameters of one deletion.
@@ -22,11 +22,11 @@ pub struct Deletion {
     /// The version to delete permanently. `None` deletes the key, which in a versioned bucket adds a delete marker and
     /// keeps the versions.
     pub version: Option<VersionName>,
-    /// The precondition on the given version, or else on the newest one.
+    /// The precondition of the deletion, on the given version or else on the newest one.
     pub conditions: Precondition,
     /// Whether governance-mode retention applies or is bypassed. The caller authorizes the bypass.
     pub governance: Governance,
-    /// The original identity of a delete marker that is copied from another store. `None` for a new one.
+    /// The original modification time of a delete marker that is copied from another store. `None` for a new one.
     pub replica: Option<Replica>,
 }
 
