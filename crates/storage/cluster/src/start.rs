@@ -117,7 +117,8 @@ async fn start_consensus(
     Ok(consensus)
 }
 
-/// Adapts `steps` for an inspection: a replacement counts as a missing disk, and a new directory is an error.
+/// Adapts the startup `steps` of the disks for an inspection: a replacement disk counts as missing, and a new directory
+/// is an error.
 fn without_admissions(steps: Vec<Step>) -> Result<Vec<Step>> {
     let inspected = |step| match step {
         Step::Admit { path, replaces: Some(disk), .. } => Ok(Step::Miss { disk, reason: format!("{path:?} is empty") }),
@@ -127,7 +128,7 @@ fn without_admissions(steps: Vec<Step>) -> Result<Vec<Step>> {
     steps.into_iter().map(inspected).collect()
 }
 
-/// The components that have been started so far.
+/// The components of a starting node that have been started so far.
 struct Parts {
     env: Env,
     config: ClusterConfig,
@@ -232,7 +233,7 @@ impl Parts {
         let present = members.values().filter(|cluster_disk| cluster_disk.disk().is_some());
         disks.begin_start(present.map(|cluster_disk| cluster_disk.path.clone()).collect()).await?;
         for path in admitted {
-            // The node file was written before these directories were formatted.
+            // The new directories need a copy of the node file, which was written before they were formatted.
             let others =
                 members.values().map(|cluster_disk| cluster_disk.path.clone()).filter(|other| *other != path).collect();
             copy_node_file(&self.env, others, path).await;
@@ -298,11 +299,13 @@ impl Parts {
             needed_at: BTreeMap::new(),
         };
         if self.consensus.is_leader() {
-            // This round places the disks, so that a standalone node is writable as soon as it has started.
+            // This run of the controller assigns slots to the disks, so that a standalone node is writable as soon as
+            // it has started.
             controller.work_at_start().await?;
         }
         if begins {
-            // An interrupted first start may have left only one mirror. Later starts add mirrors in the background.
+            // An interrupted first start may have left only one metadata mirror, so the others are added now. Later
+            // starts add mirrors in the background.
             monitor.mirror().await;
         }
         let stopping = || cluster.stopping.subscribe();
@@ -468,7 +471,8 @@ impl Parts {
                     let profile = initial_profile(&self.config, disks)?;
                     return Ok(Kept::unborn(Table::vacant(profile, disks.max(profile.shards()))));
                 }
-                // The bootstrap node was interrupted before it stored the first table.
+                // The bootstrap node was interrupted before it stored the first placement table, so this node waits for
+                // it.
                 None => self.env.clock.sleep(WAIT_BACKOFF).await,
             }
         }

@@ -13,10 +13,11 @@ use tokio::sync::Mutex;
 use crate::error::{Error, Result};
 use crate::topology::Publisher;
 
-/// Maximum number of compare-and-swap attempts. Many nodes may settle slots at the same time.
+/// Maximum number of compare-and-swap attempts to change the placement table. Many nodes may mark slots as filled at
+/// the same time.
 const ATTEMPTS_MAX: usize = 32;
 
-/// The table, and the version of the document that holds it.
+/// The placement table, and the version of the metadata document that holds it.
 #[derive(Clone)]
 pub(crate) struct Kept {
     pub(crate) table: Arc<Table>,
@@ -24,7 +25,7 @@ pub(crate) struct Kept {
 }
 
 impl Kept {
-    /// Reads the table; `None` when there is none yet.
+    /// Reads the placement table; `None` when there is none yet.
     ///
     /// # Errors
     ///
@@ -39,7 +40,7 @@ impl Kept {
         self.version == 0
     }
 
-    /// Wraps a table that has not been stored yet.
+    /// Wraps a placement table that has not been stored yet.
     pub(crate) fn unborn(table: Table) -> Self {
         Self { table: Arc::new(table), version: 0 }
     }
@@ -50,7 +51,7 @@ pub(crate) struct TableKeeper {
     env: Env,
     consensus: Arc<dyn Consensus>,
     publisher: Arc<Publisher>,
-    /// The latest known table. The lock is held while a change is committed.
+    /// The latest known placement table. The lock is held while a change is committed.
     kept: Mutex<Kept>,
 }
 
@@ -59,7 +60,8 @@ impl TableKeeper {
         Self { env, consensus, publisher, kept: Mutex::new(kept) }
     }
 
-    /// Applies the change that `plan` returns for the current table, and publishes the result. Durable on return.
+    /// Applies the change that `plan` returns for the current placement table, and publishes the result. Durable on
+    /// return.
     ///
     /// Returns the number of slots that changed. `plan` also receives the state that contains the table, and is called
     /// again after a concurrent change. It runs off the reactor, because planning a large cluster takes a second.
@@ -96,8 +98,8 @@ impl TableKeeper {
         Err(Error::Refused { what: "placement table", refusal: Refusal::VersionChanged { version: kept.version } })
     }
 
-    /// Makes the metadata refuse every commit that was prepared under an earlier table. Its writer then prepares the
-    /// commit again. Durable on return.
+    /// Makes the metadata refuse every commit that was prepared under an earlier placement table. Its writer then
+    /// prepares the commit again. Durable on return.
     ///
     /// # Errors
     ///
@@ -123,7 +125,7 @@ impl TableKeeper {
         Err(Error::Contended { what: "placement table" })
     }
 
-    /// Reloads the table from `view` if another node has stored a newer one.
+    /// Reloads the placement table from `view` if another node has stored a newer one.
     fn refresh(&self, kept: &mut Kept, view: &dyn View) -> Result<()> {
         if let Some(document) = query::placement_table(view)?.filter(|document| kept.version < document.version) {
             *kept = Kept { table: Arc::new(Table::decode(&document.value)?), version: document.version };
@@ -162,7 +164,7 @@ impl TableKeeper {
     }
 }
 
-/// Returns the fences of the groups that differ between two tables.
+/// Returns the epoch fence of each placement group that differs between two placement tables.
 fn fences(view: &dyn View, before: &Table, after: &Table) -> Result<Vec<GroupFence>> {
     let mut fences = Vec::new();
     for (group, row) in after.groups().filter(|(_, row)| row.epoch == after.version()) {

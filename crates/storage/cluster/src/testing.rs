@@ -19,7 +19,7 @@ pub(crate) struct Door {
 }
 
 impl Door {
-    /// Creates a new cluster.
+    /// Creates the certificate authority of a new test cluster.
     pub(crate) fn open(env: Env) -> Self {
         let authority = CertificateAuthority::create(&env, CLUSTER).unwrap();
         Self { env, authority }
@@ -46,7 +46,7 @@ impl Door {
         self.peers_with(node, addresses, Arc::new(FeatureLevels::new(level::HIGHEST)))
     }
 
-    /// As [`Door::peers`], with the given feature levels.
+    /// Returns an RPC client as [`Door::peers`] does, with the given feature levels.
     pub(crate) fn peers_with(
         &self,
         node: NodeId,
@@ -69,7 +69,7 @@ pub(crate) struct Listening {
 }
 
 impl Listening {
-    /// Starts a server for `node`. The test registers the handlers.
+    /// Starts an RPC server for `node`. The test registers the handlers.
     pub(crate) async fn start(door: &Door, node: NodeId) -> Self {
         Self::start_with(door, node, Arc::new(FeatureLevels::new(level::HIGHEST))).await
     }
@@ -90,12 +90,13 @@ impl Listening {
     }
 }
 
-/// A table over `disks` disks, numbered from 0, each on a node of its own.
+/// Returns a placement table over `disks` disks, numbered from 0, each on a node of its own.
 pub(crate) fn placed_table(profile: (u8, u8), disks: u64) -> Table {
     placed_table_on(profile, disks, 1)
 }
 
-/// A table of profile `(data, parity)` over `disks` disks, numbered from 0, `per_node` of them on each node.
+/// Returns a placement table of profile `(data, parity)` over `disks` disks, numbered from 0, `per_node` of them on
+/// each node.
 pub(crate) fn placed_table_on((data, parity): (u8, u8), disks: u64, per_node: u64) -> Table {
     let disk = |number: u64| DiskSpec {
         id: DiskId(number.into()),

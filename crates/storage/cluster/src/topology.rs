@@ -11,12 +11,12 @@ use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::handle::DiskHandle;
 use crate::disks::state::ObservedState;
 
-/// The reason why no group accepts new stripes.
+/// The reason why no placement group accepts new stripes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoGroup {
-    /// Too many disks are absent.
+    /// Too many disks are absent for any placement group to reach a write quorum.
     TooFewDisks,
-    /// Enough disks are present, but too many of them are full.
+    /// Enough disks for a write quorum are present, but too many of them are full.
     DisksFull,
 }
 
@@ -117,7 +117,7 @@ fn takes_shards(cluster_disk: &ClusterDisk) -> bool {
     cluster_disk.state().takes_shards()
 }
 
-/// Returns the groups that can receive new stripes. `takes` tests whether a disk accepts new shards.
+/// Returns the placement groups that can receive new stripes. `takes` tests whether a disk accepts new shards.
 fn groups_that_take(
     table: &Table,
     cluster_disks: &BTreeMap<DiskId, ClusterDisk>,
@@ -150,8 +150,8 @@ impl Publisher {
         self.current.subscribe()
     }
 
-    /// Publishes `table` unless a newer one is already published. This node may apply its own table change only after
-    /// it has published the result.
+    /// Publishes the placement `table` unless a newer one is already published. An older table can arrive because this
+    /// node may publish its own table change before it has applied that change to its metadata.
     pub(crate) fn set_table(&self, table: Arc<Table>) {
         self.current.send_if_modified(|current| {
             let is_newer = current.table.version() < table.version();
@@ -180,7 +180,7 @@ impl Publisher {
         });
     }
 
-    /// Applies `change` to the members, and notifies subscribers.
+    /// Applies `change` to the disks of the topology, and notifies subscribers.
     pub(crate) fn change_disks(&self, change: impl FnOnce(&mut BTreeMap<DiskId, ClusterDisk>)) {
         self.current.send_modify(|current| {
             let mut cluster_disks = current.cluster_disks.clone();

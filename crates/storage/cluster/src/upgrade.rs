@@ -22,10 +22,10 @@ use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::rpc::Peers;
 
-/// Timeout for a node to respond.
+/// Timeout for a node to report the feature levels that it supports.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Interval at which the leader polls all nodes.
+/// Interval at which the leader polls the supported feature levels of all nodes.
 const PERIOD: Duration = Duration::from_secs(60);
 
 /// The grace period before the leader raises the feature level automatically. A rollback is possible during it.
@@ -38,7 +38,7 @@ pub struct Upgrade {
     pub level: FeatureLevel,
     /// The highest feature level that the responding node supports.
     pub highest: FeatureLevel,
-    /// All members, ordered by ID.
+    /// All nodes of the cluster with their supported feature levels, ordered by ID.
     pub nodes: Vec<NodeReach>,
 }
 
@@ -47,7 +47,7 @@ pub struct Upgrade {
 pub struct NodeReach {
     /// The node.
     pub node: u64,
-    /// Its highest supported feature level, or `None` if it does not respond.
+    /// The node's highest supported feature level, or `None` if the node does not respond.
     pub highest: Option<FeatureLevel>,
 }
 
@@ -76,7 +76,8 @@ impl Upgrade {
 /// Tracks how long all responding members have supported a higher feature level.
 #[derive(Default)]
 struct GracePeriod {
-    /// The start of the period on the monotonic clock, and the highest level that all responses since then supported.
+    /// The start of the grace period on the monotonic clock, and the highest feature level that all responses since
+    /// then supported.
     held: Option<(Duration, FeatureLevel)>,
 }
 

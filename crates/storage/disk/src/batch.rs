@@ -29,7 +29,7 @@ pub(crate) enum Task {
         identity: ShardIdentity,
         source: Position,
     },
-    /// Seals this extent, if it is the open one.
+    /// A request to seal this extent, if it is the open one.
     Seal {
         extent: u32,
     },
@@ -69,7 +69,7 @@ impl Task {
     }
 }
 
-/// Records that are written and synced together.
+/// Records of shards and tombstones that are written to an extent and synced together.
 pub(crate) struct Batch {
     pub(crate) start: u64,
     pub(crate) end: u64,

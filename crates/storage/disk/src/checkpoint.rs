@@ -21,7 +21,7 @@ const NEW_NAME: &str = "checkpoint.new";
 const HEADER_SIZE: usize = 64;
 const KEY_SIZE: usize = ShardIdentity::ENCODED_SIZE;
 const ENTRY_SIZE: usize = KEY_SIZE + PACKED_SIZE;
-/// Number of entries covered by one CRC and copied under one lock acquisition.
+/// Number of checkpoint entries that one CRC covers, and that are copied under one acquisition of the index lock.
 const RUN_ENTRIES: usize = 4096;
 
 /// A checkpoint whose header and extent list have been verified.
@@ -31,12 +31,12 @@ pub(crate) struct Checkpoint {
     /// The extents that existed at the time of the checkpoint, with their nonces.
     pub(crate) extents: BTreeMap<u32, u64>,
     file: Arc<dyn File>,
-    /// File offset of the first entry.
+    /// File offset of the first index entry in the checkpoint.
     offset: u64,
 }
 
-/// Writes a fuzzy checkpoint, which may include concurrent changes. The whole index must stay in memory until the call
-/// returns.
+/// Writes a fuzzy checkpoint of the shard index, which may include concurrent changes. The whole index must stay in
+/// memory until the call returns.
 pub(crate) fn write(device: &Device) -> Result<()> {
     let new_path = device.directory.join(NEW_NAME);
     let path = device.directory.join(NAME);
@@ -44,14 +44,15 @@ pub(crate) fn write(device: &Device) -> Result<()> {
         .and_then(|()| device.files.rename(&new_path, &path))
         .and_then(|()| device.files.sync_directory(&device.directory));
     result.map_err(|error| {
-        // Frees the space. A failure is harmless, because the next checkpoint overwrites the file.
+        // Removing the incomplete checkpoint frees its space. A failure is harmless, because the next checkpoint
+        // overwrites the file.
         let _ = device.files.remove(&new_path);
         Error::io("write", new_path, error)
     })
 }
 
 fn write_new(device: &Device, path: &Path) -> io::Result<()> {
-    // The position is read before any entry is copied, so that recovery replays concurrent changes.
+    // The log position is read before any index entry is copied, so that recovery replays concurrent changes.
     let place = device.index.applied();
     let extents: Vec<u8> =
         device.extents.all().iter().flat_map(|extent| encode_extent(extent.id, extent.nonce)).collect();
@@ -136,8 +137,8 @@ pub(crate) fn open(files: &dyn Files, directory: &Path, disk_id: u128) -> Option
 }
 
 impl Checkpoint {
-    /// Passes the entries to `take` in ascending order of identity, and returns their number. Returns `None` if any
-    /// entry is damaged, in which case the caller must discard all of them.
+    /// Passes the checkpoint's index entries to `take` in ascending order of shard identity, and returns their number.
+    /// Returns `None` if any entry is damaged, in which case the caller must discard all of them.
     pub(crate) fn read(&self, take: impl FnMut(Key, Packed)) -> Option<u64> {
         let count = Reader { file: self.file.clone(), offset: self.offset }.read_entries(take);
         if count.is_none() {

@@ -27,12 +27,12 @@ const BATCH_SIZE_MAX: u64 = 16 << 20;
 struct Active {
     extent: Extent,
     file: Arc<dyn File>,
-    /// Where the next batch starts.
+    /// Offset in the open extent at which the next batch starts.
     next: u64,
     allocated: u64,
 }
 
-/// The disk's only writer.
+/// The only worker that writes records to the disk's extents.
 pub(crate) struct Writer {
     device: Arc<Device>,
     queue: Arc<Queue<Job>>,
@@ -180,8 +180,8 @@ impl Writer {
     /// is never retried.
     fn abandon_extent(&mut self, operation: &'static str, error: io::Error) -> Error {
         let path = self.active.as_ref().map(|active| self.device.extents.path(active.extent.id)).unwrap_or_default();
-        // The end is that of the last synced batch, so sealing is the same as after success. If even the extent log
-        // fails, `seal` takes the disk out of service.
+        // The extent ends with the last synced batch, so it is sealed as after a successful write. If even the extent
+        // log fails, `seal` takes the disk out of service.
         let sealed = self.seal();
         if is_full(&error) {
             return self.device.refuse();
@@ -190,7 +190,7 @@ impl Writer {
         sealed.err().unwrap_or_else(|| self.device.trouble(error))
     }
 
-    /// Commits one batch from the front of `waiting`. The caller has ensured space for the first job.
+    /// Commits one batch of write jobs from the front of `waiting`. The caller has ensured space for the first job.
     fn commit(&mut self, waiting: &mut VecDeque<Job>) {
         let mut batch = self.assemble(waiting);
         batch.pad();
@@ -245,7 +245,8 @@ impl Writer {
             device.counters.syncs.add(1);
             if Bug::DiskSkipsSync.is_injected() { Ok(()) } else { active.file.sync_data() }
         });
-        // Writes to an unlinked file succeed, but the data would be lost at the next start.
+        // The extent file must still exist: writes to an unlinked file succeed, but the data would be lost at the next
+        // start.
         let is_in_place = written.and_then(|()| device.extents.exists(active.extent.id));
         match is_in_place {
             Ok(true) => {}
@@ -256,7 +257,8 @@ impl Writer {
         active.next = batch.end.next_multiple_of(BATCH_ALIGNMENT);
         device.extents.set_end(active.extent.id, batch.end);
         let applied = device.index.apply(&batch.changes, Position { extent: active.extent.id, offset: active.next });
-        // On failure the records are durable but not indexed. Recovery replays them when the disk is reopened.
+        // If the index update fails, the records are durable but not indexed. Recovery replays them when the disk is
+        // reopened.
         device
             .indexed(applied)
             .map_err(|error| device.health.fail(&format!("the shard index cannot be read: {error}")))?;
@@ -276,7 +278,7 @@ impl Writer {
 }
 
 impl Device {
-    /// Rejects growth for a new shard if it would use the reserved free space.
+    /// Refuses to allocate extent space for a new shard if that would use the reserved free space.
     fn admit(&self, growth: u64, purpose: Purpose) -> Result<()> {
         if purpose != Purpose::Shard {
             return Ok(());
@@ -311,7 +313,7 @@ impl Device {
 fn respond(job: Option<Job>, result: Result<()>) {
     if let Some(job) = job {
         drop(job.permits);
-        // The caller may have stopped waiting.
+        // A failed send is ignored, because the job's caller may have stopped waiting.
         let _ = job.done.send(result);
     }
 }

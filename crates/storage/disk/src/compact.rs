@@ -20,11 +20,11 @@ use crate::report::{Damage, Finding};
 use crate::scan::{Item, Scanner};
 use crate::{Error, Result};
 
-/// Maximum payload bytes in flight to the writer.
+/// Maximum payload bytes that compaction has in flight to the disk's writer.
 const IN_FLIGHT_BYTES_MAX: u64 = 8 << 20;
-/// Maximum number of records in flight to the writer.
+/// Maximum number of records that compaction has in flight to the disk's writer.
 const IN_FLIGHT_RECORDS_MAX: usize = 256;
-/// Number of record counts decremented under one acquisition of the index lock.
+/// Number of shards whose record counts are decremented under one acquisition of the index lock.
 const RELEASE_BATCH: usize = 1024;
 /// Garbage threshold for compaction when the disk is full, in percent.
 const GARBAGE_PERCENT_WHEN_FULL: u64 = 10;
@@ -32,7 +32,7 @@ const GARBAGE_PERCENT_WHEN_FULL: u64 = 10;
 /// produce such extents.
 const SMALL_EXTENTS_MAX: usize = 8;
 
-/// Copies live records out of extents.
+/// The compactor, which copies live records out of extents so that the extents can be deleted.
 pub(crate) struct Compactor {
     pub(crate) device: Arc<Device>,
     pub(crate) writer: Arc<Queue<Job>>,
@@ -122,8 +122,8 @@ impl Compactor {
         Ok(self.device.index.tally(extent.id).records == 0)
     }
 
-    /// Handles index entries whose records the scan missed because of damage. Shards are quarantined, and tombstones
-    /// are rewritten from the index.
+    /// Handles index entries whose records compaction could not find in the extent because of damage. Shards are
+    /// quarantined, and tombstones are rewritten from the index.
     async fn bury_unseen(&self, extent: &Extent) -> Result<()> {
         if self.device.index.tally(extent.id).records == 0 {
             return Ok(());
@@ -139,14 +139,16 @@ impl Compactor {
         let event = Event::Retired { extent: extent.id, nonce: extent.nonce };
         device.extent_log.lock().append(event).map_err(|error| device.lost_extent_log(&error))?;
         if !device.extents.exists(extent.id).map_err(|error| self.read_error(extent, error))? {
-            // The records of a missing file are unknown, so no count is decremented, as for damaged records.
+            // The records of a missing extent file are unknown, so no shard's record count is decremented, as for
+            // damaged records.
             return device.extents.remove(extent.id);
         }
         let file = device.extent_file(extent.id)?;
         let mut scanner = Scanner::sealed(file, extent, RECORDS_START);
         let mut gone = Vec::with_capacity(RELEASE_BATCH);
         while let Some(item) = scanner.next().map_err(|error| self.read_error(extent, error))? {
-            // Damaged records are not subtracted. Their tombstones are kept longer than necessary, which is safe.
+            // Damaged records are not subtracted from their shards' record counts. The tombstones of those shards are
+            // kept longer than necessary, which is safe.
             if let Item::Record(Header { kind: Kind::Shard, identity, .. }) = item {
                 gone.push(identity);
             }

@@ -7,15 +7,16 @@ use crate::record::BATCH_ALIGNMENT;
 const MIB: u64 = 1 << 20;
 /// A file system should hold at least this many extents.
 const EXTENTS_MIN: u64 = 64;
-/// Maximum size of the reserve, in extents.
+/// Maximum free space that is reserved for deletes and compaction, in extents.
 const RESERVE_EXTENTS_MAX: u64 = 16;
-/// Smallest extent chosen for a small file system.
+/// Minimum extent size, which applies on a small file system.
 const EXTENT_SIZE_MIN: u64 = 4 * MIB;
 /// Maximum extent size. It is well within the range of 32-bit offsets in units of 8 bytes.
 const EXTENT_SIZE_LIMIT: u64 = 1 << 30;
 /// Maximum growth increment of an extent. Incremental allocation keeps a new disk small.
 const STEP_MAX: u64 = 16 * MIB;
-/// Maximum tombstone margin. It holds several hundred batches of tombstones on a completely full disk.
+/// Maximum space in the open extent that only tombstones may use. It holds several hundred batches of tombstones on a
+/// completely full disk.
 const MARGIN_MAX: u64 = 2 * MIB;
 
 /// The configuration of a disk.
@@ -30,7 +31,7 @@ pub struct DiskConfig {
     /// Minimum number of records written between checkpoints. The interval grows to a quarter of the index entries if
     /// that is more, so that checkpoints remain a small fraction of all writes.
     pub checkpoint_records_min: u64,
-    /// Memory limit of the index, in bytes. A larger index is stored mostly on the disk.
+    /// Memory limit of the shard index, in bytes. A larger index is stored mostly on the disk.
     pub index_bytes_max: usize,
     /// Number of sorted runs that an on-disk index accumulates before they are merged.
     pub index_runs_max: usize,
@@ -49,9 +50,10 @@ pub struct DiskConfig {
 /// When compaction and checkpoints run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Maintenance {
-    /// As needed, on the disk's own thread.
+    /// Compaction and checkpoints run as needed, on the disk's own thread.
     Background,
-    /// Only on request: compaction in `compact`, and a checkpoint in `close`. Intended for deterministic tests.
+    /// Maintenance runs only on request: compaction in `compact`, and a checkpoint in `close`. Intended for
+    /// deterministic tests.
     OnDemand,
 }
 
@@ -74,7 +76,8 @@ impl DiskConfig {
     }
 }
 
-/// Sizes in bytes, derived from the configuration and the capacity of the file system.
+/// The sizes of extents and of reserved space in bytes, derived from the configuration and the capacity of the file
+/// system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sizes {
     /// An extent is sealed when the next record would exceed this size.

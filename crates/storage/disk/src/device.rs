@@ -92,7 +92,7 @@ impl Device {
 
     /// Quarantines a damaged record. Returns whether the record was live before the call.
     pub(crate) fn quarantine(&self, identity: &ShardIdentity, position: Position) -> bool {
-        // If the index update fails, the next read detects the damage again.
+        // If the shard cannot be marked as damaged in the index, the next read detects the damage again.
         let is_new = self.indexed(self.index.mark_damaged(identity, position)).unwrap_or(false);
         if is_new {
             self.counters.corrupt_blocks.add(1);

@@ -31,13 +31,13 @@ use crate::{Error, Result};
 const WRITE_QUEUE_JOBS: usize = 1024;
 /// Maximum number of queued and running reads.
 const READ_QUEUE_JOBS: usize = 1024;
-/// Maximum number of tombstones in one job. A job is written in a single batch.
+/// Maximum number of tombstones in one write job. A job is written in a single batch.
 const DELETE_CHUNK: usize = 128;
 
 /// A shard to be written to the disk.
 #[derive(Clone, Debug)]
 pub struct Shard {
-    /// Identity, payload and checksums.
+    /// The shard's identity, payload and block checksums.
     pub framed: FramedShard,
     /// Placement group.
     pub group: u32,
@@ -220,7 +220,7 @@ impl Disk {
         result
     }
 
-    /// Queues a task once there is space for it.
+    /// Queues a task for the disk's writer once the queue has space for it.
     async fn submit(&self, task: Task) -> Result<oneshot::Receiver<Result<()>>> {
         self.device.health.require_service()?;
         let size = match &task {
@@ -284,7 +284,7 @@ impl Disk {
         self.run_on_reader(size, async move { work(&device) }).await
     }
 
-    /// As `on_reader`, for work that awaits the writer.
+    /// Runs `work` on a reader thread as `on_reader` does, for work that awaits the disk's writer.
     async fn run_on_reader<T: Send + 'static>(
         &self,
         size: usize,
@@ -296,7 +296,7 @@ impl Disk {
         let reading = Box::pin(async move {
             let result = if done.is_closed() { Err(Error::Closed) } else { work.await };
             drop(permits);
-            // The caller may have stopped waiting.
+            // A failed send is ignored, because the caller may have stopped waiting for the result.
             let _ = done.send(result);
         });
         self.reads.push(reading).map_err(|_| self.stopped())?;
@@ -387,9 +387,10 @@ impl Disk {
         receiver.await.unwrap_or_else(|_| Err(self.stopped()))
     }
 
-    /// Checks that the directory still exists, and takes the disk out of service otherwise. Call it periodically.
+    /// Checks that the disk's directory still exists, and takes the disk out of service otherwise. Call it
+    /// periodically.
     pub async fn check(&self) -> DiskState {
-        // The returned state reflects any failure of the check.
+        // The result of the directory check is ignored, because the returned disk state reflects any failure.
         let _ = self.on_reader(0, Device::check).await;
         self.state()
     }
@@ -401,7 +402,8 @@ impl Disk {
     /// `Io`, `Failed`, `Closed`.
     pub async fn usage(&self) -> Result<Usage> {
         self.on_reader(0, |device| {
-            // The flag is read first, so that a rejection during the space query is not cleared by an outdated result.
+            // The disk-full flag is read before the free space, so that an outdated result does not clear a flag that a
+            // rejected write set meanwhile.
             let was_full = device.is_full();
             let space = device.files.space(&device.path);
             let space = space.map_err(|error| device.io_error("statfs", device.path.clone(), error))?;

@@ -9,16 +9,16 @@ use erasure::ShardIdentity;
 /// The error of a disk operation. Each variant implies a different remedy.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
-    /// The directory does not exist. Create it or mount the device, then restart.
+    /// The disk's directory does not exist. Create it or mount the device, then restart.
     #[error("{path:?} does not exist: create the directory, or mount its disk")]
     Missing {
         /// The storage directory.
         path: PathBuf,
     },
-    /// The path is not a directory.
+    /// The disk's path is not a directory.
     #[error("{path:?} is not a directory: specify a directory")]
     NotADirectory {
-        /// The path that was given.
+        /// The path that was given as the disk's directory.
         path: PathBuf,
     },
     /// The directory has no superblock. Format it, if it is the intended directory.
@@ -27,7 +27,7 @@ pub enum Error {
         /// The storage directory.
         path: PathBuf,
     },
-    /// The directory contains unrelated files. Choose another one.
+    /// The directory to be formatted contains unrelated files. Choose another one.
     #[error("{path:?} is not empty and is not a storage directory (it contains {name:?}): choose an empty directory")]
     NotEmpty {
         /// The directory.
@@ -48,23 +48,23 @@ pub enum Error {
         path: PathBuf,
         /// Cluster ID recorded in the superblock.
         found: u128,
-        /// Cluster that opened the directory.
+        /// ID of the cluster that tried to open the directory.
         expected: u128,
     },
-    /// The format version is unsupported. Run the release that wrote the directory, or a newer one.
+    /// The disk's format version is unsupported. Run the release that wrote the directory, or a newer one.
     #[error(
         "{path:?} has format version {found}, but this release supports version {supported}: run the release that \
          wrote it"
     )]
     UnknownVersion {
-        /// The file that carries the version.
+        /// The file that has the unsupported format version.
         path: PathBuf,
         /// Version found.
         found: u32,
-        /// Version that this program reads and writes.
+        /// The format version that this release reads and writes.
         supported: u32,
     },
-    /// Another process holds the directory lock.
+    /// The disk is in use: another process holds the lock on its directory.
     #[error("{path:?} is in use by another process: stop it, or choose another directory")]
     InUse {
         /// The storage directory.
@@ -93,7 +93,7 @@ pub enum Error {
     OutOfRange {
         /// The shard.
         identity: ShardIdentity,
-        /// End of the requested range.
+        /// End of the requested byte range of the shard.
         end: u64,
         /// Size of the shard, in bytes.
         size: u64,
@@ -115,15 +115,15 @@ pub enum Error {
     Failed {
         /// The storage directory.
         path: PathBuf,
-        /// The cause of the failure.
+        /// The reason why the disk was taken out of service.
         reason: String,
     },
     /// An I/O operation failed, but the disk may remain in service. Use other disks for this request.
     #[error("{operation} failed on {path:?}")]
     Io {
-        /// The operation that failed.
+        /// The file operation that failed.
         operation: &'static str,
-        /// The file or directory.
+        /// The file or directory on which the operation failed.
         path: PathBuf,
         /// The underlying I/O error.
         source: Arc<io::Error>,
@@ -139,5 +139,5 @@ impl Error {
     }
 }
 
-/// Result of this crate.
+/// The result of a disk operation.
 pub type Result<T> = std::result::Result<T, Error>;

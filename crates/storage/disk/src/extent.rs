@@ -16,7 +16,7 @@ const MAGIC: &[u8; 4] = b"SEXT";
 const VERSION: u8 = 1;
 const HEADER_SIZE: usize = 64;
 const SUFFIX: &str = ".extent";
-/// Where the first batch starts.
+/// Offset in an extent file at which the first batch of records starts.
 pub(crate) const RECORDS_START: u64 = BATCH_ALIGNMENT;
 
 /// The current state of an extent.
@@ -24,7 +24,7 @@ pub(crate) const RECORDS_START: u64 = BATCH_ALIGNMENT;
 pub(crate) struct Extent {
     pub(crate) id: u32,
     pub(crate) nonce: u64,
-    /// End of the durable records, in bytes.
+    /// Offset at which the extent's durable records end, in bytes.
     pub(crate) end: u64,
     pub(crate) is_sealed: bool,
 }
@@ -32,9 +32,9 @@ pub(crate) struct Extent {
 /// How an extent is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
-    /// Through the page cache. Used for small reads, which are likely to be repeated.
+    /// Reading through the page cache. Used for small reads, which are likely to be repeated.
     Cached,
-    /// With direct I/O, bypassing the page cache.
+    /// Reading with direct I/O, bypassing the page cache.
     Direct,
 }
 
@@ -180,7 +180,7 @@ pub(crate) fn parse_name(name: &str) -> Option<u32> {
     let digits = name.strip_suffix(SUFFIX)?;
     let canonical = digits.len() == 8 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
     let id = if canonical { u32::from_str_radix(digits, 16).ok()? } else { return None };
-    // The highest number is never assigned, so that incrementing a number cannot overflow.
+    // The highest extent number is never assigned, so that incrementing a number cannot overflow.
     (id != u32::MAX).then_some(id)
 }
 
@@ -201,7 +201,7 @@ pub(crate) fn create(
     match filled {
         Ok(()) => Ok(file),
         Err(error) => {
-            // Frees the space. If this fails, recovery removes the empty file.
+            // Removing the incomplete extent file frees its space. If this fails, recovery removes the empty file.
             let _ = files.remove(&path);
             Err(Error::io("create", path, error))
         }

@@ -15,9 +15,9 @@ const VERSION: u8 = 1;
 const ENTRY_SIZE: usize = 64;
 const NAME: &str = "roots";
 const NEW_NAME: &str = "roots.new";
-/// Growth increment of the file. Space is preallocated, because entries must fit on a full disk.
+/// Growth increment of the extent log's file. Space is preallocated, because entries must fit on a full disk.
 const STEP_BYTES: u64 = 64 * 1024;
-/// The file grows when fewer than this many free entries remain.
+/// The extent log's file grows when fewer than this many free entries remain.
 const SPARE_ENTRIES: u64 = 256;
 
 /// An event in the life of an extent.
@@ -46,20 +46,20 @@ pub(crate) enum Event {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Known {
     pub(crate) nonce: u64,
-    /// End of its records, if it is sealed.
+    /// Offset at which the extent's records end, if the extent is sealed.
     pub(crate) end: Option<u64>,
 }
 
-/// The state that results from replaying the whole log.
+/// The state of the extents that results from replaying the whole extent log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct History {
     /// Extents that exist.
     pub(crate) extents: BTreeMap<u32, Known>,
-    /// Extents whose files may be removed.
+    /// The retired extents, whose files may be removed.
     pub(crate) retired: BTreeMap<u32, u64>,
-    /// Lowest number never used.
+    /// The lowest extent number that has never been used.
     pub(crate) first_free: u32,
-    /// Number of damaged entries.
+    /// Number of damaged entries in the extent log.
     pub(crate) damaged: u64,
 }
 
@@ -83,7 +83,7 @@ impl History {
         }
     }
 
-    /// Returns the shortest sequence of events that reproduces this state.
+    /// Returns the shortest sequence of extent log events that reproduces this state.
     fn events(&self) -> Vec<Event> {
         let mut events = vec![Event::FirstFree { extent: self.first_free }];
         for (&extent, known) in &self.extents {
@@ -139,21 +139,21 @@ fn decode(bytes: &[u8], disk_id: u128) -> Entry {
     }
 }
 
-/// The log, open for appending.
+/// The extent log, open for appending.
 pub(crate) struct ExtentLog {
     file: Arc<dyn File>,
     path: PathBuf,
     disk_id: u128,
-    /// Entries in use, from the start of the file.
+    /// Number of extent log entries in use, from the start of the file.
     used: u64,
-    /// Entries the file has space for.
+    /// Number of entries that the extent log's file has space for.
     capacity: u64,
-    /// Set after a failed write or sync. All further appends are rejected.
+    /// Whether a write or sync of the extent log has failed. All further appends are then rejected.
     poisoned: bool,
 }
 
 impl ExtentLog {
-    /// Opens the log in `directory`, creating it when missing, and reads it.
+    /// Opens the extent log in `directory`, creating it when missing, and reads it.
     pub(crate) fn open(files: &dyn Files, directory: &Path, disk_id: u128) -> Result<(Self, History)> {
         let path = directory.join(NAME);
         let exists = files.exists(&path).map_err(|error| Error::io("stat", &path, error))?;
@@ -188,7 +188,7 @@ impl ExtentLog {
         Ok((Self { file, path, disk_id, used: used as u64, capacity, poisoned: false }, history))
     }
 
-    /// Writes a new log that reproduces `history`, and atomically replaces any existing log.
+    /// Writes a new extent log that reproduces `history`, and atomically replaces any existing log.
     fn create(files: &dyn Files, directory: &Path, disk_id: u128, history: &History) -> Result<Self> {
         let (path, new_path) = (directory.join(NAME), directory.join(NEW_NAME));
         if files.exists(&new_path).map_err(|error| Error::io("stat", &new_path, error))? {
@@ -206,8 +206,8 @@ impl ExtentLog {
         Ok(Self { file, path, disk_id, used, capacity: size / ENTRY_SIZE as u64, poisoned: false })
     }
 
-    /// Rewrites the log if most of its entries are obsolete. The deletion of all retired extent files must already be
-    /// durable.
+    /// Rewrites the extent log if most of its entries are obsolete. The deletion of all retired extent files must
+    /// already be durable.
     pub(crate) fn shorten(&mut self, files: &dyn Files, directory: &Path, history: &mut History) -> Result<()> {
         history.retired.clear();
         let needed = history.events().len() as u64;
@@ -218,7 +218,8 @@ impl ExtentLog {
         Ok(())
     }
 
-    /// Rereads the log and appends again any lost entries for `extents`. Returns the numbers of the affected extents.
+    /// Rereads the extent log and appends again any lost entries for `extents`. Returns the numbers of the affected
+    /// extents.
     pub(crate) fn repair(&mut self, files: &dyn Files, extents: &[Extent]) -> Result<Vec<u32>> {
         let file = files.open(&self.path, OpenMode::Read).map_err(|error| Error::io("open", &self.path, error))?;
         file.drop_cache();
@@ -244,7 +245,8 @@ impl ExtentLog {
         Ok(repaired)
     }
 
-    /// Appends an event. Durable on return. After a failed write or sync, all appends fail until the log is reopened.
+    /// Appends an event to the extent log. Durable on return. After a failed write or sync, all appends fail until the
+    /// log is reopened.
     pub(crate) fn append(&mut self, event: Event) -> Result<()> {
         if self.poisoned {
             let error = std::io::Error::other("an earlier write to the extent log failed");
@@ -260,7 +262,7 @@ impl ExtentLog {
         Ok(())
     }
 
-    /// Grows the file before it is full. A failed allocation is ignored while free entries remain.
+    /// Grows the extent log's file before it is full. A failed allocation is ignored while free entries remain.
     fn grow_ahead(&mut self) -> Result<()> {
         if self.used + SPARE_ENTRIES <= self.capacity {
             return Ok(());
@@ -322,7 +324,8 @@ mod tests {
         let (mut extent_log, _) = ExtentLog::open(&files, directory(), 5).unwrap();
         extent_log.append(Event::Created { extent: 1, nonce: 11 }).unwrap();
         extent_log.append(Event::Created { extent: 2, nonce: 22 }).unwrap();
-        // Entry 0 records the first free extent. Entry 2 is the last entry.
+        // Entry 0 of the extent log records the first free extent number, so entry 2, which is damaged here, is the
+        // last entry.
         files.flip_bit(&env::Flip { path: directory().join(NAME), offset: 2 * 64 + 20, bit: 3 });
         let (mut extent_log, history) = ExtentLog::open(&files, directory(), 5).unwrap();
         assert_eq!((history.damaged, history.extents.len(), extent_log.used), (1, 1, 3));
@@ -330,8 +333,8 @@ mod tests {
         assert_eq!(ExtentLog::open(&files, directory(), 5).unwrap().1.extents.len(), 2);
     }
 
-    /// After a failed sync, the next process may read an entry that never reached the device. Once read, that entry
-    /// must survive power loss.
+    /// After a failed sync, the next process may read an extent log entry that never reached the device. Once read,
+    /// that entry must survive power loss.
     #[test]
     fn what_was_read_once_is_read_again() {
         for seed in 0..40 {

@@ -18,7 +18,7 @@ impl<const SIZE: usize> Frame<SIZE> {
         frame
     }
 
-    /// Returns the frame if its length, magic number and CRC are valid.
+    /// Returns the on-disk structure in `bytes` if its length, magic number and CRC are valid.
     pub(crate) fn check(bytes: &[u8], magic: &[u8]) -> Option<Self> {
         let bytes: [u8; SIZE] = bytes.try_into().ok()?;
         let frame = Self { bytes };

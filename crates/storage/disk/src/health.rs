@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 use crate::report::DiskState;
 use crate::{Error, Result};
 
-/// Number of consecutive failed batches that takes the disk out of service.
+/// Number of consecutive failed write batches that takes the disk out of service.
 const STRIKES_IN_ROW_MAX: u32 = 3;
-/// Total number of failed batches, consecutive or not, that takes the disk out of service.
+/// Total number of failed write batches, consecutive or not, that takes the disk out of service.
 const STRIKES_MAX: u32 = 16;
 
 /// The service state of the disk. Any worker that encounters a failure updates it.
@@ -44,7 +44,7 @@ impl Health {
         }
     }
 
-    /// Records a failed batch. The disk becomes suspect, or fails if a limit is reached.
+    /// Records a failed write batch. The disk becomes suspect, or fails if a limit is reached.
     pub(crate) fn strike(&self, reason: &str) {
         let mut condition = self.state.lock();
         condition.strikes_in_row += 1;
@@ -91,7 +91,7 @@ impl Condition {
     }
 }
 
-/// Counters; see `Stats` for their meaning.
+/// The activity and error counters of a disk; see `Stats` for their meaning.
 #[derive(Default)]
 pub(crate) struct Counters {
     pub(crate) appends: Counter,

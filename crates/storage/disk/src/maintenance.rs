@@ -12,17 +12,17 @@ use crate::config::{DiskConfig, Maintenance};
 use crate::device::Device;
 use crate::queue::{EndWithWorker, Queue};
 
-/// Work for the maintainer.
+/// A task for the disk's maintenance worker.
 pub(crate) enum MaintenanceTask {
     /// Checks whether any maintenance is due, and runs it.
     Look,
-    /// Compacts, and reports the number of extents removed.
+    /// Compacts extents, and reports the number of extents removed.
     Compact(oneshot::Sender<Result<u64>>),
     /// Writes the final checkpoint and stops the worker.
     Close(oneshot::Sender<Result<()>>),
 }
 
-/// Wakes the maintainer. Wakeups are coalesced, so that at most one is pending.
+/// Wakes the disk's maintenance worker. Wakeups are coalesced, so that at most one is pending.
 #[derive(Clone)]
 pub(crate) struct Wakeup {
     queue: Arc<Queue<MaintenanceTask>>,
@@ -38,7 +38,7 @@ impl Wakeup {
 
     pub(crate) fn now(&self) {
         if self.is_wanted && !self.is_pending.swap(true, Ordering::AcqRel) {
-            // The push fails only if the maintainer has stopped.
+            // Queuing the wakeup fails only if the maintenance worker has stopped, so the error is ignored.
             let _ = self.queue.push(MaintenanceTask::Look);
         }
     }
@@ -51,7 +51,7 @@ pub(crate) struct Maintainer {
     compactor: Compactor,
     wakeup: Wakeup,
     checkpoint_records_min: u64,
-    /// Records written before the last checkpoint.
+    /// Number of records that had been written at the last checkpoint.
     checkpointed: u64,
 }
 
@@ -78,7 +78,7 @@ impl Maintainer {
                 }
                 MaintenanceTask::Compact(done) => {
                     let result = self.tidy().await;
-                    // The caller may have stopped waiting.
+                    // A failed send is ignored, because the caller may have stopped waiting for the result.
                     let _ = done.send(result);
                 }
                 MaintenanceTask::Close(done) => {

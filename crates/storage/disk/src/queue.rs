@@ -55,7 +55,8 @@ impl<T> Queue<T> {
     async fn wait_for<R>(&self, mut take: impl FnMut(&mut VecDeque<T>) -> Option<R>) -> Option<R> {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
-            // Registering before the check prevents lost wakeups. Each push then wakes one consumer.
+            // Registering for the notification before checking the queue prevents lost wakeups. Each push then wakes
+            // one consumer.
             changed.as_mut().enable();
             {
                 let mut state = self.state.lock();
@@ -75,7 +76,7 @@ impl<T> Queue<T> {
         let dropped = std::mem::take(&mut state.items);
         drop(state);
         self.changed.notify_waiters();
-        // Dropping an item wakes its caller, which should happen outside the lock.
+        // Dropping a queued item wakes the caller that waits for it, so the items are dropped outside the lock.
         drop(dropped);
     }
 }

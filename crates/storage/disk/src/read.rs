@@ -36,7 +36,8 @@ impl Device {
                     return Err(self.io_error("open", self.extents.path(id), error));
                 }
                 _ => {
-                    // Compaction updates the index entry before it deletes the file.
+                    // The extent file is gone, so look up the shard again: compaction updates the index entry before it
+                    // deletes the file.
                     let now = self.locate(identity, range)?;
                     if now.position == entry.position {
                         return Err(self.lost_extent(identity, &entry));
@@ -76,7 +77,7 @@ impl Device {
                 self.quarantine(identity, entry.position);
                 Err(Error::Corrupt { identity: *identity })
             }
-            // The file was truncated, so the data is permanently lost.
+            // The extent file was truncated, so the shard's data is permanently lost.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 self.quarantine(identity, entry.position);
                 Err(Error::Corrupt { identity: *identity })

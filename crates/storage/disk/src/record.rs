@@ -6,9 +6,9 @@ use crate::frame::{Frame, crc};
 
 pub(crate) const HEADER_SIZE: usize = 80;
 pub(crate) const FOOTER_SIZE: usize = 24;
-/// Records start at multiples of this.
+/// Records start at multiples of this many bytes in an extent.
 pub(crate) const RECORD_ALIGNMENT: u8 = 8;
-/// Batches start at multiples of this: the largest sector of current devices.
+/// Batches of records start at multiples of this many bytes: the largest sector of current devices.
 pub(crate) const BATCH_ALIGNMENT: u64 = BATCH_UNIT as u64;
 /// `BATCH_ALIGNMENT` as a `usize`.
 pub(crate) const BATCH_UNIT: usize = 4096;
@@ -21,7 +21,7 @@ const FOOTER_MAGIC: &[u8; 4] = b"SEND";
 const VERSION: u8 = 1;
 const CHECKSUM_SIZE: usize = size_of::<BlockChecksum>();
 
-/// The type of a record.
+/// The type of a record in an extent: a shard or a tombstone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Shard,
@@ -35,7 +35,7 @@ pub(crate) struct Place {
     pub(crate) nonce: u64,
     /// Offset of the record in the extent, in bytes.
     pub(crate) offset: u64,
-    /// Offset of the first record of its batch.
+    /// Offset of the first record of the batch in which this record was written.
     pub(crate) batch: u64,
 }
 
@@ -74,7 +74,7 @@ impl Header {
         frame.seal()
     }
 
-    /// Decodes a header. Returns `None` if it is invalid or has another format version.
+    /// Decodes the header of a record. Returns `None` if it is invalid or has another format version.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let frame = Frame::<HEADER_SIZE>::check(bytes, MAGIC)?;
         let kind = match (frame.u8(4), frame.u8(5)) {
@@ -109,11 +109,11 @@ impl Header {
 /// Sizes of a record's pieces, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Layout {
-    /// Header and checksum table; the payload starts here.
+    /// Size of the record's header and checksum table, which is the offset of its payload.
     pub(crate) head_size: usize,
-    /// Offset of the footer; for a tombstone the record's end.
+    /// Offset of the footer in the record. For a tombstone, it is the record's end.
     pub(crate) footer_offset: usize,
-    /// The whole record, a multiple of [`RECORD_ALIGNMENT`].
+    /// Size of the whole record, a multiple of [`RECORD_ALIGNMENT`].
     pub(crate) size: usize,
 }
 
@@ -168,7 +168,8 @@ pub(crate) fn footer_closes(head: &[u8], footer: &[u8]) -> bool {
         && footer[20..] == footer_crc(head, footer).to_le_bytes()
 }
 
-/// Returns whether both the CRC and the hash in `footer` match `head`. Scrubbing uses this stronger check.
+/// Returns whether both the CRC and the hash in a record's `footer` match its `head`. Scrubbing uses this check, which
+/// is stronger than the CRC alone.
 pub(crate) fn footer_matches(head: &[u8], footer: &[u8]) -> bool {
     *footer == encode_footer(head)
 }

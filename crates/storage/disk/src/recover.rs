@@ -18,10 +18,10 @@ use crate::report::{Damage, Finding, Recovery};
 use crate::scan::{Item, Scanner};
 use crate::{Error, Result};
 
-/// Records applied to the index at once.
+/// Number of replayed records that recovery applies to the index at once.
 const APPLY_BATCH: usize = 1024;
 
-/// Chunk size for rewriting the last batch, in bytes.
+/// Chunk size in which recovery rewrites the last batch of an unsealed extent, in bytes.
 const REWRITE_SIZE: usize = 1 << 20;
 
 /// The state that recovery has rebuilt.
@@ -29,7 +29,7 @@ pub(crate) struct Recovered {
     pub(crate) index: Index,
     pub(crate) extents: Extents,
     pub(crate) extent_log: ExtentLog,
-    /// Lowest extent number never used.
+    /// The lowest extent number that has never been used.
     pub(crate) next_extent: u32,
     pub(crate) report: Recovery,
 }
@@ -68,7 +68,8 @@ fn recover_once(run_directory: &RunDirectory, limits: Limits, open_files_max: us
     recoverer.start(&present)?;
     for &id in &present {
         recoverer.read_extent(id)?;
-        // Earlier extents add nothing to the index, and the index may still reference extents that are not loaded yet.
+        // Spilling and merging wait until replay starts: earlier extents add nothing to the index, and the index may
+        // still reference extents that are not loaded yet.
         if recoverer.place.extent <= id {
             recoverer.tend_index();
         }
@@ -387,7 +388,7 @@ impl Recoverer<'_> {
 
     fn finish(mut self, present: &[u32]) -> Result<Recovered> {
         if !self.history.retired.is_empty() {
-            // Also makes the deletion of the extents discarded during this recovery durable.
+            // This sync also makes the deletion of the extents discarded during this recovery durable.
             self.files.sync_directory(self.directory).map_err(|error| Error::io("sync", self.directory, error))?;
         }
         let above_present = present.last().map_or(0, |id| id + 1);
@@ -443,7 +444,8 @@ struct LastBatch {
     intact: Vec<Header>,
     /// Offset of the first record whose blocks fail verification.
     torn_at: Option<u64>,
-    /// The records in `intact` that cannot be read. They are kept, because they may have been durable.
+    /// The records of the last batch that count as `intact` but cannot be read. They are kept, because they may have
+    /// been durable.
     unreadable: Vec<Header>,
 }
 
@@ -452,7 +454,7 @@ impl LastBatch {
         let mut checked = Self { intact: Vec::new(), torn_at: None, unreadable: Vec::new() };
         for header in headers {
             let is_whole = match header.kind {
-                // A tombstone consists only of its header.
+                // A tombstone consists only of its header, so it has no blocks to verify.
                 Kind::Tombstone => true,
                 Kind::Shard => match reread_whole(file, &header) {
                     Ok(shard) => shard.is_some(),

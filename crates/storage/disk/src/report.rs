@@ -5,36 +5,36 @@ use erasure::ShardIdentity;
 /// The service state of a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskState {
-    /// Reads and writes work.
+    /// The disk is in service: reads and writes work.
     InService,
     /// The last write failed, and the disk continues with a new extent. Prefer other disks for writes.
     Suspect {
-        /// The cause of the failure.
+        /// The reason why the last write failed.
         reason: String,
     },
-    /// All I/O is rejected until the disk is reopened.
+    /// The disk has failed, and all I/O is rejected until it is reopened.
     Failed {
-        /// The cause of the failure.
+        /// The reason why the disk was taken out of service.
         reason: String,
     },
-    /// Closed by its owner.
+    /// The disk was closed by its owner.
     Closed,
 }
 
 /// The metadata of a shard that is available from the index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardEntry {
-    /// Size of the payload, in bytes.
+    /// Size of the shard's payload, in bytes.
     pub size: u32,
     /// Placement group the shard was written for.
     pub group: u32,
-    /// Intent epoch of its write.
+    /// Intent epoch of the write that the shard belongs to.
     pub intent_epoch: u64,
     /// Whether the shard is known to be damaged. Reads then fail until the shard is appended again.
     pub damaged: bool,
 }
 
-/// One shard of an inventory.
+/// One shard in a listing of the disk's shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InventoryEntry {
     /// The shard.
@@ -46,7 +46,7 @@ pub struct InventoryEntry {
 /// The kind of damage found on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Damage {
-    /// Bytes do not match their checksum.
+    /// The stored bytes do not match their checksum.
     Corrupt,
     /// The device returns read errors for the range.
     Unreadable,
@@ -60,9 +60,9 @@ pub struct Finding {
     /// The shard that is lost on this disk. `None` if the shard is unknown, or if the range held only tombstones or
     /// extent log entries.
     pub identity: Option<ShardIdentity>,
-    /// Number of the extent.
+    /// Number of the extent in which the damage was found.
     pub extent: u32,
-    /// Byte offset in the extent.
+    /// Byte offset of the damage in the extent.
     pub offset: u64,
     /// The kind of damage.
     pub damage: Damage,
@@ -71,7 +71,7 @@ pub struct Finding {
 /// The report of the recovery that runs when a disk is opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
-    /// Shards in the index.
+    /// Number of shards in the index after recovery.
     pub shards: u64,
     /// Records read to bring the index up to date (all of them, if the checkpoint was missing or unusable).
     pub records_scanned: u64,
@@ -86,9 +86,9 @@ pub struct Recovery {
 /// The position at which a scrub resumes. The default is the start of the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ScrubCursor {
-    /// Number of the extent.
+    /// Number of the extent in which the scrub resumes.
     pub extent: u32,
-    /// Byte offset in it.
+    /// Byte offset in the extent at which the scrub resumes.
     pub offset: u64,
 }
 
@@ -108,21 +108,21 @@ pub struct ScrubStep {
 pub struct Usage {
     /// Size of the file system.
     pub total: u64,
-    /// Free on the file system.
+    /// Free space on the file system, in bytes.
     pub available: u64,
-    /// Kept free for deletions and compaction.
+    /// Space that is kept free for deletions and compaction, in bytes.
     pub reserve: u64,
     /// Space used by all records in extents, live or dead.
     pub extents: u64,
     /// Space used by the records that the index references, including tombstones.
     pub live: u64,
-    /// Shards that exist, damaged ones included.
+    /// Number of shards on the disk, damaged ones included.
     pub shards: u64,
     /// Whether new shards are rejected for lack of space.
     pub full: bool,
 }
 
-/// Counters since the disk was opened.
+/// A disk's counters of operations and errors since it was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Shards appended and acknowledged.

@@ -11,17 +11,17 @@ use crate::record::{BATCH_ALIGNMENT, FOOTER_SIZE, HEADER_SIZE, Header, Layout, R
 
 /// Size of the scanner's read buffer, in bytes.
 const WINDOW_SIZE: usize = 64 * 1024;
-/// Granularity at which unreadable ranges are skipped.
+/// Granularity at which a scan skips unreadable ranges of an extent, in bytes.
 const PAGE_SIZE: usize = 4096;
 /// Fill byte for unreadable pages. It is valid neither as a record nor as padding.
 const UNREADABLE: u8 = 0xff;
 
-/// An item found by the scanner.
+/// An item found by scanning an extent: a record or a damaged range.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Item {
     /// A record whose header, checksum table and footer are intact. Its blocks have not been verified.
     Record(Header),
-    /// A range that should hold records but does not.
+    /// A damaged range of the extent, which should hold records but does not.
     Damage {
         range: Range<u64>,
         /// Header of the damaged record, if that is intact.
@@ -43,7 +43,7 @@ pub(crate) struct Scanner {
 enum Tail {
     /// The whole extent was synced, so invalid bytes are damage.
     Sealed,
-    /// The log may end before the file does, so invalid bytes may be a torn tail.
+    /// The extent is not sealed. Its records may end before the file does, so invalid bytes may be a torn tail.
     Open,
 }
 
@@ -51,7 +51,8 @@ impl Scanner {
     /// Scans `extent` from `start` to its end. All records in that range must have been synced.
     pub(crate) fn sealed(file: Arc<dyn File>, extent: &Extent, start: u64) -> Self {
         let window = Window::new(file, extent.end);
-        // A checkpoint's position includes the padding after the last batch. The end of a sealed extent does not.
+        // The start is clamped: a checkpoint's position includes the padding after the last batch, but the end of a
+        // sealed extent does not.
         let next = start.min(extent.end);
         Self { window, nonce: extent.nonce, next, end: extent.end, tail: Tail::Sealed }
     }
@@ -61,7 +62,7 @@ impl Scanner {
         Self { window: Window::new(file, size), nonce, next: start.min(size), end: size, tail: Tail::Open }
     }
 
-    /// Returns the current offset, which is the end of the last item.
+    /// Returns the scan's current offset in the extent, which is the end of the last record or damaged range.
     pub(crate) fn position(&self) -> u64 {
         self.next
     }
@@ -114,7 +115,7 @@ impl Scanner {
         Ok(header.filter(fits))
     }
 
-    /// Returns whether the checksum table and the footer are intact.
+    /// Returns whether the record's checksum table and footer are intact.
     fn is_whole(&mut self, header: &Header) -> io::Result<bool> {
         let layout = header.layout();
         if layout == Layout::tombstone() {
@@ -179,7 +180,7 @@ impl Window {
         if self.file.read_exact_at(&mut self.buffer, offset).is_ok() {
             return Ok(());
         }
-        // The range contains a bad sector, or the file was truncated. Retry page by page.
+        // The read failed because the range contains a bad sector, or the file was truncated. Retry page by page.
         let mut readable = 0;
         let mut last_error = None;
         for (page, start) in self.buffer.chunks_mut(PAGE_SIZE).zip((offset..).step_by(PAGE_SIZE)) {

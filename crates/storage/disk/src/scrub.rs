@@ -65,7 +65,7 @@ async fn scrub_extent(
         Ok(file) => file,
         Err(error) => return missing_extent(device, extent, &error, step),
     };
-    // Read the medium, not the page cache.
+    // Drops the cached pages, so that the scrub reads the medium and not the page cache.
     file.drop_cache();
     let mut scanner = Scanner::sealed(file.clone(), extent, start);
     loop {

@@ -30,7 +30,7 @@ pub struct DiskIdentity {
 pub struct Superblock {
     /// The cluster ID and the disk ID.
     pub identity: DiskIdentity,
-    /// Starts at 1 and is incremented each time the superblock changes.
+    /// The superblock's generation, which starts at 1 and is incremented each time the superblock changes.
     pub generation: u64,
     /// Whether the directory was a mount point when the disk was last opened. If it is now a plain directory, the disk
     /// was copied or moved, and the caller should compare it with other disks to see whether it is stale.
@@ -137,7 +137,7 @@ pub(crate) fn read(files: &dyn Files, path: &Path) -> Result<Superblock> {
     match best {
         Some(superblock) => Ok(superblock),
         None if seen && has_extents(files, path)? => Err(Error::DamagedSuperblock { path: owned() }),
-        // No copy exists, or a format was interrupted before the first copy was complete.
+        // No superblock copy exists, or formatting was interrupted before the first copy was complete.
         None => Err(Error::NotFormatted { path: owned() }),
     }
 }
@@ -162,7 +162,7 @@ fn read_copy(files: &dyn Files, path: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
-/// Rewrites damaged or missing copies. The caller must hold the disk lock.
+/// Rewrites damaged or missing superblock copies. The caller must hold the disk lock.
 pub(crate) fn repair(files: &dyn Files, path: &Path, superblock: &Superblock) -> Result<()> {
     for name in COPIES {
         let bytes = read_copy(files, &path.join(name))?;

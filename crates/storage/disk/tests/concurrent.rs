@@ -124,7 +124,8 @@ fn callers_do_not_disturb_each_other() {
     }
 }
 
-/// A checkpoint is written during concurrent writes, compaction continues, and then the power fails.
+/// Tests recovery when a checkpoint is written during concurrent writes, compaction continues, and then the power
+/// fails.
 #[test]
 fn a_checkpoint_of_a_busy_disk_and_the_records_after_it_are_all_there_is() {
     for (seed, config) in (0..8).zip(busy_configs().iter().cycle()) {

@@ -12,7 +12,7 @@ use env::{Failure, SimFiles};
 use support::oracle::{Oracle, case_factor};
 use support::{config, env, formatted, open_as, path, run, spilling};
 
-/// Appends, overwrites, deletes and compacts over a few extents, with a restart in between.
+/// Runs the test workload: appends, overwrites, deletes and compacts over a few extents, with a restart in between.
 async fn work(files: &SimFiles, config: &DiskConfig, oracle: &mut Oracle) -> disk::Result<()> {
     let (disk, _) = Disk::open(&env(files), path(), config)?;
     let mut failed = Ok(());
@@ -111,7 +111,7 @@ fn crash_during_recovery(config: &DiskConfig) {
                 let mut files = files.power_cut(seed);
                 for calls_later in [3, 9, 17, 29, 44] {
                     files.fail_call(files.calls() + calls_later, Failure::Crash);
-                    // The open fails, unless recovery finishes before the crash.
+                    // Opening the disk fails, unless recovery finishes before the injected crash.
                     drop(Disk::open(&env(&files), path(), config));
                     files = files.power_cut(seed + calls_later);
                 }
@@ -121,7 +121,7 @@ fn crash_during_recovery(config: &DiskConfig) {
     }
 }
 
-/// Runs the workload once for each of its calls, and fails that call.
+/// Runs the workload once for each of its file system calls, and fails that call.
 fn fail_each_call(config: &DiskConfig, failure: Failure) {
     let calls = count_calls(config);
     for fail_at in 0..calls {
@@ -130,7 +130,8 @@ fn fail_each_call(config: &DiskConfig, failure: Failure) {
         let mut oracle = Oracle::default();
         files.fail_call(files.calls() + fail_at, failure);
         run(async {
-            // A failed call does not always fail an operation. Hints are ignored, and some reads are retried.
+            // A failed file system call does not always fail a disk operation. Failed hints are ignored, and some reads
+            // are retried.
             let _ = work(&files, config, &mut oracle).await;
             let files = files.power_cut(fail_at);
             check_survivors(&files, config, &mut oracle, &context).await;

@@ -109,11 +109,11 @@ fn scrub_finds_and_quarantines_each_damaged_shard_and_no_other() {
     });
 }
 
-/// I13: an invalid record in a sealed extent is treated as damage, whichever byte is corrupt, with or without a
-/// checkpoint.
+/// Invariant I13: an invalid record in a sealed extent is treated as damage, whichever byte is corrupt, with or without
+/// a checkpoint.
 #[test]
 fn damage_in_a_sealed_extent_never_ends_the_log() {
-    // Header, identity, its CRC, checksum table, payload, footer.
+    // The corrupted offsets are in the record's header, shard identity, header CRC, checksum table, payload and footer.
     for (offset, breaks_frame) in [(0, true), (30, true), (79, true), (85, true), (1000, false), (3110, true)] {
         for keeps_checkpoint in [true, false] {
             let context = format!("byte {offset}, checkpoint {keeps_checkpoint}");
@@ -135,7 +135,8 @@ fn damage_in_a_sealed_extent_never_ends_the_log() {
                 let mut found = recovery.findings;
                 found.extend(scrub_all(&disk).await);
                 assert!(is_known == found.iter().any(|finding| finding.identity == Some(identity(4))), "{context}");
-                // A read does not check the footer.
+                // A read does not check the record's footer, so the shard is read only after the scrub has found the
+                // damage.
                 let lost = disk.read_all(&identity(4)).await;
                 assert!(matches!(lost, Err(Error::Corrupt { .. } | Error::NotFound { .. })), "{context}: {lost:?}");
             });
@@ -190,7 +191,7 @@ fn records_behind_damage_in_their_batch_are_not_lost_with_it() {
     let files = files.kill();
     let (extent, payload_offset) = locate(&files, &payload(0, 1, 3000)[..200]);
     files.flip_bit(&Flip { path: extent.clone(), offset: payload_offset - 80, bit: 2 });
-    // The first of the two tombstones.
+    // Also corrupts the first of the two tombstones.
     let mut bytes = vec![0; usize::try_from(files.open(&extent, OpenMode::Read).unwrap().size().unwrap()).unwrap()];
     files.open(&extent, OpenMode::Read).unwrap().read_exact_at(&mut bytes, 0).unwrap();
     let name = identity(4).encode();
@@ -228,10 +229,11 @@ fn what_the_checkpoint_names_is_not_taken_for_a_torn_tail() {
     });
 }
 
-/// A dead record may be corrupt for a long time before another batch is written after it.
+/// Rot that a scrub has seen must not be taken for a torn tail. A dead record may be corrupt for a long time before
+/// another batch is written after it.
 #[test]
 fn rot_that_a_scrub_has_seen_is_not_taken_for_a_torn_tail() {
-    // The offsets are in the record's header and in its payload.
+    // The corrupted offsets are in the record's header and in its payload.
     for offset in [2, 1000] {
         let files = formatted(1);
         let (disk, _) = open(&files);
@@ -339,7 +341,8 @@ fn lost_or_rotten_side_files_cost_nothing_but_time() {
             let names = files.list(&directory).unwrap();
             let side_file = directory.join(names.iter().find(|found| found.ends_with(name)).unwrap());
             if rots {
-                // A run repairs a damaged block, but not several of a group.
+                // A sorted run gets only one bit flip, because it can repair one damaged block per parity group, but
+                // not several.
                 files.flip_bits(&side_file, if name.ends_with(".run") { 1 } else { 20 }, 5);
             } else {
                 files.remove(&side_file).unwrap();
@@ -366,7 +369,7 @@ fn after_a_failed_sync_the_disk_goes_on_in_a_new_extent() {
     run(async {
         disk.append(shard(1, 1, 3000)).await.unwrap();
         assert_eq!(extents(&files).len(), 1);
-        // An append writes, then syncs.
+        // An append writes and then syncs, so failing its second file system call fails the sync.
         files.fail_call(files.calls() + 1, Failure::Io);
         assert!(matches!(disk.append(shard(2, 1, 3000)).await, Err(Error::Io { .. })));
         assert!(matches!(disk.state(), DiskState::Suspect { .. }));
@@ -393,7 +396,8 @@ fn bytes_that_only_the_page_cache_has_are_made_durable_before_they_count() {
             assert!(matches!(disk.state(), DiskState::Failed { .. }));
             let files = files.kill();
             let (disk, seen) = open(&files);
-            // The exception is a failed write to the extent log that still left a complete entry.
+            // Recovery finds both shards, unless the failed write to the extent log still left a complete entry that
+            // seals the extent.
             assert!(seen.shards == 2 || seen.open_extents == 0, "seed {seed}: {seen:?}");
             drop(disk);
             let (disk, again) = open(&files.power_cut(seed));
@@ -504,7 +508,7 @@ fn an_unmounted_device_is_noticed() {
 #[test]
 fn a_full_disk_takes_deletions_and_recovers_by_itself() {
     let files = formatted(1);
-    // 64 KiB extents, 128 KiB reserve.
+    // This capacity results in 64 KiB extents and a 128 KiB reserve.
     files.set_capacity(path(), 1 << 20);
     let (disk, _) = open(&files);
     run(async {

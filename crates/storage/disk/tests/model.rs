@@ -37,7 +37,7 @@ enum Step {
         seed: u64,
         cuts_power: bool,
     },
-    /// One of the next calls fails.
+    /// One of the next file system calls fails.
     FailCall {
         calls: u64,
         failure: Failure,
@@ -171,8 +171,8 @@ impl Life {
         if self.disk.state() != DiskState::InService {
             self.restart();
         }
-        // Bit rot in a block of a run and in its parity block is beyond repair. The first read of that block takes the
-        // disk out of service, and the next open rebuilds the index. A full scan reads every block.
+        // Bit rot in a block of a sorted run and in its parity block is beyond repair. The first read of that block
+        // takes the disk out of service, and the next open rebuilds the index. A full scan reads every block.
         if let Err(error) = self.disk.inventory(None, usize::MAX).await {
             assert!(self.has_rot && self.disk.state() != DiskState::InService, "the scan failed: {error}");
             self.index_rebuilds += 1;

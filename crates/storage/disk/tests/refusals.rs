@@ -16,7 +16,7 @@ fn open_error(files: &SimFiles) -> Error {
     Disk::open(&env(files), path(), &config()).map(drop).unwrap_err()
 }
 
-/// Checks that the message contains the directory and the remedy.
+/// Checks that the error message contains the directory and the remedy.
 fn assert_helps(error: &Error, advice: &str) {
     let message = error.to_string();
     assert!(message.contains("/disk") && message.contains(advice), "{message}");
@@ -68,7 +68,8 @@ fn a_foreign_directory_is_not_formatted() {
 #[test]
 fn what_systems_put_into_directories_is_neither_in_the_way_nor_touched() {
     let files = SimFiles::new(1);
-    // A NAS creates some of these in every directory, including the extent directory.
+    // A NAS creates some of these files in every directory, including the extent directory. The disk must tolerate
+    // them.
     let left = [path().join("@eaDir/index"), path().join("extents/.snapshot/hourly"), path().join(".DS_Store")];
     for file in &left {
         files.create_directories(file.parent().unwrap()).unwrap();
@@ -128,7 +129,7 @@ fn an_unmounted_mount_point_is_refused_and_a_copy_of_what_was_mounted_is_not() {
     files.remount(path());
     drop(open(&files));
 
-    // The bytes of a mounted disk, copied into a plain directory.
+    // Simulates copying a mounted disk into a plain directory, by copying its superblocks.
     let plain = SimFiles::new(2);
     format(&plain).unwrap();
     for name in ["superblock-0", "superblock-1"] {

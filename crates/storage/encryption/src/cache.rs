@@ -21,7 +21,7 @@ pub(crate) struct KeyCache<K> {
 
 struct Entry<K> {
     key: K,
-    /// The insertion time, on the monotonic clock.
+    /// The time at which the key was cached, on the monotonic clock.
     since: Duration,
 }
 
@@ -81,7 +81,8 @@ mod tests {
             cache.keep(name, key.clone(), now + Duration::from_millis(number));
         }
         assert_eq!(cache.entries.lock().len(), KEYS_MAX);
-        // A request that has waited for the key service has an older time than the newest entries.
+        // A full cache must accept a key with an older time than its newest entries, as from a request that has waited
+        // for the key service.
         cache.keep([2; 32], key, now + Duration::from_secs(1));
         assert!(cache.find(&[2; 32], now).is_some());
     }

@@ -15,13 +15,13 @@ const PURPOSE: &[u8] = b"stonecrop segment v1";
 /// different names, or nonces would be reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SegmentName {
-    /// A whole object, which has its own data key.
+    /// The segment is a whole object, which has its own data key.
     Whole,
-    /// One upload of one part. Uploading the part again produces a new write ID.
+    /// The segment is one upload of one part of a multipart upload. Uploading the part again produces a new write ID.
     Part {
-        /// The number of the part.
+        /// The part number in the multipart upload.
         number: u16,
-        /// Identity of the write.
+        /// The ID of the write that uploaded the part.
         write_id: u128,
     },
 }
@@ -37,7 +37,7 @@ pub enum Ending {
 
 /// Encrypts and decrypts the chunks of one segment.
 pub struct SegmentCipher {
-    /// The key of each layer, innermost first.
+    /// The key of each encryption layer, innermost first.
     keys: Vec<LessSafeKey>,
     format: ChunkFormat,
 }
@@ -130,7 +130,7 @@ impl SegmentCipher {
     }
 }
 
-/// Derives the key for one layer of a segment.
+/// Derives the key for one encryption layer of a segment.
 fn derive(data_key: &DataKey, name: SegmentName, layer: u8) -> LessSafeKey {
     let mut info = [0; 1 + 1 + 2 + 16];
     info[0] = layer;

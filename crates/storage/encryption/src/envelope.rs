@@ -13,7 +13,7 @@ const VERSION: u8 = 1;
 pub struct Envelope {
     /// The encryption method that the client requested.
     pub method: Method,
-    /// The wrapped data key of each layer, innermost first.
+    /// The wrapped data key of each encryption layer, innermost first.
     pub(crate) keys: Vec<WrappedKey>,
 }
 
@@ -22,7 +22,7 @@ pub struct Envelope {
 pub enum Method {
     /// SSE-S3: encryption under a server-managed key.
     S3,
-    /// SSE-KMS: under a named key.
+    /// SSE-KMS: encryption under a named key.
     Kms(KeyUse),
     /// DSSE-KMS: two layers of encryption, of which the inner one uses a named key.
     Dual(KeyUse),
@@ -51,11 +51,11 @@ pub(crate) struct WrappedKey {
 /// A reference to a wrapping key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Wrapping {
-    /// The key derived from the master key for this purpose.
+    /// The wrapping key is derived from the master key, for the purpose that the string names.
     Master(String),
-    /// A key of the key service.
+    /// The wrapping key is the key of this name in the key service.
     Named(String),
-    /// A bucket key. `key` is the bucket key, wrapped under the named key `name`.
+    /// The wrapping key is an S3 Bucket Key. `key` is that bucket key, wrapped under the named key `name`.
     Bucket { name: String, key: Vec<u8> },
     /// The SSE-C key.
     Customer,

@@ -24,14 +24,14 @@ use crate::topology::{Publisher, Topology};
 /// Maximum concurrent calls to one disk, which limits the work that a hung disk can hold.
 const CALLS_PER_DISK: usize = 64;
 
-/// The percentage of the caller's timeout after which a slow disk fails the call. The caller then still gets a
+/// The percentage of the caller's timeout after which a shard call to a slow disk fails. The caller then still gets a
 /// response, and sees that the node is alive.
 const TIMEOUT_PERCENT: u32 = 90;
 
 /// Shards up to this size are verified on the reactor, which takes less than 50 µs.
 const INLINE_VERIFY_SIZE_MAX: usize = 256 << 10;
 
-/// Largest read: a whole shard.
+/// Maximum size of a shard read that another node may request, in bytes: a whole shard.
 const READ_SIZE_MAX: u64 = 64 << 20;
 
 /// Handles shard calls from other nodes.
@@ -45,11 +45,11 @@ pub(crate) struct ShardService {
 type Handled = Option<Response>;
 
 impl ShardService {
-    /// The methods that it handles.
+    /// The RPC methods that the shard service handles.
     pub(crate) const METHODS: [Method; 4] =
         [Method::ShardAppend, Method::ShardRead, Method::ShardLookup, Method::ShardDelete];
 
-    /// Creates the service for the local disks in the topology of `publisher`.
+    /// Creates the shard service for the local disks in the topology of `publisher`.
     pub(crate) fn new(env: Env, publisher: Arc<Publisher>) -> Self {
         Self { env, publisher, gates: Mutex::default() }
     }
@@ -162,12 +162,12 @@ impl Handler for ShardService {
     }
 }
 
-/// Refuses a shard for a slot that the disk no longer holds, according to this node's table.
+/// Refuses a shard for a slot that the disk no longer holds, according to this node's placement table.
 fn check_epoch(topology: &Topology, head: &Append) -> Outcome<()> {
     let table = topology.table();
     let shard = ShardIdentity::from(head.shard);
     let stripe = StripeId { write_id: shard.write_id, number: shard.stripe };
-    // A split may have moved the stripe to another group.
+    // A split of the placement group may have moved the stripe to another group.
     let group = table.group(head.group).and_then(|_| table.group(table.resolve(stripe, head.group, head.epoch)));
     let Some(row) = group else { return Ok(()) };
     let holder = row.slots.get(usize::from(shard.index)).and_then(|slot| slot.write_target());

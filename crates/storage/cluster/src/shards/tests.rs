@@ -22,7 +22,7 @@ const DISK: DiskId = DiskId(21);
 const OTHER: DiskId = DiskId(22);
 const DEADLINE: std::time::Duration = std::time::Duration::from_secs(10);
 
-/// Node 2 with one disk, and the handle that node 1 has of it.
+/// A test fixture: node 2 with one disk, and node 1's handle for that remote disk.
 struct Pair {
     disk: Arc<Disk>,
     handle: DiskHandle,
@@ -32,7 +32,7 @@ struct Pair {
     listening: Listening,
 }
 
-/// A table whose groups consist of `DISK` alone.
+/// Returns a placement table whose groups consist of `DISK` alone.
 fn table() -> Table {
     let mut table = Table::vacant(Profile::new(1, 0).unwrap(), 1);
     let fill = |(group, _)| placement::Move { group, index: 0, before: Slot::Vacant, after: Slot::Stable(DISK) };

@@ -15,8 +15,8 @@ const VERSION: u8 = 1;
 const CONTEXT: &str = "stonecrop 2026 clock file v1";
 const HASH_SIZE: usize = 32;
 
-/// Returns the latest reading on `disks` with its sequence number. Corrupt files and unknown versions are ignored.
-/// Blocks.
+/// Returns the latest clock reading on `disks` with its sequence number. Corrupt files and unknown versions are
+/// ignored. Blocks.
 pub(super) fn read(env: &Env, disks: &[PathBuf]) -> Option<(u64, Reading)> {
     let found = disks.iter().filter_map(|disk| match small_file::read(env, disk, NAME) {
         Ok(bytes) => decode(&bytes?),
@@ -28,7 +28,7 @@ pub(super) fn read(env: &Env, disks: &[PathBuf]) -> Option<(u64, Reading)> {
     found.max_by_key(|(number, _)| *number)
 }
 
-/// Writes a reading to every disk that is present. Durable on return. Blocks.
+/// Writes a clock reading to every disk that is present. Durable on return. Blocks.
 pub(super) fn write(env: &Env, disks: &[PathBuf], content: (u64, Reading)) {
     // A blank directory is skipped, because it could not be formatted with a file in it.
     for disk in disks.iter().filter(|disk| Disk::inspect(env, disk).is_ok()) {

@@ -11,7 +11,7 @@ use super::{Reading, Timekeeper, file};
 use crate::disks::monitor::with_timeout;
 use crate::topology::Publisher;
 
-/// Maximum interval between saved readings. After a power failure, only the time up to the last one is confirmed.
+/// Maximum interval between saved clock readings. After a power failure, only the time up to the last one is confirmed.
 const PERIOD: Duration = Duration::from_secs(3600);
 
 /// Interval between checks for a clock that was set or confirmed. The next boot must not rely on an outdated reading.
@@ -21,7 +21,7 @@ const LOOK_PERIOD: Duration = Duration::from_secs(60);
 pub(crate) struct Keeper {
     env: Env,
     timekeeper: Arc<Timekeeper>,
-    /// The last saved reading, and its sequence number.
+    /// The last saved clock reading, and its sequence number.
     kept: Option<Reading>,
     number: u64,
 }
@@ -44,7 +44,7 @@ impl Keeper {
         keeper
     }
 
-    /// Saves a reading periodically and at shutdown.
+    /// Saves a clock reading periodically and at shutdown.
     pub(crate) async fn run(mut self, publisher: Arc<Publisher>, mut stopping: watch::Receiver<bool>) {
         loop {
             let is_over = tokio::select! {

@@ -55,7 +55,8 @@ impl Times {
         clock.min(self.date).max(self.confirmed)
     }
 
-    /// Returns how far `clock` is ahead of that range, in milliseconds. The result is negative if it is behind.
+    /// Returns how far `clock` is ahead of the range that the majority of clocks allows, in milliseconds. The result is
+    /// negative if it is behind.
     pub(crate) fn offset(self, clock: UnixMillis) -> i64 {
         let offset = i128::from(clock.0) - i128::from(self.nearest(clock).0);
         i64::try_from(offset).unwrap_or(i64::MAX)
@@ -65,20 +66,20 @@ impl Times {
 /// Computes the current and the confirmed time.
 pub(crate) struct Timekeeper {
     clock: Arc<dyn Clock>,
-    /// `None` until the readings of earlier starts have been loaded.
+    /// The latest reading of the local clock. `None` until the readings of earlier starts have been loaded.
     reading: Mutex<Option<Reading>>,
-    /// `None` until the other nodes have been polled.
+    /// The clocks of the other machines. `None` until the other nodes have been polled.
     others: Mutex<Option<Others>>,
 }
 
 /// The clocks of other machines.
 #[derive(Clone, Debug)]
 struct Others {
-    /// Whether this node was the only voter.
+    /// Whether this node was the only voter when the clocks were polled.
     is_alone: bool,
     /// The number of voting machines, including unresponsive ones.
     machines: usize,
-    /// Whether this machine votes.
+    /// Whether a voter runs on this machine, so that its clock counts toward the majority.
     votes: bool,
     /// The clocks of the other voters that responded.
     voting: Vec<Shown>,
@@ -95,7 +96,7 @@ struct Shown {
 }
 
 impl Shown {
-    /// Extrapolates the sample to the uptime `boot_millis`.
+    /// Extrapolates the sample of another node's clock to this machine's uptime `boot_millis`.
     fn at(self, boot_millis: u64) -> u64 {
         self.clock.saturating_add(boot_millis.saturating_sub(self.boot_millis))
     }
@@ -119,8 +120,8 @@ impl Timekeeper {
         Self { clock, reading: Mutex::new(None), others: Mutex::new(None) }
     }
 
-    /// Initializes from `kept`, the reading of an earlier process, or else from the log's clock (`None` in a new
-    /// store).
+    /// Initializes the confirmed time from `kept`, the clock reading of an earlier process, or else from the log's
+    /// clock (`None` in a new store).
     fn begin(&self, kept: Option<Reading>, log: Option<UnixMillis>) {
         let reading = match kept {
             Some(kept) => kept.resumed(self.clock.as_ref()),
@@ -138,7 +139,7 @@ impl Timekeeper {
             _ if Bug::OwnClockProven.is_injected() => Times { confirmed: own.date, ..own },
             _ if is_alone => own,
             None | Some(Others { is_alone: true, .. }) => Times { confirmed: UnixMillis(0), ..own },
-            // All voters run on this machine, for example in containers.
+            // All voters run on this machine, for example in containers, so its clock alone sets the time.
             Some(Others { machines: 1, votes: true, .. }) => own,
             Some(others) => {
                 let clocks = others.voting.iter().map(|shown| shown.at(reading.boot_millis));
@@ -203,7 +204,7 @@ impl Reading {
         Self { boot, boot_millis, confirmed: confirmed.0, clock: now.0 }
     }
 
-    /// Carries the reading over to a new start of the process.
+    /// Carries the saved clock reading over to a new start of the process.
     fn resumed(mut self, clock: &dyn Clock) -> Self {
         let boot = clock.boot_id();
         let was_started = self.boot.is_some() && boot.is_some();

@@ -17,7 +17,7 @@ use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 /// The polling interval.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// The polling interval while no time is confirmed.
+/// Interval between polls of the other nodes' clocks while no time is confirmed.
 const PERIOD_AT_FIRST: Duration = Duration::from_secs(1);
 
 /// Timeout for reading a remote clock. The clock may appear to be behind by up to this much.
@@ -74,7 +74,7 @@ impl ClockReader {
         Self { env, node, consensus, peers, boot, warned_at: None, handed_over_at: None }
     }
 
-    /// Polls until `stopping` is set.
+    /// Polls the other nodes' clocks until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         loop {
             tokio::select! {
@@ -95,7 +95,7 @@ impl ClockReader {
     }
 
     async fn query(&self) {
-        // Release 0.1 does not support the call.
+        // Release 0.1 does not support clock queries, so none is sent at its feature level.
         if self.consensus.engine().view().level() < CONFIRMED_FROM {
             return;
         }
@@ -137,7 +137,7 @@ impl ClockReader {
         let unconfirmed = times.date.0.saturating_sub(times.confirmed.0);
         metrics::gauge!("stonecrop_clock_offset_seconds").set(seconds(offset));
         metrics::gauge!("stonecrop_clock_unproven_seconds").set(seconds(unconfirmed.try_into().unwrap_or(i64::MAX)));
-        // A missing quorum is reported elsewhere.
+        // Without a quorum no time is confirmed. That is reported elsewhere, and causes no clock warning.
         let is_confirmed = times.confirmed.0 == 0 || unconfirmed <= ERROR_MILLIS;
         if offset.unsigned_abs() <= ERROR_MILLIS && is_confirmed {
             self.warned_at = None;
@@ -172,7 +172,7 @@ fn seconds(millis: i64) -> f64 {
     millis as f64 / 1000.0
 }
 
-/// Returns whether enough time has passed since the previous handover, `before`.
+/// Returns whether enough time has passed since the previous leadership handover, `before`.
 fn may_hand_over(before: Option<Duration>, now: Duration) -> bool {
     before.is_none_or(|before| before + HANDOVER_INTERVAL <= now)
 }

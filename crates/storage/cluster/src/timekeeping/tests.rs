@@ -53,7 +53,7 @@ fn machine(clock: u64, boot: u128, boot_millis: u64) -> Machine {
     Machine { clock, boot: Some(boot), boot_millis, is_synchronised: false }
 }
 
-/// Returns the reading after a start with `kept` on the disks.
+/// Returns the clock reading after a start with the saved reading `kept` on the disks.
 fn started(kept: Option<Reading>, log: Option<u64>, machine: Machine) -> Reading {
     let timekeeper = Timekeeper::new(Arc::new(machine));
     assert_eq!(timekeeper.times(true), times(0, machine.clock), "not known yet");
@@ -115,7 +115,7 @@ fn one_boot_with_a_clock_that_is_ahead_proves_nothing_and_a_second_one_does() {
     let kept = started(None, None, machine(START, 1, 0));
     let ahead = started(Some(kept), None, machine(START + 40 * DAY, 2, 0));
     assert_eq!((ahead.confirmed, ahead.clock), (START, START + 40 * DAY));
-    // Another process of that boot, an hour later.
+    // Another process starts in the same boot, an hour later, while the clock is still ahead.
     let again = started(Some(ahead), None, machine(START + 40 * DAY + HOUR, 2, HOUR));
     assert_eq!(again.confirmed, START + HOUR);
     let right = started(Some(again), None, machine(START + 2 * HOUR, 3, 0));
@@ -274,7 +274,7 @@ impl History {
                 self.boot(self.roll(30 * DAY), Some(clock).filter(|_| is_wrong));
             }
             4 => {
-                // A person sets the clock, or a time service does.
+                // A person or a time service corrects the simulated machine's clock.
                 (self.machine.clock, self.was_wrong) = (self.now, false);
                 self.machine.is_synchronised = self.roll(2) == 0;
                 self.run(0);

@@ -1,4 +1,4 @@
-//! Proposals, batches and reads.
+//! Tests proposals, batching of commands, and reads of the metadata.
 
 use std::path::Path;
 
@@ -18,7 +18,7 @@ async fn commands_that_wait_for_a_sync_share_one_entry() {
     for number in 0..100 {
         let node = node.clone();
         proposals.spawn(async move { create_bucket(&node, &format!("bucket-{number:03}")).await });
-        // The first command may get its own entry. All others queue behind its sync.
+        // The first command may get its own log entry. All others queue behind its sync.
         tokio::task::yield_now().await;
     }
     for _ in 0..1000 {
@@ -90,7 +90,7 @@ async fn log_is_purged_behind_flushes_and_nothing_is_lost() {
         }
         node.engine().flush().await.unwrap();
     }
-    // Purges run concurrently with flushes, so the last one may still be pending.
+    // The log is purged concurrently with flushes, so the last purge may still be pending.
     let log = path(1).join("meta/log");
     for _ in 0..1000 {
         if env::Files::list(&world.files, &log).unwrap().len() <= 3 {

@@ -196,7 +196,8 @@ async fn disk_that_stays_away_is_declared_lost_when_others_can_take_over() {
     world.tick(Duration::from_secs(14 * 60));
     world.let_rounds_pass().await;
     assert!(!is_rebuilding(&node.topology()), "declared lost too early");
-    // A slow controller may have noticed the absence only after the first 14 minutes.
+    // A slow controller may have noticed the disk's absence only after the first 14 minutes, so the test waits another
+    // 15.
     world.tick(Duration::from_secs(15 * 60));
     world.wait_for(&node, is_rebuilding).await;
     let topology = node.topology();
@@ -204,7 +205,7 @@ async fn disk_that_stays_away_is_declared_lost_when_others_can_take_over() {
     assert_eq!(slots(&topology, |slot| *slot == Slot::Vacant), 0);
     node.settle(&in_flight(&topology)).await.unwrap();
 
-    // If the disk returns, it joins again and gets its share.
+    // If the lost disk returns, it joins again and gets its share of the slots.
     world.files.reattach(&path(7));
     world
         .wait_for(&node, |topology| 0 < slots(topology, |slot| matches!(slot, Slot::Moving { to, .. } if *to == lost)))

@@ -8,7 +8,7 @@ use meta::level::{FIRST, FeatureLevel, HIGHEST};
 use crate::machines::{MEMBER, Machines, wait_for_voters, wait_until};
 use crate::world::{World, config, create_bucket, has_bucket, path};
 
-/// A release that does not exist yet.
+/// The feature level of a release that does not exist yet.
 const NEXT: FeatureLevel = HIGHEST + 1;
 
 /// How long the test waits to confirm that a node does not become ready.
@@ -55,7 +55,7 @@ async fn the_older_program_can_be_put_back_until_the_upgrade_is_finished() {
     let node = cut.later().try_open(&reaching(HIGHEST, 2)).await.unwrap();
     assert!(has_bucket(&node, "old").await);
     node.close().await.unwrap();
-    // After the next flush, the root record has the level too.
+    // After the next flush, the root record has the new feature level too.
     assert_unreached(cut.later().try_open(&reaching(FIRST, 2)).await, HIGHEST, FIRST);
 }
 
@@ -89,7 +89,7 @@ async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_
     assert!(refused.contains(&lags(1)) && refused.contains(&lags(2)) && !refused.contains(&lags(3)), "{refused}");
 
     let first = machines.restart(first, 0, HIGHEST).await;
-    // A node that is down may hold data that only the older release has written.
+    // The upgrade cannot finish while a node is down: it may hold data that only the older release has written.
     second.close().await.unwrap();
     let old = machines.disk(9);
     let copied = std::process::Command::new("cp").arg("-a").args([&machines.disk(1), &old]).status().unwrap();
@@ -104,7 +104,8 @@ async fn two_releases_serve_together_until_the_level_rises_and_the_older_one_is_
     })
     .await;
 
-    // The older release cannot open the node's disks. On an old copy of them, it cannot join or disrupt the cluster.
+    // After the upgrade, the older release cannot open the node's disks. On an old copy of them, it cannot join or
+    // disrupt the cluster.
     second.close().await.unwrap();
     assert_unreached(machines.start(1, FIRST, MEMBER).await, HIGHEST, FIRST);
     let term = |node: &Cluster| node.engine().applied().unwrap().term;

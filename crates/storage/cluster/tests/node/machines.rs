@@ -1,4 +1,4 @@
-//! Machines with files and clocks of their own, which call each other over loopback.
+//! Test machines with files and clocks of their own, which call each other over loopback.
 
 use std::future::Future;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use meta::level::FeatureLevel;
 use placement::Profile;
 use tempfile::TempDir;
 
-/// The entry setting of a member that needs no seed addresses.
+/// The setting for entering a cluster as an existing member, which needs no seed addresses.
 pub(crate) const MEMBER: Entry = Entry::Member { seeds: Vec::new() };
 
 /// Timeout after which a test is considered stuck.

@@ -1,4 +1,4 @@
-//! The removal of a disk, interleaved with other commands.
+//! Tests the removal of a disk, interleaved with other commands.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
     assert_eq!(held(&node.topology()), 0);
 
     let (sender, mut deferred) = mpsc::channel(1);
-    // The block drops the sender when the command ends.
+    // The async block drops the sender of deferred jobs when the removal ends, which closes the channel.
     let removal = async { DeferringSpawn::defer(sender, node.command_disk(&name, DiskCommand::Remove)).await };
     let (removed, ()) = tokio::join!(removal, async {
         let scan_of_manifests = deferred.recv().await.unwrap();
@@ -33,7 +33,7 @@ async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
             job();
         }
     });
-    // The controller may or may not have given the disk slots again.
+    // The removal fails with either error: the controller may or may not have given the undrained disk slots again.
     assert!(matches!(removed, Err(Error::NotDrained { .. } | Error::DiskInUse { .. })), "{removed:?}");
     world.wait_for(&node, |topology| 0 < held(topology)).await;
     node.close().await.unwrap();

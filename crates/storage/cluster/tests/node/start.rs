@@ -91,7 +91,7 @@ async fn wrong_directories_are_refused_with_a_reason() {
         let error = world.later().try_open(&config).await.err().unwrap_or_else(|| panic!("{name}: started"));
         assert!(expected(&error), "{name}: {error:?}");
     }
-    // None of the attempts did any harm.
+    // The refused starts did no harm: the node still opens on its own directories and is healthy.
     let node = world.later().open(3).await;
     assert!(node.health().is_whole());
     node.close().await.unwrap();
@@ -114,7 +114,7 @@ async fn an_address_that_cannot_be_listened_on_is_refused_before_anything_is_cha
     world.later().try_open(&first).await.unwrap().close().await.unwrap();
 }
 
-/// A wrong seed or token must fail without retries. Backoffs never end on this test clock.
+/// A join with a wrong seed address or token must fail without retries. Backoffs never end on this test clock.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_token_that_will_never_do_is_refused_at_once() {
     let mut clusters = Vec::new();
@@ -234,7 +234,8 @@ async fn old_copy_below_a_mount_point_is_kept_out() {
     node.close().await.unwrap();
     assert_eq!(mirrors, 3);
 
-    // The copies hold a complete state of the metadata, but the other disks' markers show that it is stale.
+    // The old copies of three disks hold a complete state of the metadata, but the other disks' markers show that it is
+    // stale.
     for number in 1..=3 {
         world.files.unmount(&path(number));
         copy(&backup, &world, number);

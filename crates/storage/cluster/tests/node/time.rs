@@ -1,4 +1,4 @@
-//! Machines whose clocks are wrong, or were once.
+//! Tests machines whose clocks are wrong, or were once.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -217,7 +217,7 @@ async fn certificates_of_another_time_keep_nobody_out() {
     let mut nodes = three(&machines).await;
     create_bucket(&nodes[0], "bucket").await.unwrap().unwrap();
 
-    // A node has its certificate signed at each start.
+    // A node has its certificate signed at each start, here while its clock is 400 days ahead.
     machines.clocks[2].set_ahead(Duration::from_millis(400 * DAY));
     let third = machines.restart(nodes.remove(2), 2, HIGHEST).await;
     machines.clocks[2].set_ahead(Duration::ZERO);
@@ -225,7 +225,7 @@ async fn certificates_of_another_time_keep_nobody_out() {
     nodes.push(machines.restart(third, 2, HIGHEST).await);
     close(nodes).await;
 
-    // The cluster was off for longer than the certificate lifetime.
+    // The nodes must reconnect although the cluster was off for longer than the certificate lifetime.
     machines.clocks.iter().for_each(|clock| clock.set_ahead(Duration::from_millis(100 * DAY)));
     let start = |machine| machines.start(machine, HIGHEST, MEMBER);
     let started = tokio::time::timeout(Duration::from_secs(60), async { tokio::join!(start(0), start(1), start(2)) });

@@ -27,7 +27,7 @@ const DISK_TIMEOUT_HERE: Duration = Duration::from_secs(2);
 /// Sleeps of at least this length end only when the test calls `let_season_pass`.
 const SEASON: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// A clock that stands still. Each sleep of the monitor lasts until the test issues a tick.
+/// A test clock that stands still. Each sleep of the disk monitor lasts until the test issues a tick.
 pub(crate) struct TickingClock {
     millis: AtomicU64,
     ticks: Arc<Semaphore>,
@@ -56,7 +56,7 @@ impl Clock for TickingClock {
                 DISK_TIMEOUT if disks_time_out => {
                     assert!(tokio::time::timeout(DISK_TIMEOUT_HERE, std::future::pending::<()>()).await.is_err())
                 }
-                // All other timeouts never expire.
+                // Timeouts of any other length never expire on this test clock.
                 _ => std::future::pending().await,
             }
         })
@@ -102,7 +102,7 @@ impl World {
         Self { files: self.files.power_cut(seed), clock: self.clock.clone(), seed: self.seed + 1 + seed }
     }
 
-    /// The same machine with another stream of random numbers: a later start of the process.
+    /// Returns the same machine with another stream of random numbers, to simulate a later start of the process.
     pub(crate) fn later(&self) -> Self {
         Self { files: self.files.clone(), clock: self.clock.clone(), seed: self.seed + 1000 }
     }
@@ -118,7 +118,7 @@ impl World {
     /// Advances the clock by `span`, and lets the monitor run one round.
     pub(crate) fn tick(&self, span: Duration) {
         self.clock.millis.fetch_add(u64::try_from(span.as_millis()).expect("tests are short"), Ordering::SeqCst);
-        // One for the monitor, one for the controller.
+        // One tick wakes the disk monitor, and one wakes the controller.
         self.clock.ticks.add_permits(2);
     }
 
@@ -150,7 +150,8 @@ impl World {
     pub(crate) async fn let_rounds_pass(&self) {
         for _ in 0..3 {
             self.tick(PROBE);
-            // Their work takes a fraction of this time. There is no signal for an idle round.
+            // A round of the monitor and the controller takes a fraction of this wait. There is no signal for an idle
+            // round.
             assert!(tokio::time::timeout(Duration::from_millis(200), std::future::pending::<()>()).await.is_err());
         }
     }

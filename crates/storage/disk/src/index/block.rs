@@ -3,11 +3,11 @@
 use crate::frame::crc;
 use crate::index::entry::{Key, PACKED_SIZE, Packed};
 
-/// Block size in bytes, equal to the smallest read of a device.
+/// Size of a block of a sorted run in bytes, equal to the smallest read of a device.
 pub(super) const BLOCK_SIZE: usize = 4096;
 const KEY_SIZE: usize = size_of::<Key>();
 const ENTRY_SIZE: usize = KEY_SIZE + PACKED_SIZE;
-/// Entries of a full block.
+/// Number of index entries in a full block of a sorted run.
 pub(super) const BLOCK_ENTRIES: usize = 90;
 
 const COUNT: usize = BLOCK_ENTRIES * ENTRY_SIZE;
@@ -16,15 +16,15 @@ const NONCE: usize = NUMBER + 4;
 const CRC: usize = BLOCK_SIZE - 4;
 const _: () = assert!(NONCE + 8 <= CRC, "the trailer fits");
 
-/// The expected location of a block. A block found at another location is treated as damaged.
+/// The expected location of a block in a sorted run. A block found at another location is treated as damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Address {
-    /// Nonce of the run.
+    /// Nonce of the sorted run that the block belongs to.
     pub(super) nonce: u64,
     pub(super) number: u32,
 }
 
-/// Encodes up to [`BLOCK_ENTRIES`] entries, which must be sorted by key.
+/// Encodes a block of up to [`BLOCK_ENTRIES`] index entries, which must be sorted by key.
 pub(super) fn encode(entries: &[(Key, Packed)], address: Address) -> [u8; BLOCK_SIZE] {
     let mut block = [0; BLOCK_SIZE];
     for ((key, packed), slot) in entries.iter().zip(block.chunks_exact_mut(ENTRY_SIZE)) {

@@ -5,7 +5,7 @@ use erasure::ShardIdentity;
 use crate::record::{Layout, from_units, to_units};
 use crate::report::ShardEntry;
 
-/// A position in the log. Later records have higher positions.
+/// A position in the disk's log of records, which spans all extents. Later records have higher positions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Position {
     pub(crate) extent: u32,
@@ -17,9 +17,9 @@ pub(crate) struct Position {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Live,
-    /// Found damaged; a new record of the shard repairs it.
+    /// The shard's record was found damaged. A new record of the shard repairs it.
     Damaged,
-    /// The entry points to a tombstone.
+    /// The shard is deleted, and its index entry points to a tombstone.
     Deleted,
 }
 
@@ -35,16 +35,17 @@ pub(crate) struct Entry {
     pub(crate) copies: u8,
 }
 
-/// The value at which the record count saturates. The tombstone of such a shard is kept forever, which is safe.
+/// The value at which the count of a shard's records saturates. The tombstone of such a shard is kept forever, which is
+/// safe.
 pub(crate) const COPIES_MANY: u8 = 7;
-/// Size of a packed entry, in bytes.
+/// Size of a packed index entry, in bytes.
 pub(crate) const PACKED_SIZE: usize = 24;
 
 /// An encoded shard identity. The encoding preserves the sort order.
 pub(crate) type Key = [u8; ShardIdentity::ENCODED_SIZE];
 
-/// An entry packed into 24 bytes, because a large disk has hundreds of millions. Checkpoints use the same encoding; see
-/// `docs/formats/disk.md`.
+/// An index entry packed into 24 bytes, because a large disk has hundreds of millions. Checkpoints use the same
+/// encoding; see `docs/formats/disk.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Packed([u8; PACKED_SIZE]);
 
@@ -93,7 +94,7 @@ impl Packed {
         Self(bytes)
     }
 
-    /// Returns the entry, or `None` for the deletion marker.
+    /// Returns the unpacked index entry, or `None` for the deletion marker.
     pub(crate) fn entry(&self) -> Option<Entry> {
         (self.0[11] >> 3 & 3 != 3).then(|| self.unpack())
     }
@@ -130,11 +131,11 @@ impl Packed {
 pub(crate) struct Tally {
     /// Bytes of records.
     pub(crate) bytes: u64,
-    /// Records, damaged ones included.
+    /// Number of the extent's records that the index references, damaged ones included.
     pub(crate) records: u64,
     /// Damaged records.
     pub(crate) damaged: u64,
-    /// Records that are tombstones.
+    /// Number of the extent's indexed records that are tombstones.
     pub(crate) tombstones: u64,
 }
 
@@ -160,7 +161,7 @@ impl Tally {
         self.records - self.tombstones
     }
 
-    /// Reverses `add` for the same entry.
+    /// Removes an index entry from the extent's totals, which reverses `add` for the same entry.
     pub(crate) fn subtract(&mut self, entry: &Entry) {
         self.bytes -= entry.record_size();
         self.records -= 1;

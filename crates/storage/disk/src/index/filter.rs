@@ -5,11 +5,11 @@
 
 use crate::index::Key;
 
-/// Maximum bits per entry. More bits bring no practical benefit.
+/// Maximum bits per entry in a Bloom filter. More bits bring no practical benefit.
 const BITS_PER_ENTRY_MAX: usize = 16;
 
-/// Burton H. Bloom, Space/time trade-offs in hash coding with allowable errors, CACM 1970. Probes by two hashes: Kirsch
-/// and Mitzenmacher, Less hashing, same performance, ESA 2006.
+/// A Bloom filter over write IDs (Burton H. Bloom, Space/time trade-offs in hash coding with allowable errors, CACM
+/// 1970). Probes by two hashes: Kirsch and Mitzenmacher, Less hashing, same performance, ESA 2006.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Filter {
     words: Vec<u64>,
@@ -17,7 +17,7 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// Creates a filter for `entries` entries. A filter with zero bits matches every key.
+    /// Creates a Bloom filter for `entries` entries. A filter with zero bits matches every key.
     pub(super) fn new(entries: usize, bits_per_entry: usize) -> Self {
         let bits_per_entry = bits_per_entry.min(BITS_PER_ENTRY_MAX);
         // The optimal number of probes is ln 2 times the bits per entry.
@@ -25,7 +25,7 @@ impl Filter {
         Self { words: vec![0; (entries * bits_per_entry).div_ceil(64)], probes }
     }
 
-    /// Decodes the output of `bytes`.
+    /// Decodes a Bloom filter from the output of `bytes`.
     pub(super) fn from_bytes(bytes: &[u8], probes: u8) -> Self {
         let words = bytes.chunks_exact(8).map(|word| u64::from_le_bytes(*word.first_chunk().expect("8 bytes")));
         Self { words: words.collect(), probes }
@@ -45,7 +45,7 @@ impl Filter {
         }
     }
 
-    /// Returns whether a shard of the same write as `key` may have been inserted.
+    /// Returns whether a shard of the same write as `key` may have been inserted into the Bloom filter.
     pub(super) fn may_contain(&self, key: &Key) -> bool {
         self.places(key).all(|(word, bit)| self.words[word] & bit != 0)
     }

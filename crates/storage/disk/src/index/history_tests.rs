@@ -136,7 +136,7 @@ impl History {
         changes.iter().for_each(|change| self.model.apply(change));
         self.log.extend(changes);
         self.note();
-        // The spill may hit an injected failure, in which case all entries stay in memory.
+        // Spilling the index to the disk may hit an injected failure, in which case all entries stay in memory.
         drop(self.index.spill_if_due(&self.extents));
     }
 
@@ -219,7 +219,8 @@ impl History {
         let dropped = self.index.drop_extents(&self.standing, &lost).unwrap();
         assert!(dropped.iter().all(|(_, entry)| lost.contains(&entry.position.extent)));
         self.index.gather_if_small().unwrap();
-        // Damage marks and record counts that changed after this position may or may not have been persisted.
+        // The index may match any model kept for the persisted log position: damage marks and record counts that
+        // changed after it may or may not have been persisted.
         let entries = self.entries();
         let is_found = |(kept, model): &(Position, Model)| {
             let mut model = model.clone();
@@ -287,7 +288,7 @@ fn an_index_in_runs_is_a_map_whatever_happens_to_it() {
                 14..18 => history.compact(),
                 18..20 => drop(history.index.merge_next(&history.extents)),
                 20 => history.restart(true),
-                // A spill as it happens when a disk is closed.
+                // Spills the index to a sorted run, as closing a disk does.
                 21 if history.rng.one_in(2) => drop(history.index.spill(&history.extents)),
                 21 => history.restart(false),
                 22 => {

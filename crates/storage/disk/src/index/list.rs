@@ -23,13 +23,14 @@ const RUN_SIZE: usize = 40;
 /// The contents of the run list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct List {
-    /// The runs cover all records before this log position.
+    /// The sorted runs cover all records before this log position.
     pub(super) place: Position,
-    /// The extents that existed, each with its nonce and the totals of the records that the runs reference.
+    /// The extents that existed when the run list was written, each with its nonce and the totals of the records that
+    /// the runs reference.
     pub(super) extents: BTreeMap<u32, (u64, Tally)>,
-    /// Runs that may overlap, newest first.
+    /// The young runs: sorted runs whose key ranges may overlap, newest first.
     pub(super) young: Vec<RunDescriptor>,
-    /// Older runs, in order, none of which overlaps another.
+    /// The base runs: older sorted runs in key order, none of which overlaps another.
     pub(super) base: Vec<RunDescriptor>,
 }
 
@@ -39,7 +40,7 @@ impl List {
     }
 }
 
-/// Replaces the list, durably. Every run in it must be durable already.
+/// Replaces the list of sorted runs, durably. Every run in it must be durable already.
 pub(super) fn write(run_directory: &RunDirectory, list: &List) -> io::Result<()> {
     let copy = encode(list, run_directory.disk_id);
     let new_path = run_directory.directory.join(NEW_NAME);
@@ -56,7 +57,7 @@ pub(super) fn is_among(names: &[String]) -> bool {
     names.iter().any(|name| name == NAME)
 }
 
-/// Durably removes the list, which invalidates all runs.
+/// Durably removes the list of sorted runs, which invalidates all runs.
 pub(super) fn remove(run_directory: &RunDirectory) -> io::Result<()> {
     match run_directory.files.remove(&run_directory.directory.join(NAME)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -64,7 +65,7 @@ pub(super) fn remove(run_directory: &RunDirectory) -> io::Result<()> {
     }
 }
 
-/// Reads the list. Returns `None` if it is missing, unreadable, or damaged in both copies.
+/// Reads the list of sorted runs. Returns `None` if it is missing, unreadable, or damaged in both copies.
 pub(super) fn read(run_directory: &RunDirectory) -> Option<List> {
     let path = run_directory.directory.join(NAME);
     let read = || {

@@ -25,7 +25,8 @@ impl Index {
             if is_ours(&packed) {
                 let entry = packed.unpack();
                 tallies.entry(entry.position.extent).or_default().add(&entry);
-                // Collects at most one entry above the limit. A larger checkpoint is read again below.
+                // Collects at most one entry above the index's memory limit. A larger checkpoint is read again below,
+                // into sorted runs.
                 if entries.len() <= entries_max {
                     entries.push((key, packed));
                 }
@@ -59,8 +60,8 @@ impl Index {
         self.publish(&mut self.spilled.lock(), Runs { base, ..Runs::default() }, checkpoint.place, extents)
     }
 
-    /// Loads the runs on the disk, if they are usable. Returns the log position that they cover, and the nonces of the
-    /// extents that existed at that time.
+    /// Loads the index's sorted runs from the disk, if they are usable. Returns the log position that they cover, and
+    /// the nonces of the extents that existed at that time.
     pub(crate) fn open_runs(&self) -> Option<(Position, BTreeMap<u32, u64>)> {
         let list = list::read(&self.run_directory)?;
         let open = |descriptor: &RunDescriptor| Run::open(&self.run_directory, *descriptor).map(Arc::new);
@@ -118,7 +119,7 @@ impl Index {
         Ok(())
     }
 
-    /// Loads all runs into memory if the index needs at most half of the memory limit. This happens after many
+    /// Loads all sorted runs into memory if the index needs at most half of the memory limit. This happens after many
     /// deletions, or after the limit is raised.
     pub(crate) fn gather_if_small(&self) -> Result<()> {
         let is_small = 2 * self.total().records <= self.limits.entries_max() as u64;

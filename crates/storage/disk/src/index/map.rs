@@ -8,15 +8,15 @@ use erasure::ShardIdentity;
 use crate::index::entry::{COPIES_MANY, Change, Entry, Key, Packed, Position, State, Tally};
 use crate::index::runs::{LiveExtents, Runs};
 
-/// Entries in order of their keys.
+/// Index entries in order of their keys.
 pub(super) type Entries = BTreeMap<Key, Packed>;
 
 /// The layers of the index. A newer layer takes precedence over an older one.
 #[derive(Default)]
 pub(super) struct Map {
-    /// The newest entries; all of them, as long as there are no runs.
+    /// The newest index entries. As long as there are no sorted runs, these are all entries.
     pub(super) entries: Entries,
-    /// Entries that are being written to a run.
+    /// Index entries that are being written to a sorted run.
     pub(super) frozen: Arc<Entries>,
     /// The oldest entries.
     pub(super) runs: Arc<Runs>,
@@ -25,7 +25,8 @@ pub(super) struct Map {
     pub(super) tallies: BTreeMap<u32, Tally>,
     /// The index covers all records before this log position.
     pub(super) applied: Position,
-    /// No spill happens until the number of in-memory entries exceeds this. It delays the retry of a failed spill.
+    /// The index is not spilled to the disk until the number of in-memory entries exceeds this. It delays the retry of
+    /// a failed spill.
     pub(super) spill_from: usize,
 }
 
@@ -59,7 +60,7 @@ impl Map {
                 let copies = (copies + 1).min(COPIES_MANY);
                 self.replace(identity, Entry { position, size, group, intent_epoch, state: State::Live, copies });
             }
-            // A tombstone only hides earlier records, and this shard has none.
+            // The deletion needs no index entry: a tombstone only hides earlier records, and this shard has none.
             (Change::Delete { .. }, None) => {}
             (Change::Delete { .. }, Some(_)) => {
                 let (size, group, intent_epoch) = (0, 0, 0);
@@ -119,7 +120,8 @@ impl Map {
             }
             self.tallies.retain(|extent, _| !gone.contains(extent));
         }
-        // The runs reference no extent above the applied position, and new extents get higher numbers.
+        // The sorted runs reference no extent above the applied log position, and new extents get higher numbers, so
+        // all higher extents count as live.
         let extents = LiveExtents { old: stand.clone(), new_from: self.applied.extent + 1 };
         self.runs = Arc::new(Runs { extents, ..Runs::clone(&self.runs) });
     }
@@ -131,7 +133,7 @@ impl Map {
         self.frozen.clone()
     }
 
-    /// Merges the frozen entries back after a failed spill.
+    /// Merges the frozen index entries back into the newest layer after they failed to spill to the disk.
     pub(super) fn thaw(&mut self, frozen: Entries) {
         let newer = std::mem::replace(&mut self.entries, frozen);
         self.entries.extend(newer);

@@ -14,34 +14,37 @@ use crate::index::runs::{Chain, Merge, Runs};
 use crate::index::spill::YOUNG_BITS;
 use crate::index::{Index, Spilled};
 
-/// The progress of merging.
+/// The progress of merging the index's sorted runs.
 #[derive(Default)]
 pub(super) struct Merging {
     pass: Option<Pass>,
-    /// Minimum number of young runs for starting a pass. It is raised to delay the retry of a failed merge.
+    /// Minimum number of young (overlapping) runs for starting a merge. It is raised to delay the retry of a failed
+    /// merge.
     runs_min: usize,
 }
 
-/// A merge pass over all keys. It starts over after a restart, which is safe because merging is idempotent.
+/// A pass over all keys that merges the index's sorted runs. It starts over after a restart, which is safe because
+/// merging is idempotent.
 pub(super) struct Pass {
-    /// The young runs that are merged into the base.
+    /// The young (overlapping) runs that this pass merges into the base runs, which do not overlap.
     sources: Vec<Arc<Run>>,
-    /// All keys below this one have been merged.
+    /// The pass has merged the sorted runs for all keys below this one.
     from: Key,
 }
 
-/// The key range of one merge step, from the pass's current key up to `end`.
+/// The key range of one step in merging sorted runs, from the first unmerged key up to `end`.
 struct Range {
-    /// The base runs in the range.
+    /// The base (non-overlapping) runs in the key range of the merge step.
     parts: Vec<Arc<Run>>,
-    /// The first key of the next range, or `None` for the last range.
+    /// The first key of the next merge step's range, or `None` for the last range.
     end: Option<Key>,
-    /// An upper bound on the number of entries in the range.
+    /// An upper bound on the number of index entries in the key range of the merge step.
     entries: usize,
 }
 
 impl Index {
-    /// Runs one merge step if a pass is in progress or there are too many young runs. Returns whether a step ran.
+    /// Runs one step of merging the sorted runs, if a merge is in progress or there are too many young (overlapping)
+    /// runs. Returns whether a step ran.
     pub(crate) fn merge_next(&self, extents: &Extents) -> Result<bool> {
         let mut merging = self.merging.lock();
         let runs = self.young_count();
@@ -73,7 +76,8 @@ impl Index {
         Ok(true)
     }
 
-    /// Merges `sources`, the oldest young runs, into one young run. `entries` is their total number of entries.
+    /// Merges `sources`, the oldest of the index's young (overlapping) runs, into one young run. `entries` is their
+    /// total number of entries.
     fn merge_young(&self, sources: &[Arc<Run>], entries: usize) -> io::Result<()> {
         let chains = sources.iter().map(|run| Chain::new(vec![run.clone()], Key::default(), WINDOW_BLOCKS)).collect();
         let mut merge = Merge::new(chains)?;
@@ -86,7 +90,8 @@ impl Index {
         self.publish_merged(&mut spilled, runs, &unused)
     }
 
-    /// Selects the next key range. It is large enough to fill half of a base run, unless too few entries remain.
+    /// Selects the key range of the next merge step. It is large enough to fill half of a base run, unless too few
+    /// entries remain.
     fn next_range(&self, pass: &Pass) -> Range {
         let runs = self.map.read().runs.clone();
         let parts = &runs.base[runs.base.partition_point(|part| part.run_index.first() < pass.from)..];
@@ -143,10 +148,10 @@ fn fill(output: &mut Output<'_>, mut merge: Merge, runs: &Runs, end: Option<Key>
     Ok(())
 }
 
-/// The output of a merge: new base runs of roughly equal size.
+/// The output of merging sorted runs: new base (non-overlapping) runs of roughly equal size.
 pub(super) struct Output<'a> {
     index: &'a Index,
-    /// Maximum number of entries per run.
+    /// Maximum number of index entries per output run.
     entries_max: usize,
     filter_bits: usize,
     made: Vec<Arc<Run>>,
@@ -154,7 +159,7 @@ pub(super) struct Output<'a> {
 }
 
 impl<'a> Output<'a> {
-    /// Creates the output for at most `entries` entries, in an index of `total` entries.
+    /// Creates the output of a merge for at most `entries` entries, in an index of `total` entries.
     pub(super) fn new(index: &'a Index, entries: usize, total: u64) -> Self {
         let count = entries.div_ceil(index.limits.part_entries(total)).max(1);
         let filter_bits = index.limits.base_bits(total);
@@ -180,7 +185,7 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
-    /// Completes and returns the runs if `result` is `Ok`. On any error, deletes all of them.
+    /// Completes and returns the merge's output runs if `result` is `Ok`. On any error, deletes all of them.
     pub(super) fn finish(mut self, result: io::Result<()>) -> io::Result<Vec<Arc<Run>>> {
         let result = result.and_then(|()| self.end_run());
         if result.is_err() {

@@ -62,24 +62,24 @@ use map::Map;
 use merge::Merging;
 use run::WINDOW_BLOCKS;
 
-/// Number of entries read under one lock acquisition.
+/// Number of index entries read under one acquisition of the index lock.
 const PAGE_ENTRIES: usize = 4096;
 
 /// The size limits of the index.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// Total memory limit, in bytes.
+    /// Total memory limit of the shard index, in bytes.
     pub(crate) bytes_max: usize,
-    /// Number of young runs that triggers a merge.
+    /// Number of young (overlapping) sorted runs that triggers a merge.
     pub(crate) runs_max: usize,
 }
 
-/// The index of a disk.
+/// The index of a disk, which maps each shard to the location of its record.
 pub(crate) struct Index {
     map: RwLock<Map>,
     run_directory: RunDirectory,
     limits: Limits,
-    /// Held while a run or the list is written.
+    /// The state of the on-disk index. Its lock is held while a sorted run or the run list is written.
     spilled: Mutex<Spilled>,
     merging: Mutex<Merging>,
 }
@@ -88,16 +88,16 @@ pub(crate) struct Index {
 #[derive(Default)]
 struct Spilled {
     list: List,
-    /// Number of the most recently created run.
+    /// Number of the most recently created sorted run.
     last_number: u32,
-    /// Whether a run turned out to be damaged beyond repair.
+    /// Whether a sorted run turned out to be damaged beyond repair.
     is_abandoned: bool,
 }
 
-/// A page of consecutive entries.
+/// A page of consecutive index entries.
 struct Page {
     entries: Vec<(Key, Packed)>,
-    /// Where the next page begins; `None` after the last one.
+    /// The key at which the next page of index entries begins; `None` after the last page.
     next: Option<Key>,
 }
 
@@ -126,8 +126,8 @@ impl Index {
             };
             let found = runs.find(&key);
             let map = self.map.read();
-            // A concurrent update is either in memory or in a new run. If the set of runs has changed, the lookup is
-            // retried. Any error is then ignored, because replaced runs are deleted.
+            // A concurrent update of the index is either in memory or in a new run. If the set of runs has changed, the
+            // lookup is retried. Any read error is then ignored, because replaced runs are deleted.
             if Arc::ptr_eq(&runs, &map.runs) {
                 let found = found.map_err(|error| self.read_error(error))?;
                 return Ok(map.known(&key).unwrap_or_else(|| found.and_then(|packed| packed.entry())));
@@ -188,7 +188,7 @@ impl Index {
         self.map.read().tallies.get(&extent).copied().unwrap_or_default()
     }
 
-    /// Returns the totals over all extents.
+    /// Returns the totals of the indexed records over all extents.
     pub(crate) fn total(&self) -> Tally {
         self.map.read().tallies.values().fold(Tally::default(), |sum, tally| sum.plus(tally))
     }
@@ -247,7 +247,7 @@ impl Index {
         Ok(selected)
     }
 
-    /// Visits every entry. A concurrently changed entry may be seen in its old or its new state.
+    /// Visits every index entry. A concurrently changed entry may be seen in its old or its new state.
     fn walk(&self, mut look: impl FnMut(&Key, Entry)) -> Result<()> {
         let mut from = Some(Key::default());
         while let Some(start) = from {
@@ -260,7 +260,7 @@ impl Index {
         Ok(())
     }
 
-    /// Returns a page of entries starting at `from`, with up to `limit` from each layer. A page may be empty even
+    /// Returns a page of index entries starting at `from`, with up to `limit` from each layer. A page may be empty even
     /// though more entries follow.
     fn page(&self, from: &Key, limit: usize) -> Result<Page> {
         loop {

@@ -14,8 +14,8 @@ use crate::index::entry::{Key, Packed};
 use crate::index::run_directory::RunDirectory;
 use crate::index::run_index::{RunIndex, Sizes};
 
-/// Maximum number of parity blocks in a run. Adjacent blocks are in different groups, because damage is often
-/// contiguous.
+/// Maximum number of parity blocks in a sorted run. Adjacent blocks are in different parity groups, because damage is
+/// often contiguous.
 pub(super) const PARITY_BLOCKS: u32 = 1024;
 /// Target number of blocks in a parity group. Groups hold up to twice as many, or more once `PARITY_BLOCKS` is reached.
 const GROUP_BLOCKS: u32 = 16;
@@ -32,7 +32,8 @@ pub(super) struct RunDescriptor {
     pub(super) run_index: Sizes,
 }
 
-/// An active run. Its file is opened for each access, because there may be more runs than file descriptors.
+/// A sorted run that the index uses. Its file is opened for each access, because there may be more runs than file
+/// descriptors.
 pub(super) struct Run {
     pub(super) descriptor: RunDescriptor,
     pub(super) run_index: RunIndex,
@@ -69,7 +70,7 @@ impl Run {
     /// Opens the run's file. A missing file is reported as `InvalidData`, like a damaged one.
     fn file(&self) -> io::Result<Arc<dyn File>> {
         let open = || self.files.open(&self.path, OpenMode::Read);
-        // Retries once, in case the error is transient.
+        // Retries opening the file once, in case the error is transient.
         open().or_else(|_| open()).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => damage(format!("{} is missing", self.path.display())),
             _ => error,
@@ -96,7 +97,7 @@ impl Run {
         Ok(Self::new(run_directory, descriptor, run_index))
     }
 
-    /// Looks up `key`. Reads at most one block, unless that block is damaged.
+    /// Looks up `key` in the sorted run. Reads at most one block, unless that block is damaged.
     pub(super) fn find(&self, key: &Key) -> io::Result<Option<Packed>> {
         if !self.run_index.filter.may_contain(key) {
             return Ok(None);
@@ -157,9 +158,9 @@ pub(super) struct Cursor {
     run: Arc<Run>,
     file: Arc<dyn File>,
     next_block: u32,
-    /// Blocks read at once.
+    /// Number of blocks that the cursor reads from the sorted run at once.
     window: u32,
-    /// Buffered entries, in reverse order.
+    /// The index entries that the cursor has read ahead, in reverse order.
     entries: Vec<(Key, Packed)>,
 }
 
@@ -191,7 +192,7 @@ impl Cursor {
     }
 
     fn fill(&mut self) -> io::Result<()> {
-        // Windows are aligned to their size, so that a paged scan finds the rest of a window in the page cache.
+        // Read windows are aligned to their size, so that a paged scan finds the rest of a window in the page cache.
         let end = (self.next_block + 1).next_multiple_of(self.window).min(self.run.descriptor.blocks);
         let mut window = vec![0; (end - self.next_block) as usize * BLOCK_SIZE];
         let read = self.file.read_exact_at(&mut window, u64::from(self.next_block) * BLOCK_SIZE as u64);

@@ -27,7 +27,7 @@ impl RunDirectory {
         self.files.open(&self.run_path(number), OpenMode::CreateNew)
     }
 
-    /// Deletes an unlisted run. If that fails, the next open deletes it.
+    /// Deletes a sorted run that is not in the run list. If that fails, the next open deletes it.
     pub(super) fn remove_run(&self, number: u32) {
         let path = self.run_path(number);
         if let Err(error) = self.files.remove(&path) {

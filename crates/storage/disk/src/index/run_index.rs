@@ -10,7 +10,7 @@ use crate::index::filter::Filter;
 pub(super) struct RunIndex {
     fences: Fences,
     pub(super) filter: Filter,
-    /// Number of keys added.
+    /// Number of keys added to the run index.
     pub(super) entries: u32,
     last: Option<Key>,
 }
@@ -20,7 +20,7 @@ pub(super) struct RunIndex {
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Fences {
     bytes: Vec<u8>,
-    /// End offset of each fence in `bytes`.
+    /// End offset of each fence pointer in `bytes`.
     ends: Vec<u32>,
 }
 
@@ -30,7 +30,7 @@ pub(super) struct Sizes {
     pub(super) fences: u32,
     pub(super) filter: u32,
     pub(super) probes: u8,
-    /// CRC of all bytes.
+    /// CRC of all bytes of the encoded run index.
     pub(super) crc: u32,
 }
 
@@ -41,7 +41,7 @@ impl RunIndex {
         Self { fences: Fences::default(), filter, entries: 0, last: None }
     }
 
-    /// Adds the next key of the run.
+    /// Adds the next key of the sorted run to its fence pointers and Bloom filter.
     pub(super) fn add(&mut self, key: &Key) {
         if (self.entries as usize).is_multiple_of(BLOCK_ENTRIES) {
             self.fences.add(self.last.as_ref(), key);

@@ -11,7 +11,7 @@ use crate::index::run::{PARITY_BLOCKS, Run, RunDescriptor, parity_blocks};
 use crate::index::run_directory::RunDirectory;
 use crate::index::run_index::RunIndex;
 
-/// Bytes written at once.
+/// Number of bytes written to a run's file at once.
 const WRITE_SIZE: usize = 1 << 20;
 
 /// Writes one run.
@@ -21,7 +21,7 @@ pub(super) struct RunWriter<'a> {
     number: u32,
     nonce: u64,
     run_index: RunIndex,
-    /// Entries of the next block.
+    /// The index entries collected for the next block of the run.
     entries: Vec<(Key, Packed)>,
     blocks: u32,
     /// Encoded blocks that have not been written yet.
@@ -31,7 +31,7 @@ pub(super) struct RunWriter<'a> {
 }
 
 impl<'a> RunWriter<'a> {
-    /// Starts run `number` in the empty `file`.
+    /// Starts writing sorted run `number` into the empty `file`.
     pub(super) fn new(run_directory: &'a RunDirectory, number: u32, file: Arc<dyn File>, run_index: RunIndex) -> Self {
         let mut nonce = [0; 8];
         run_directory.entropy.fill(&mut nonce);
@@ -54,7 +54,7 @@ impl<'a> RunWriter<'a> {
         self.run_index.entries as usize
     }
 
-    /// Adds an entry, whose key must be higher than the one before.
+    /// Adds an index entry to the sorted run. Its key must be higher than the one before.
     pub(super) fn add(&mut self, key: &Key, packed: Packed) -> io::Result<()> {
         self.run_index.add(key);
         self.entries.push((*key, packed));
@@ -81,7 +81,7 @@ impl<'a> RunWriter<'a> {
         Ok(())
     }
 
-    /// Completes the run. Its contents are durable on return, but its directory entry is not.
+    /// Completes the sorted run. Its contents are durable on return, but its directory entry is not.
     pub(super) fn finish(mut self) -> io::Result<Run> {
         if !self.entries.is_empty() {
             self.end_block()?;

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use crate::index::entry::{Key, Packed};
 use crate::index::run::{Cursor, Run};
 
-/// An immutable set of runs. A change replaces the whole set.
+/// An immutable set of sorted runs. A change replaces the whole set.
 #[derive(Clone, Default)]
 pub(super) struct Runs {
-    /// Runs that may overlap, newest first.
+    /// The young runs: sorted runs whose key ranges may overlap, newest first.
     pub(super) young: Vec<Arc<Run>>,
-    /// Older runs, in order, none of which overlaps another.
+    /// The base runs: older sorted runs in key order, none of which overlaps another.
     pub(super) base: Vec<Arc<Run>>,
     pub(super) extents: LiveExtents,
 }
@@ -23,7 +23,7 @@ pub(super) struct Runs {
 pub(super) struct LiveExtents {
     /// The extents that existed when the disk was opened.
     pub(super) old: BTreeSet<u32>,
-    /// The lowest number of the extents created since then.
+    /// The lowest number of the extents created since the disk was opened.
     pub(super) new_from: u32,
 }
 
@@ -56,7 +56,7 @@ impl Runs {
         Ok(None)
     }
 
-    /// Returns the base run that may contain `key`.
+    /// Returns the base (non-overlapping) run whose key range may contain `key`.
     fn part_of(&self, key: &Key) -> Option<&Arc<Run>> {
         let after = self.base.partition_point(|part| part.run_index.first() <= *key);
         after.checked_sub(1).map(|number| &self.base[number])
@@ -122,7 +122,8 @@ impl Chain {
     }
 }
 
-/// A k-way merge of chains in key order. For duplicate keys it yields the newest entry, which is in the earliest chain.
+/// A k-way merge, in key order, of chains of non-overlapping runs. For duplicate keys it yields the newest entry, which
+/// is in the earliest chain.
 pub(super) struct Merge {
     chains: Vec<Chain>,
     /// A min-heap of each chain's next entry, ordered by key and then by chain number.

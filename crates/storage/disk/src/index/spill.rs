@@ -16,13 +16,14 @@ use crate::index::run_writer::RunWriter;
 use crate::index::runs::Runs;
 use crate::index::{Index, Limits, Spilled};
 
-/// Memory per entry in the map, in bytes: 45 bytes of data, plus the B-tree's unused space.
+/// Memory per in-memory index entry, in bytes: 45 bytes of data, plus the B-tree's unused space.
 const ENTRY_COST: usize = 68;
 /// An index with runs uses `1 / FRESH_SHARE` of its memory for new entries. Most of the rest holds Bloom filters.
 const FRESH_SHARE: usize = 8;
-/// Maximum number of base runs, if all are full.
+/// Maximum number of base (non-overlapping) runs in the index, if all are full.
 const PARTS_MAX: usize = 64;
-/// Bits per entry in the filters of young runs. The value is high because a lookup probes all young runs.
+/// Bits per entry in the Bloom filters of young (overlapping) runs. The value is high because a lookup probes all young
+/// runs.
 pub(super) const YOUNG_BITS: usize = 16;
 
 impl Limits {
@@ -36,14 +37,14 @@ impl Limits {
         self.entries_max() / FRESH_SHARE
     }
 
-    /// Returns the number of entries per base run for an index of `total` entries. The size keeps merge steps short and
-    /// limits the number of runs.
+    /// Returns the number of entries per base (non-overlapping) run for an index of `total` entries. The size keeps
+    /// merge steps short and limits the number of runs.
     pub(super) fn part_entries(&self, total: u64) -> usize {
         self.entries_max().max(usize::try_from(total).unwrap_or(usize::MAX) / PARTS_MAX).max(1)
     }
 
-    /// Returns the bits per entry for the filters of base runs, which share 70% of the memory limit. With 1 GiB of
-    /// memory and 20 TB of 26 KB shards, that is about 8 bits.
+    /// Returns the bits per entry for the Bloom filters of base runs, which share 70% of the index's memory limit. With
+    /// 1 GiB of memory and 20 TB of 26 KB shards, that is about 8 bits.
     pub(super) fn base_bits(&self, entries: u64) -> usize {
         let bits = self.bytes_max as u64 * 8 / 10 * 7 / entries.max(1);
         usize::try_from(bits).unwrap_or(usize::MAX)
@@ -66,7 +67,7 @@ impl Index {
         Ok(is_due)
     }
 
-    /// Returns the number of young runs. A lookup may have to probe all of them.
+    /// Returns the number of young (overlapping) sorted runs. A lookup may have to probe all of them.
     pub(super) fn young_count(&self) -> usize {
         self.map.read().runs.young.len()
     }
@@ -76,13 +77,14 @@ impl Index {
         !self.map.read().runs.is_empty()
     }
 
-    /// Calls `work` while spills are blocked. Returns `None` without calling it if the index already has runs.
+    /// Calls `work` while the index is prevented from spilling to the disk. Returns `None` without calling it if the
+    /// index already has sorted runs.
     pub(crate) fn unless_spilled<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         let _spilled = self.spilled.lock();
         (!self.has_runs()).then(work)
     }
 
-    /// Writes the entries in memory as a run, durably. After an error they stay in memory.
+    /// Writes the in-memory index entries as a sorted run, durably. After an error they stay in memory.
     pub(crate) fn spill(&self, extents: &Extents) -> Result<()> {
         let mut spilled = self.spilled.lock();
         let (frozen, place, tallies) = {
@@ -130,7 +132,7 @@ impl Index {
         Ok(())
     }
 
-    /// Creates a run with an unused number.
+    /// Creates a sorted run with an unused number.
     pub(super) fn create_run(&self, spilled: &mut Spilled, run_index: RunIndex) -> io::Result<RunWriter<'_>> {
         loop {
             spilled.last_number += 1;
@@ -150,7 +152,7 @@ impl Index {
         extents: BTreeMap<u32, (u64, Tally)>,
     ) -> io::Result<()> {
         if spilled.is_abandoned {
-            // A new list would make the next open load the damaged run again.
+            // No new run list is written, because it would make the next open load the damaged run again.
             return Err(io::Error::other("the index runs are corrupt"));
         }
         let descriptors = |runs: &[Arc<Run>]| runs.iter().map(|run| run.descriptor).collect();
@@ -163,7 +165,8 @@ impl Index {
         Ok(())
     }
 
-    /// Permanently discards the runs and prevents any new run list. The next open rebuilds the index from the extents.
+    /// Permanently discards the sorted runs and prevents any new run list. The next open rebuilds the index from the
+    /// extents.
     pub(crate) fn abandon(&self) {
         self.spilled.lock().is_abandoned = true;
         self.remove_list();
@@ -180,7 +183,7 @@ impl Index {
     }
 }
 
-/// Combines the tallies of extents with their nonces. A removed extent needs no nonce and gets zero.
+/// Combines the record totals of extents with their nonces. A removed extent needs no nonce and gets zero.
 pub(super) fn with_nonces(tallies: &BTreeMap<u32, Tally>, nonces: BTreeMap<u32, u64>) -> BTreeMap<u32, (u64, Tally)> {
     let mut extents: BTreeMap<u32, (u64, Tally)> = tallies.iter().map(|(id, tally)| (*id, (0, *tally))).collect();
     for (id, nonce) in nonces {

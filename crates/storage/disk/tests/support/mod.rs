@@ -37,7 +37,7 @@ pub(crate) fn config() -> DiskConfig {
     }
 }
 
-/// Like `config`, but with an index that soon spills into many small runs.
+/// Returns a configuration like `config`, but with an index that soon spills into many small sorted runs.
 pub(crate) fn spilling() -> DiskConfig {
     DiskConfig { index_bytes_max: 1000, index_runs_max: 3, ..config() }
 }

@@ -84,7 +84,7 @@ impl Oracle {
                     *value.unwrap_or_else(|| panic!("{context}: shard {number} is not one of {possible:?}"))
                 }
                 Err(Error::NotFound { .. }) => None,
-                // A torn record is never indexed (I12), so only bit rot can cause `Corrupt`.
+                // A torn record is never indexed (invariant I12), so only bit rot can cause `Corrupt`.
                 Err(Error::Corrupt { .. }) if self.rotten.contains(number) => None,
                 Err(error) => panic!("{context}: shard {number}: {error}"),
             };
