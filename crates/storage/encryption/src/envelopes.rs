@@ -33,7 +33,7 @@ pub enum Protection {
 pub struct EnvelopeConfig {
     /// The server's master key.
     pub master: MasterKey,
-    /// The service that holds named keys. With `None`, only [`MANAGED_KEY`] is available.
+    /// The key service that holds named keys. With `None`, only [`MANAGED_KEY`] is available.
     pub service: Option<Arc<dyn KeyService>>,
     /// The named key for SSE-S3 and for [`MANAGED_KEY`]. With `None`, keys derived from the master key are used.
     pub s3_key: Option<KeyName>,
@@ -44,7 +44,7 @@ pub struct Envelopes {
     master: LocalKeys,
     service: Option<Arc<dyn KeyService>>,
     s3_key: Option<KeyName>,
-    /// Keys that the remote service has unwrapped.
+    /// A cache of the keys that the remote key service has unwrapped.
     unwrapped: KeyCache<DataKey>,
     /// The current bucket keys, which wrap the data keys of new objects.
     bucket_keys: KeyCache<BucketKey>,
@@ -63,7 +63,7 @@ struct BucketKey {
 const S3_PURPOSE: &str = "s3";
 
 impl Envelopes {
-    /// Creates an instance with the keys and the key service in `config`.
+    /// Creates the envelope encryption service with the keys and the key service in `config`.
     pub fn new(env: &Env, config: EnvelopeConfig) -> Self {
         let EnvelopeConfig { master, service, s3_key } = config;
         let own = |purpose| {

@@ -59,7 +59,7 @@ fn golden_ciphers() {
         let cipher = SegmentCipher::new(&keys, segment).unwrap();
         let mut encrypted = vec![0; CHUNK_SIZE + 100];
         let size = cipher.encrypt(0, whole, Ending::Final, &mut encrypted);
-        // The tag depends on the whole chunk, so the sample can omit the chunk's contents.
+        // The authentication tag depends on the whole chunk, so the golden sample can omit the chunk's contents.
         let tail = cipher.format().encrypted_chunk_size() - 16;
         samples.add(1, name, &encrypted[tail..size]);
     }

@@ -11,8 +11,8 @@ use crate::error::{Error, Result};
 /// The placeholder for the master key in lists of key names. It is not a valid name for any other key.
 pub const MASTER_KEY_NAME: &str = "(master)";
 
-/// Checks envelopes and caches the results. A remote service is queried once per wrapped key, and once per missing or
-/// refused named key.
+/// Checks that the keys of encryption envelopes are usable, and caches the results. A remote key service is queried
+/// once per wrapped key, and once per missing or refused named key.
 ///
 /// One success proves nothing about other wrapped keys. A key that was deleted and recreated under the same name
 /// unwraps only the newer ones.
@@ -47,7 +47,8 @@ impl KeyCheck {
         Ok(keys)
     }
 
-    /// Tries to unwrap a key at the service. Bypasses the cache of unwrapped keys, which would hide a recent deletion.
+    /// Tries to unwrap a key at the key service. Bypasses the cache of unwrapped keys, which would hide a recent
+    /// deletion.
     async fn unwraps(&self, envelopes: &Envelopes, under: &Wrapping, wrapped: &[u8], context: Vec<u8>) -> Result<bool> {
         let Ok((service, name)) = envelopes.service_of(under) else { return Ok(false) };
         if !service.is_remote() {

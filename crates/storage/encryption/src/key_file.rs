@@ -1,4 +1,4 @@
-//! The file that holds named keys.
+//! The key file, which holds named encryption keys.
 
 use std::collections::BTreeMap;
 

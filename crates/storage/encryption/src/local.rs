@@ -44,7 +44,7 @@ impl MasterKey {
         Zeroizing::new(STANDARD.encode(self.0.expose()))
     }
 
-    /// Derives the subkey for `purpose`.
+    /// Derives the subkey for `purpose` from the master key.
     pub(crate) fn derive(&self, purpose: &str) -> DataKey {
         derive(&self.0, purpose.as_bytes())
     }

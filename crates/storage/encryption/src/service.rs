@@ -22,6 +22,6 @@ pub trait KeyService: Send + Sync + 'static {
     /// Fails with the same errors as `wrap`, or with [`Damaged`](crate::Error::Damaged).
     fn unwrap<'a>(&'a self, name: &'a KeyName, wrapped: &'a [u8], context: &'a [u8]) -> KeyFuture<'a, DataKey>;
 
-    /// Returns whether calls are expensive enough for their results to be cached.
+    /// Returns whether calls to this key service are expensive enough for their results to be cached.
     fn is_remote(&self) -> bool;
 }

@@ -11,16 +11,16 @@ use crate::error::{Error, Result};
 /// Maximum number of bytes read from a token file.
 const FILE_SIZE_MAX: u64 = 64 * 1024;
 
-/// A token file that is reread on every use.
+/// A file with the Vault token, which is reread on every use.
 pub(crate) struct TokenFile {
     env: Env,
     path: PathBuf,
-    /// The last valid token. It is used when the file is briefly missing or empty during replacement.
+    /// The last valid Vault token. It is used when the token file is briefly missing or empty during replacement.
     known: Mutex<Zeroizing<String>>,
 }
 
 impl TokenFile {
-    /// Reads the file at `path`. Blocks.
+    /// Reads the Vault token file at `path`. Blocks.
     ///
     /// # Errors
     ///
@@ -30,7 +30,7 @@ impl TokenFile {
         Ok(Self { env: env.clone(), path, known })
     }
 
-    /// Rereads the file and returns the token. Returns the last valid token if the read fails.
+    /// Rereads the token file and returns the Vault token. Returns the last valid token if the read fails.
     pub(crate) async fn token(&self) -> Zeroizing<String> {
         let (files, path) = (self.env.files.clone(), self.path.clone());
         if let Ok(token) = self.env.blocking(move || read(files.as_ref(), &path)).await {

@@ -19,7 +19,7 @@ use crate::key_name::KeyName;
 use crate::service::{KeyFuture, KeyService};
 use crate::token::TokenFile;
 
-/// The timeout and the maximum response size of one request.
+/// The timeout and the maximum response size of one request to Vault.
 const LIMITS: Limits = Limits { time: Duration::from_secs(5), size: 64 * 1024 };
 
 /// The connection settings for a Vault server.
@@ -37,7 +37,7 @@ pub struct VaultConfig {
 /// A client of Vault's transit engine.
 pub struct Vault {
     client: Client,
-    /// The server address, without a trailing slash.
+    /// The address of the Vault server, without a trailing slash.
     address: String,
     mount: String,
     token: TokenFile,
@@ -64,7 +64,7 @@ struct Refusal {
 }
 
 impl Vault {
-    /// Creates a client that does not connect until a key is needed. Blocks to read the token file.
+    /// Creates a Vault client that does not connect until a key is needed. Blocks to read the token file.
     ///
     /// # Errors
     ///

@@ -95,7 +95,7 @@ fn respond(head: &str, request: &Value) -> (u16, Value) {
     }
 }
 
-/// Returns the real environment with a simulated file system.
+/// Returns the real environment, but with a simulated file system.
 fn machine() -> Env {
     Env { files: Arc::new(SimFiles::new(1)), ..Env::real() }
 }

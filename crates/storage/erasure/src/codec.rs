@@ -6,7 +6,7 @@ use crate::inverse_cache::InverseCache;
 use crate::matrix::Matrix;
 use crate::{Error, Geometry, Kernel, Result};
 
-/// Bytes of each parity shard that `verify` computes at a time.
+/// Number of bytes of each parity shard that `verify` computes at a time.
 const VERIFY_SIZE: usize = 32 * 1024;
 
 /// Encodes, verifies and reconstructs stripes of one geometry. Clones are cheap and share the matrices.
@@ -138,7 +138,7 @@ impl Codec {
     }
 }
 
-/// Checks that all sizes are equal and returns that size, or 0 for no sizes.
+/// Checks that all shard sizes are equal and returns that size, or 0 if there are no shards.
 fn check_sizes(mut sizes: impl Iterator<Item = usize>) -> Result<usize> {
     let expected = sizes.next().unwrap_or(0);
     match sizes.find(|&size| size != expected) {

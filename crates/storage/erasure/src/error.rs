@@ -1,24 +1,25 @@
-//! The error type of this crate.
+//! The error type of erasure coding and block verification.
 
 use crate::ShardIdentity;
 
 /// An error in encoding, decoding or verification.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The geometry is invalid. The form is `data+parity`, with 1 to 255 data shards and at most 256 shards in total.
+    /// The erasure code's geometry is invalid. The form is `data+parity`, with 1 to 255 data shards and at most 256
+    /// shards in total.
     #[error("invalid erasure geometry {text:?}: expected data+parity, such as 4+2, with at most 256 shards in total")]
     Geometry {
-        /// The text that failed to parse.
+        /// The text that could not be parsed as a geometry, such as `4+2`.
         text: String,
     },
     /// The number of shards does not match the geometry. This is a bug in the caller.
     #[error("expected {expected} {kind} shards, found {found}")]
     ShardCount {
-        /// The kind of shards: "data" or "parity".
+        /// The kind of shards whose number is wrong: "data" or "parity".
         kind: &'static str,
-        /// The number that the geometry requires.
+        /// The number of shards that the geometry requires.
         expected: usize,
-        /// The number that was passed.
+        /// The number of shards that the caller passed.
         found: usize,
     },
     /// The shards differ in length. This is a bug in the caller.
@@ -26,7 +27,7 @@ pub enum Error {
     ShardSize {
         /// Length of the first shard, in bytes.
         expected: usize,
-        /// Length of the shard that differs, in bytes.
+        /// Length of the shard whose length differs from that of the first, in bytes.
         found: usize,
     },
     /// A shard index is out of range or repeated. This is a bug in the caller.
@@ -40,7 +41,7 @@ pub enum Error {
     TooFewShards {
         /// How many shards reconstruction needs.
         needed: usize,
-        /// How many are present.
+        /// The number of the stripe's shards that are present.
         found: usize,
     },
     /// A block failed checksum verification. Treat the shard as missing and repair it from the others.
@@ -53,5 +54,5 @@ pub enum Error {
     },
 }
 
-/// Result of this crate.
+/// The result of an erasure coding or block verification operation.
 pub type Result<T> = std::result::Result<T, Error>;

@@ -10,7 +10,7 @@ pub const BLOCK_SIZE: usize = 64 * 1024;
 /// The first 128 bits of a block's keyed BLAKE3 hash.
 pub type BlockChecksum = [u8; 16];
 
-/// First bytes of every checksum's key: the format and its version.
+/// First bytes of the BLAKE3 key of every block checksum: the format and its version.
 const KEY_PREFIX: [u8; 3] = *b"SB\x01";
 
 /// A shard with the checksums of its blocks, ready to be written to a disk.

@@ -2,13 +2,13 @@
 //!
 //! Addition is XOR. The kernels' lookup tables are computed from these functions at compile time.
 
-/// The field's polynomial without x^8.
+/// The reduction polynomial of the field GF(2^8), without its x^8 term.
 const POLYNOMIAL: u8 = 0x1d;
 
-/// `PRODUCTS[a][b]` is a · b: 64 KiB.
+/// The 64 KiB multiplication table of GF(2^8): `PRODUCTS[a][b]` is a · b.
 pub(crate) static PRODUCTS: [[u8; 256]; 256] = products();
 
-/// Multiplies by shifting and adding.
+/// Multiplies two elements of GF(2^8) by shifting and adding.
 pub(crate) const fn multiply(a: u8, b: u8) -> u8 {
     let mut product = 0;
     let mut shifted = a;
@@ -43,7 +43,8 @@ const fn products() -> [[u8; 256]; 256] {
     let mut table = [[0; 256]; 256];
     let mut a = 0;
     while a < 256 {
-        // Multiplication is linear in b, so each of the eight bits doubles the filled part of the row.
+        // Multiplication is linear in the second factor, so each of its eight bits doubles the filled part of the
+        // table's row.
         let mut bit = 0;
         while bit < 8 {
             let size = 1 << bit;

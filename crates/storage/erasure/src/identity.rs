@@ -16,10 +16,10 @@ pub struct ShardIdentity {
 }
 
 impl ShardIdentity {
-    /// Length of the encoding, in bytes.
+    /// Length of an encoded shard identity, in bytes.
     pub const ENCODED_SIZE: usize = 21;
 
-    /// Encodes the fields in order, big-endian, so that encodings compare as identities do.
+    /// Encodes the fields of the shard identity in order, big-endian, so that encodings compare as identities do.
     pub fn encode(self) -> [u8; Self::ENCODED_SIZE] {
         let mut bytes = [0; Self::ENCODED_SIZE];
         bytes[..16].copy_from_slice(&self.write_id.to_be_bytes());
@@ -48,7 +48,8 @@ mod tests {
     use super::*;
 
     fn identities() -> impl Strategy<Value = ShardIdentity> {
-        // Each field has few distinct values, so that equal prefixes and adjacent values are common.
+        // Each field of the generated shard identities has few distinct values, so that equal prefixes and adjacent
+        // values are common.
         let write_id = prop_oneof![Just(0), Just(1), Just(256), Just(u128::MAX), any::<u128>()];
         let stripe = prop_oneof![Just(0), Just(255), Just(256), Just(u32::MAX), any::<u32>()];
         (write_id, stripe, any::<u8>()).prop_map(|(write_id, stripe, index)| ShardIdentity { write_id, stripe, index })

@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 
 use crate::matrix::Matrix;
 
-/// Memory limit for the cached matrices of one codec, in bytes. All 495 patterns of 8+4 with four missing shards use
-/// about a fourteenth of it.
+/// Memory limit for the cached decoding matrices of one codec, in bytes. All 495 patterns of 8+4 with four missing
+/// shards use about a fourteenth of it.
 const CACHE_SIZE_MAX: usize = 512 * 1024;
 
 /// An LRU cache of decoding matrices, keyed by the indices of the source shards.
@@ -41,7 +41,8 @@ impl InverseCache {
         Self { count_max, state: Mutex::default() }
     }
 
-    /// Returns the cached inverse for `sources`. On a miss, calls `invert` and caches the result.
+    /// Returns the cached decoding matrix for the source shards `sources`. On a miss, calls `invert` and caches the
+    /// result.
     ///
     /// The lock is not held during `invert`, so concurrent callers may compute the same matrix.
     pub(crate) fn get_or_insert(&self, sources: &[u8], invert: impl FnOnce() -> Matrix) -> Arc<Matrix> {

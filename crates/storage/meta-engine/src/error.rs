@@ -15,9 +15,9 @@ pub enum Error {
     /// A file operation failed. The affected mirror is out of service.
     #[error("{operation} failed on {path:?}")]
     Io {
-        /// The operation that failed.
+        /// The file operation that failed.
         operation: &'static str,
-        /// The file or directory.
+        /// The file or directory on which the operation failed.
         path: PathBuf,
         /// The operating system's error.
         source: io::Error,
@@ -29,10 +29,10 @@ pub enum Error {
         what: &'static str,
         /// The file.
         path: PathBuf,
-        /// The offset in the file, in bytes.
+        /// The offset of the damage in the file, in bytes.
         offset: u64,
     },
-    /// The mirror was replaced. No action is needed.
+    /// The metadata mirror is out of service because it was replaced. No action is needed.
     #[error("the mirror was replaced")]
     MirrorReplaced,
     /// The serving node no longer retains the requested snapshot. Request the newest one.
@@ -42,7 +42,7 @@ pub enum Error {
     /// installed. Either the serving node has diverged, or this node derives a different state from the same trees.
     #[error("the snapshot at entry {index} does not match the state hash in its header")]
     WrongState {
-        /// Index of the entry applied last.
+        /// Index of the last log entry that the fetched snapshot includes.
         index: u64,
     },
     /// A page or pack of the trees is unusable. The source error determines the remedy.
@@ -51,13 +51,13 @@ pub enum Error {
     /// No root record is usable, and the start of the log has been purged. Reattach a missing disk.
     #[error("no root record is usable, and the log is purged up to entry {purged}")]
     NoRoot {
-        /// Index of the last purged entry.
+        /// Index of the last entry that was purged from the log.
         purged: u64,
     },
-    /// A newer release wrote the file. Upgrade this node.
+    /// The metadata file has an unsupported format, because a newer release wrote it. Upgrade this node.
     #[error("{what} in {path:?} has a format that this release does not support")]
     Unsupported {
-        /// The kind of data in the file.
+        /// The kind of data in the file whose format is unsupported.
         what: &'static str,
         /// The file.
         path: PathBuf,
@@ -67,13 +67,13 @@ pub enum Error {
     ForeignMirror {
         /// A mirror.
         first: PathBuf,
-        /// A mirror of a different cluster.
+        /// The second directory, which is a metadata mirror of a different cluster than the first.
         second: PathBuf,
     },
     /// Every available mirror has missed writes. Reattach a disk with a current mirror.
     #[error("the metadata mirror {directory:?} missed writes, and no up-to-date mirror is available")]
     StaleMirrors {
-        /// One of the stale mirrors.
+        /// The directory of one of the metadata mirrors that have missed writes.
         directory: PathBuf,
     },
     /// Two mirrors were written independently (split brain). Choose one to keep, and empty the other.
@@ -81,19 +81,19 @@ pub enum Error {
     Diverged {
         /// A mirror.
         first: PathBuf,
-        /// The mirror that conflicts with it.
+        /// The second of the two metadata mirrors that were written independently.
         second: PathBuf,
     },
     /// A durable log record is missing from every mirror. Reattach a missing disk, or restore from a backup.
     #[error("record {sequence} of the metadata log was durable, but is missing from every mirror")]
     LogHole {
-        /// Sequence number of the record.
+        /// Sequence number of the missing log record.
         sequence: u64,
     },
-    /// The entry does not continue the log, or is too large. This is a bug in the caller.
+    /// The appended entry does not continue the log, or is too large. This is a bug in the caller.
     #[error("entry {index} cannot be appended to a log that continues at {expected}")]
     NotConsecutive {
-        /// Index of the entry.
+        /// Index of the log entry that was refused.
         index: u64,
         /// Index that the next entry must have.
         expected: u64,
@@ -104,7 +104,7 @@ pub enum Error {
         /// The mirror.
         directory: PathBuf,
     },
-    /// An error from the state machine.
+    /// The metadata state machine returned an error.
     #[error(transparent)]
     Meta(#[from] meta::Error),
 }
@@ -121,7 +121,7 @@ impl Error {
 }
 
 impl From<Error> for meta::Error {
-    /// Converts to the error that readers of views and proposers of commands receive.
+    /// Converts a metadata engine error to the error that readers of views and proposers of commands receive.
     fn from(error: Error) -> Self {
         match error {
             Error::Meta(error) => error,

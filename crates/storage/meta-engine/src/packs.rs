@@ -16,7 +16,7 @@ use crate::error::{Error, Result};
 use crate::mirror::{Mirror, Mirrors, change_each};
 use crate::roots::{ListedPack, PackDigest, PackList};
 
-/// Maximum number of files kept open for reading.
+/// Maximum number of pack files kept open for reading.
 const OPEN_FILES_MAX: usize = 256;
 /// Bytes of a pack that are copied or verified at a time.
 const COPY_STEP: usize = 1 << 20;
@@ -27,7 +27,7 @@ pub(crate) struct MirroredPacks {
     open: Mutex<BTreeMap<(PackId, PathBuf), Arc<dyn File>>>,
     /// Sealed packs that `take_sealed` has not returned yet.
     sealed: Arc<Mutex<PackList>>,
-    /// Whether some data is damaged in every copy.
+    /// Whether some data in the packs is damaged in every mirror's copy.
     damaged: AtomicBool,
 }
 
@@ -96,7 +96,8 @@ impl MirroredPacks {
                 tracing::error!(pack = %id, source = %source.directory().display(), "metadata pack is corrupt");
             }
         }
-        // A damaged copy is accepted, because each page has its own checksum and the intact pages remain usable.
+        // A damaged copy of the pack is accepted, because each page has its own checksum and the intact pages remain
+        // usable.
         if found == Copied::Nothing {
             return Err(Error::Corrupt { what: "pack", path, offset: 0 });
         }
@@ -179,10 +180,10 @@ impl PackStorage for MirroredPacks {
             }
             return;
         };
-        // This is the only write to a sealed pack, and it restores the original bytes.
+        // This repair is the only write to a sealed pack, and it restores the original bytes.
         let repaired = mirror.attempt("repair", &path, |files| {
             let file = match files.open(&path, OpenMode::ReadWrite) {
-                // The mirror is being filled, or its directory has vanished.
+                // A missing pack file is not repaired: the mirror is being filled, or its directory has vanished.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
                 file => file?,
             };
@@ -208,7 +209,7 @@ struct NewPack {
 }
 
 impl NewPack {
-    /// Runs `call` on every copy.
+    /// Runs `call` on every mirror's copy of the new pack.
     fn on_each(
         &mut self,
         operation: &'static str,
@@ -273,7 +274,7 @@ enum Copied {
     Intact,
 }
 
-/// Copies a pack to `file` on the target and syncs it. Only failures of the target are returned as errors.
+/// Copies a pack to `file` on the target mirror and syncs it. Only failures of the target are returned as errors.
 fn copy(source: &Mirror, id: PackId, pack: &ListedPack, (target, file): (&Mirror, &Path)) -> Result<Copied> {
     let Ok(input) = source.files().open(&path(source, id), OpenMode::Read) else { return Ok(Copied::Nothing) };
     let mut hasher = blake3::Hasher::new();

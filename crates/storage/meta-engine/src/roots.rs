@@ -45,7 +45,7 @@ pub(crate) struct RootRecord {
     pub(crate) forwards: Vec<FrameRef>,
 }
 
-/// The order of the fields is part of the format.
+/// The serialized body of a root record. The order of the fields is part of the format.
 #[derive(Serialize, Deserialize)]
 struct RootBody {
     forest: Vec<u8>,
@@ -56,14 +56,15 @@ struct RootBody {
     packs: Vec<(u32, u64, PackDigest)>,
 }
 
-/// Follows the body if addresses are forwarded. Holds the pack, offset, length and hash prefix of each forwarding list.
+/// The fields that follow the body of a root record if page addresses are forwarded: the pack, offset, length and hash
+/// prefix of each forwarding list.
 type ForwardFields = Vec<(u32, u32, u32, [u8; 4])>;
 
 /// Term, node, index.
 type LogIdFields = (u64, u64, u64);
 
 impl RootRecord {
-    /// Writes the record into `mirror`; durable on return.
+    /// Writes the root record into `mirror`; durable on return.
     ///
     /// # Errors
     ///

@@ -39,7 +39,8 @@ use crate::matrix::Matrix;
 /// Bytes of each shard processed at a time, chosen so that the tiles of 16 shards fit in the L2 cache.
 const TILE_SIZE: usize = 32 * 1024;
 
-/// Computes the bytes `range` of every output from the same bytes of the inputs.
+/// A kernel's matrix multiplication, which computes the bytes `range` of every output shard from the same bytes of the
+/// input shards.
 ///
 /// # Safety
 ///
@@ -47,7 +48,7 @@ const TILE_SIZE: usize = 32 * 1024;
 /// input. Every output and input must extend at least to the end of `range`.
 type Multiply = unsafe fn(matrix: &Matrix, inputs: &[&[u8]], outputs: &mut [&mut [u8]], range: Range<usize>);
 
-/// An implementation of the inner loop that this CPU can run.
+/// An implementation of the erasure code's inner loop that this CPU can run.
 #[derive(Clone, Copy)]
 pub struct Kernel {
     name: &'static str,
@@ -114,7 +115,7 @@ fn vector_kernels() -> [(bool, &'static str, Multiply); 1] {
     [(neon::is_available(), "neon", neon::multiply)]
 }
 
-/// There is no vector kernel for other CPUs.
+/// Returns no kernels, because SIMD kernels exist only for x86-64 and AArch64.
 #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 fn vector_kernels() -> [(bool, &'static str, Multiply); 0] {
     []

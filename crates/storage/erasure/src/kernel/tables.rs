@@ -28,7 +28,8 @@ const fn nibbles() -> [[[u8; 16]; 2]; 256] {
     tables
 }
 
-/// Builds the bit matrices. Row i selects the input bits that form output bit i, and is byte 7 - i of the word.
+/// Builds the bit matrix for multiplication by each field constant. Row i selects the input bits that form output bit
+/// i, and is byte 7 - i of the word.
 #[expect(clippy::cast_possible_truncation, reason = "all indices are below 256")]
 #[cfg(target_arch = "x86_64")]
 const fn affine() -> [u64; 256] {

@@ -7,28 +7,29 @@ use std::ops::Range;
 use super::scalar;
 use crate::matrix::Matrix;
 
-/// Outputs that are computed at once, so that the sums stay in registers and each input is loaded once for all of them.
+/// Maximum number of output shards that are computed at once, so that the sums stay in registers and each input is
+/// loaded once for all of them.
 pub(super) const ROWS_MAX: usize = 4;
 
-/// A vector register of bytes, as elements of the field.
+/// A SIMD register of bytes, each an element of the field GF(2^8).
 ///
 /// # Safety
 ///
 /// Every function needs a CPU with the implementation's instructions.
 pub(super) trait Vector: Copy {
-    /// Bytes in a register.
+    /// Number of bytes in a SIMD register.
     const SIZE: usize = size_of::<Self>();
 
     /// The in-memory representation of a field constant.
     type Factor: Copy;
 
-    /// A constant of the field in registers.
+    /// A constant of GF(2^8), loaded into SIMD registers for multiplication.
     type Broadcast: Copy;
 
     /// A vector preprocessed for repeated multiplication.
     type Operand: Copy;
 
-    /// Finds the table entry of a constant.
+    /// Returns the multiplication table entry for a constant of GF(2^8).
     fn factor(constant: u8) -> Self::Factor;
 
     unsafe fn broadcast(factor: &Self::Factor) -> Self::Broadcast;
@@ -43,7 +44,7 @@ pub(super) trait Vector: Copy {
 
     unsafe fn operand(self) -> Self::Operand;
 
-    /// Adds `factor` times `operand`.
+    /// Returns this vector plus `factor` times `operand`, in GF(2^8).
     unsafe fn multiply_add(self, factor: Self::Broadcast, operand: Self::Operand) -> Self;
 }
 
@@ -64,7 +65,8 @@ pub(super) unsafe fn multiply<V: Vector, const UNROLL: usize>(
     }
     for (group, outputs) in outputs.chunks_mut(ROWS_MAX).enumerate() {
         let first_row = group * ROWS_MAX;
-        // SAFETY: the caller's contract; each arm takes as many rows as there are outputs.
+        // SAFETY: the caller upholds the contract of `Multiply`, and each match arm takes as many matrix rows as there
+        // are outputs.
         unsafe {
             match outputs.len() {
                 1 => multiply_rows::<V, UNROLL, 1>(matrix, first_row, inputs, outputs, range.clone()),
@@ -76,7 +78,7 @@ pub(super) unsafe fn multiply<V: Vector, const UNROLL: usize>(
     }
 }
 
-/// Computes `ROWS` outputs.
+/// Computes `ROWS` output shards from the corresponding rows of the matrix.
 ///
 /// # Safety
 ///
@@ -98,7 +100,8 @@ unsafe fn multiply_rows<V: Vector, const UNROLL: usize, const ROWS: usize>(
         factors.push(of_column);
     }
     let mut position = range.start;
-    // SAFETY: every step stays within `range`; the last one overlaps its predecessor and computes the same bytes again.
+    // SAFETY: every step stays within `range`. The last step overlaps its predecessor and computes the same bytes
+    // again.
     unsafe {
         while position + UNROLL * V::SIZE <= range.end {
             step::<V, UNROLL, ROWS>(&factors, inputs, outputs, position);

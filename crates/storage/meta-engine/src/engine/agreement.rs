@@ -12,14 +12,15 @@ use super::MetaEngine;
 use super::effects::EffectsHash;
 use crate::log::LogId;
 
-/// Sampling intervals, in entries. An entry is sampled if its index is a multiple of an interval.
+/// Intervals at which the effects hash is sampled, in log entries. An entry is sampled if its index is a multiple of an
+/// interval.
 const STEPS: [u64; 4] = [1, 32, 1024, 32_768];
-/// Samples kept per interval.
+/// Number of effects hash samples kept per sampling interval.
 const KEPT: usize = 32;
-/// Samples per interval that are sent to another node.
+/// Number of effects hash samples per sampling interval that are sent to another node.
 const SAMPLES_SENT: usize = 4;
 
-/// The hash of all effects up to and including one entry.
+/// A sample of the effects hash: the hash of all metadata edits up to and including one log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EffectsMark {
     /// The entry.
@@ -31,24 +32,25 @@ pub struct EffectsMark {
 /// The result of comparing the effects hashes of two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
-    /// The states were equal after the entry with this index, and therefore after every earlier entry.
+    /// The two nodes' metadata states were equal after the log entry with this index, and therefore after every earlier
+    /// entry.
     Equal {
-        /// Index of the newest sample that both nodes have.
+        /// Log index of the newest effects hash sample that both nodes have.
         index: u64,
     },
-    /// The states differ. One node must stop serving and replace its state with that of the other.
+    /// The two nodes' metadata states differ. One node must stop serving and replace its state with that of the other.
     Diverged {
-        /// Index of the oldest common sample that differs.
+        /// Log index of the oldest effects hash sample on which the two nodes disagree.
         index: u64,
     },
-    /// The nodes have no sample in common. Retry later.
+    /// The two nodes have no sample of the effects hash in common. Retry later.
     Unknown,
 }
 
 /// One node's samples of the effects hash.
 #[derive(Default)]
 pub(super) struct EffectsMarks {
-    /// One map per sampling interval, keyed by log index.
+    /// The samples of the effects hash: one map per sampling interval, keyed by log index.
     marks: [BTreeMap<u64, EffectsMark>; STEPS.len()],
 }
 
@@ -65,7 +67,7 @@ impl EffectsMarks {
         }
     }
 
-    /// Returns the samples to send to another node, oldest first.
+    /// Returns the samples of the effects hash to send to another node, oldest first.
     fn told(&self) -> Vec<EffectsMark> {
         let newest = self.marks.iter().flat_map(|marks| marks.iter().rev().take(SAMPLES_SENT));
         let told: BTreeMap<u64, EffectsMark> = newest.map(|(index, mark)| (*index, *mark)).collect();
@@ -100,7 +102,7 @@ impl MetaEngine {
         self.core.lock().effects.told()
     }
 
-    /// Compares this node with another, which sent its [`MetaEngine::effects_marks`].
+    /// Compares this node's effects hash with that of another node, which sent its [`MetaEngine::effects_marks`].
     pub fn compare_effects(&self, theirs: &[EffectsMark]) -> Agreement {
         self.core.lock().effects.compare(theirs)
     }

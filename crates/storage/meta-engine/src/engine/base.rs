@@ -1,4 +1,4 @@
-//! The durable trees of one root record.
+//! The base: the durable metadata trees that one root record references, without the in-memory changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,8 @@ use prolly::{Packs, PageStore, RootRef, Schema, Tree};
 use crate::error::Result;
 use crate::roots::PackList;
 
-/// Maximum number of cached open trees. Reopening a tree costs one lookup in the forest.
+/// Maximum number of cached open metadata trees. Reopening a tree costs one lookup in the forest, the tree of all
+/// roots.
 const OPEN_TREES_MAX: usize = 4096;
 
 const STATE_CONTEXT: &str = "stonecrop 2026 meta state v1";
@@ -53,7 +54,7 @@ impl Base {
         Self { ground, forest, packs, stored_bytes, open: RwLock::new(BTreeMap::new()) }
     }
 
-    /// Returns a base without trees or packs, on the same schema and storage.
+    /// Returns an empty durable state, without trees or packs, on the same schema and storage.
     pub(super) fn bare(&self) -> Self {
         let ground = Ground { packs: self.ground.packs.without(|_| true), ..self.ground.clone() };
         Self::new(ground.clone(), ground.empty_tree(), PackList::new())
@@ -129,7 +130,7 @@ pub(super) fn roots_of(forest: &Tree) -> Result<Vec<(TreeId, RootRef)>> {
     Ok(roots)
 }
 
-/// Returns the hash of all records. It does not depend on page locations, so it is comparable between nodes.
+/// Returns the hash of all metadata records. It does not depend on page locations, so it is comparable between nodes.
 pub(super) fn state_hash(forest: &Tree) -> Result<[u8; 32]> {
     let mut hasher = blake3::Hasher::new_derive_key(STATE_CONTEXT);
     for (id, root) in roots_of(forest)? {

@@ -19,21 +19,24 @@ use crate::roots::PackList;
 
 /// A pack is sparse when less than this share of it is live, in percent.
 const LIVE_PERCENT_MIN: u64 = 70;
-/// A collection is due when the packs exceed the live size of the last collection by this percentage.
+/// Garbage collection is due when the packs exceed their live size at the last collection by this percentage.
 const GROWTH_PERCENT: u64 = 50;
-/// A collection is also due when the number of packs has grown by this much. Restarts leave small packs.
+/// Garbage collection is due when the number of packs has grown by this much, regardless of their size. Restarts leave
+/// small packs.
 const GROWTH_PACKS_MIN: usize = 64;
 /// Packs below this size, in bytes, are treated as sparse so that they are merged.
 const SMALL_PACK_SIZE: u64 = 1 << 20;
-/// Maximum live bytes moved in one step, unless a single pack has more. Flushes wait during the step.
+/// Maximum live bytes that one step of garbage collection moves, unless a single pack has more. Flushes wait during the
+/// step.
 const EVACUATED_BYTES_MAX: u64 = 64 << 20;
-/// The forwarding tables may use the page cache size divided by this number, in addition to the cache.
+/// The forwarding tables, which locate moved pages, may use the page cache size divided by this number, in addition to
+/// the cache.
 const FORWARDS_SHARE: u64 = 2;
 
-/// The collection in progress, and the results of the last one.
+/// The garbage collection of packs that is in progress, and the results of the last one.
 #[derive(Default)]
 pub(super) struct Collector {
-    /// The mark phase, and the packs that existed when it started.
+    /// The mark phase of the running garbage collection, and the packs that existed when it started.
     marking: Option<(Marking, PackList)>,
     /// Packs to empty, sparsest first, each with its live frames.
     sparse: VecDeque<(PackId, Vec<FrameRef>)>,
@@ -43,20 +46,20 @@ pub(super) struct Collector {
 }
 
 impl Collector {
-    /// Returns whether a collection is in progress.
+    /// Returns whether a garbage collection of packs is in progress.
     pub(super) fn is_under_way(&self) -> bool {
         self.marking.is_some() || !self.sparse.is_empty()
     }
 
-    /// Cancels the collection in progress. Call it after an error, and before installing trees that are not derived
-    /// from the current ones.
+    /// Cancels the garbage collection in progress. Call it after an error, and before installing trees that are not
+    /// derived from the current ones.
     pub(super) fn abandon(&mut self) {
         self.marking = None;
         self.sparse.clear();
     }
 
-    /// Runs the next step, starting a collection if one is due. Returns the trees that replace `base` if the step
-    /// emptied any packs.
+    /// Runs the next step of garbage collection, starting a collection if one is due. Returns the trees that replace
+    /// `base` if the step emptied any packs.
     pub(super) fn step(&mut self, core: &Core, base: &Base) -> Result<Option<Base>> {
         if !self.is_under_way() && self.is_due(core, base) {
             let forest = *base.forest().root();
@@ -81,8 +84,8 @@ impl Collector {
         Ok(Some(collected))
     }
 
-    /// Returns whether the packs have grown enough since the last collection, or the trees have changed and disk space
-    /// is low.
+    /// Returns whether garbage collection is due: the packs have grown enough since the last collection, or the trees
+    /// have changed and disk space is low.
     fn is_due(&self, core: &Core, base: &Base) -> bool {
         let tolerated = self.live_bytes + self.live_bytes * GROWTH_PERCENT / 100 + core.config.collect_bytes_min;
         let is_new = self.forest != Some(*base.forest().root());
@@ -91,8 +94,8 @@ impl Collector {
             || (is_new && core.is_short_of_space())
     }
 
-    /// Takes the next sparse pack, and further packs while their combined live size is at most `bytes_max`. On a full
-    /// disk, the space freed by one pack is needed to empty the next.
+    /// Returns the next packs to empty: one sparse pack, and further packs while their combined live size is at most
+    /// `bytes_max`. On a full disk, the space freed by one pack is needed to empty the next.
     fn next_batch(&mut self, bytes_max: u64) -> Live {
         let (mut batch, mut moved) = (Live::new(), 0);
         while self.sparse.front().is_some_and(|(_, frames)| batch.is_empty() || moved + size(frames) <= bytes_max)

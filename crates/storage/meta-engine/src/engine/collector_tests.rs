@@ -17,7 +17,7 @@ const BUCKET: BucketId = BucketId(0);
 const KEY_COUNT: u64 = 300;
 const SNAPSHOTS_KEPT: usize = 8;
 
-/// An engine and its model.
+/// A metadata engine under test, and the in-memory model that it is compared with.
 struct Replica {
     files: SimFiles,
     opened: Opened,

@@ -27,10 +27,11 @@ pub(super) struct Core {
     pub(super) mirrors: Arc<Mirrors>,
     pub(super) storage: Arc<MirroredPacks>,
     pub(super) log: Arc<MetaLog>,
-    /// The state published to readers.
+    /// The metadata state that is published to readers.
     current: ArcSwap<Layers>,
     applier: Mutex<Applier>,
-    /// The applying task waits on this while the active overlay is full and the frozen one is being flushed.
+    /// A notification for the task that applies log entries. It waits while the active overlay is full and the frozen
+    /// one is being flushed.
     space: Notify,
     pub(super) durable: watch::Sender<Durable>,
     /// Snapshots that other nodes may fetch.
@@ -39,14 +40,14 @@ pub(super) struct Core {
     pub(super) fetching: Fetching,
 }
 
-/// The newest state. Only the holder of its lock may change it.
+/// The newest metadata state, to which log entries are applied. Only the holder of its lock may change it.
 pub(super) struct Applier {
     pub(super) layers: Layers,
-    /// Commands whose effects are in the active overlay only.
+    /// Number of commands whose effects are in the active overlay only.
     pub(super) command_count: usize,
-    /// The value of [`MetaLog::appended_bytes`] at the last freeze.
+    /// The value of [`MetaLog::appended_bytes`] when the overlay was last frozen for a flush.
     pub(super) log_bytes: u64,
-    /// Whether a flush has been requested since the last freeze.
+    /// Whether a flush has been requested since the overlay was last frozen.
     pub(super) flush_requested: bool,
     /// Whether the last flush failed. The frozen overlay then remains, and waiting for space is pointless.
     pub(super) flush_failed: bool,
@@ -143,13 +144,13 @@ impl Core {
         !self.mirrors.have_space(2 * self.config.log_segment_bytes)
     }
 
-    /// Publishes the applier's state to readers.
+    /// Publishes the newest applied metadata state to readers.
     pub(super) fn publish(&self, applier: &Applier) {
         self.current.store(Arc::new(applier.layers.clone()));
     }
 
-    /// Freezes the active overlay and returns it with its base. If a failed flush has left a frozen overlay, returns
-    /// that one instead.
+    /// Freezes the active overlay for a flush, and returns it with the durable trees below it. If a failed flush has
+    /// left a frozen overlay, returns that one instead.
     pub(super) fn freeze(&self) -> (Arc<Frozen>, Arc<Base>) {
         let mut applier = self.applier.lock();
         applier.flush_requested = false;
@@ -169,7 +170,7 @@ impl Core {
         (frozen, applier.layers.base.clone())
     }
 
-    /// Replaces the frozen overlay and the old base with `base`, which contains the overlay's changes.
+    /// Replaces the frozen overlay and the old durable trees with `base`, which contains the overlay's changes.
     pub(super) fn replace_frozen(&self, base: Arc<Base>) {
         let mut applier = self.applier.lock();
         applier.layers.base = base;
@@ -183,14 +184,14 @@ impl Core {
         self.space.notify_waiters();
     }
 
-    /// Replaces the base with one that contains the same records.
+    /// Replaces the durable trees with others that contain the same records.
     pub(super) fn replace_base(&self, base: Arc<Base>) {
         let mut applier = self.applier.lock();
         applier.layers.base = base;
         self.publish(&applier);
     }
 
-    /// Replaces the whole state, including both overlays. Returns the previous base.
+    /// Replaces the whole metadata state, including both overlays. Returns the previous durable trees.
     pub(super) fn replace_all(&self, base: Arc<Base>, marks: Marks) -> Arc<Base> {
         let mut applier = self.applier.lock();
         let replaced = std::mem::replace(&mut applier.layers.base, base);

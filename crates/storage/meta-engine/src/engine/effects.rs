@@ -11,11 +11,11 @@ const CONTEXT: &str = "stonecrop 2026 meta effects v1";
 pub(super) struct EffectsHash(pub(super) [u8; 32]);
 
 impl EffectsHash {
-    /// The hash before the first entry.
+    /// The effects hash before the first log entry.
     pub(super) const EMPTY: EffectsHash = EffectsHash([0; 32]);
 }
 
-/// Adds one entry's edits to the chain.
+/// Adds the edits of one log entry to the effects hash chain.
 pub(super) struct EntryEffects {
     hasher: blake3::Hasher,
 }
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
     use meta::BucketId;
 
-    /// Nodes of different releases compare these hashes, so they must never change.
+    /// Nodes of different releases compare their effects hashes, so the hash of given edits must never change.
     #[test]
     fn golden_effects() {
         let (tree, key) = (TreeId::Objects(BucketId(300)), Bytes::from_static(b"key"));

@@ -56,7 +56,7 @@ impl PageSink for Once {
     }
 }
 
-/// Copies the live pages of the `emptied` packs into new packs, and returns the resulting base. The pages keep their
+/// Copies the live pages of the `emptied` packs into new packs, and returns the resulting trees. The pages keep their
 /// addresses. Durable on return.
 pub(super) fn forward(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
     let live = emptied.values().flatten().copied();
@@ -64,7 +64,8 @@ pub(super) fn forward(base: &Base, emptied: &Live, storage: &MirroredPacks) -> R
     moved_base(base, emptied, store, *base.forest().root(), storage.take_sealed(&sealed))
 }
 
-/// Works like [`forward`], but gives the moved pages new addresses. All their ancestors are therefore rewritten.
+/// Empties packs as [`forward`] does, but gives the moved pages new addresses. All their ancestors are therefore
+/// rewritten.
 pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
     let (ground, victims) = (base.ground(), &emptied.keys().copied().collect::<BTreeSet<PackId>>());
     let (ids, roots): (Vec<TreeId>, Vec<_>) = roots_of(base.forest())?.into_iter().unzip();
@@ -85,7 +86,7 @@ pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> 
     moved_base(base, emptied, store, moved[0], storage.take_sealed(&sealed))
 }
 
-/// Returns the successor of `base` in which `packs` replace the `emptied` packs.
+/// Returns the successor of the durable trees `base`, in which `packs` replace the `emptied` packs.
 fn moved_base(base: &Base, emptied: &Live, store: Arc<Packs>, forest: RootRef, mut packs: PackList) -> Result<Base> {
     packs.extend(base.packs().iter().filter(|(id, _)| !emptied.contains_key(id)));
     let ground = Ground { packs: store, ..base.ground().clone() };

@@ -17,10 +17,11 @@ use crate::error::{Error, Result};
 use crate::log::LogId;
 use crate::overlay::{self, Change, MapCursor, Overlay, TreeOverlay, Underlay, Weight};
 
-/// The parts of the state, as of one log entry, that are kept outside the trees.
+/// The parts of the metadata state, as of one log entry, that are kept outside the trees, such as the Raft membership
+/// and the effects hash.
 #[derive(Clone)]
 pub(super) struct Marks {
-    /// The entry applied last.
+    /// The log entry that was applied last.
     pub(super) applied: Option<LogId>,
     pub(super) membership: Option<Bytes>,
     pub(super) effects: EffectsHash,
@@ -28,22 +29,25 @@ pub(super) struct Marks {
     pub(super) level: FeatureLevel,
 }
 
-/// An immutable overlay, and the marks at the time it was frozen.
+/// An immutable overlay that awaits its flush, with the applied log position and other state outside the trees at the
+/// time it was frozen.
 pub(super) struct Frozen {
     pub(super) overlay: Overlay,
     pub(super) marks: Marks,
 }
 
-/// A state, immutable once published. Newer layers take precedence over older ones.
+/// A metadata state, immutable once published: in-memory overlays over the durable trees. Newer layers take precedence
+/// over older ones.
 #[derive(Clone)]
 pub(super) struct Layers {
     pub(super) marks: Marks,
-    /// Changes since the last freeze.
+    /// The active overlay: the changes since an overlay was last frozen for a flush.
     pub(super) active: Overlay,
-    /// Changes that a flush is folding into the trees.
+    /// The frozen overlay: the changes that a flush is merging into the durable trees.
     pub(super) frozen: Option<Arc<Frozen>>,
     pub(super) base: Arc<Base>,
-    /// The number of tombstones (removed records) that cursors have skipped since the last freeze.
+    /// The number of tombstones (removed records) that cursors have skipped since the overlay was last frozen for a
+    /// flush.
     pub(super) skipped: Arc<AtomicU64>,
 }
 
@@ -172,7 +176,7 @@ impl View for Layers {
             changes.seek(start);
         }
         let mut sum = Summary::EMPTY;
-        // `sum` covers all keys before this bound.
+        // The summary in `sum` covers all keys of the range before this bound.
         let mut start = range.0.map(Bytes::copy_from_slice);
         let mut removed = 0;
         while let Some((key, value)) = changes.next() {
@@ -248,7 +252,8 @@ impl Changes {
         keys.min()
     }
 
-    /// Returns the key `steps` changes after `key` in the same overlay. `key` must be the next key.
+    /// Returns the key that is `steps` changes after `key` in the same overlay. `key` must be the key of the next
+    /// change.
     fn key_behind(&mut self, key: &Bytes, steps: usize) -> Option<Bytes> {
         for overlay in &mut self.overlays {
             if overlay.peek().is_some_and(|(next, _)| next == key) {
@@ -353,7 +358,7 @@ struct LayersCursor<'a> {
 }
 
 impl LayersCursor<'_> {
-    /// Returns whether no record of the durable tree precedes the next change.
+    /// Returns whether no record of the durable tree precedes the next change in the overlays.
     fn is_at_change(&mut self) -> Result<bool> {
         let Some(below) = &mut self.below else { return Ok(true) };
         let Some(stored) = below.peek_key()? else { return Ok(true) };
@@ -392,7 +397,7 @@ impl Cursor for LayersCursor<'_> {
                     return Ok(record);
                 }
             }
-            // The change takes precedence over a record of the tree with the same key.
+            // The overlay's change takes precedence over a record of the durable tree with the same key.
             if let Some((key, Some(value))) = self.changes.next() {
                 return Ok(Some((key, value)));
             }

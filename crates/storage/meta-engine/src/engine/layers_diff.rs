@@ -12,17 +12,18 @@ use prolly::diff::Diff;
 use super::layers::{Changes, Layers};
 use crate::error::Result;
 
-/// Yields the differences in order of key.
+/// An iterator over the differences between two metadata trees, including their in-memory changes, in key order.
 pub(super) struct LayersDiff {
     before: Side,
     after: Side,
     durable: Diff,
-    /// The next difference of the durable trees.
+    /// The next key that differs between the two stored metadata trees, read ahead to merge it with the in-memory
+    /// changes.
     pending: Option<Difference>,
     end: Vec<u8>,
 }
 
-/// One of the two trees.
+/// One of the two metadata trees being compared, with its in-memory changes.
 struct Side {
     changes: Changes,
     durable: Tree,
@@ -64,8 +65,8 @@ impl Side {
         Ok(Self { changes, durable: durable.unwrap_or_else(|| layers.base.ground().empty_tree()) })
     }
 
-    /// Returns the value of `key` and consumes its change, if any. All earlier changes must have been consumed.
-    /// `durable` is the value in the durable tree, if already known.
+    /// Returns the value of `key` in one of the compared trees, and consumes its in-memory change, if any. All earlier
+    /// changes must have been consumed. `durable` is the value in the durable tree, if already known.
     fn take(&mut self, key: &Bytes, durable: Option<Option<Bytes>>) -> Result<Option<Bytes>> {
         if self.changes.peek_key() == Some(key) {
             return Ok(self.changes.next().and_then(|(_, value)| value));

@@ -72,34 +72,36 @@ use crate::error::{Error, Result};
 use crate::log::{LogId, MetaLog};
 use crate::mirror::Mirror;
 
-/// Capacity of the worker's job queue.
+/// Capacity of the job queue of the metadata engine's background worker.
 const JOBS_MAX: usize = 64;
 
-/// Settings of the engine and its log. The defaults keep an idle node within 64 MiB and a busy one far below 512 MiB.
+/// Settings of the metadata engine and its log. The defaults keep an idle node within 64 MiB and a busy one far below
+/// 512 MiB.
 #[derive(Clone, Copy, Debug)]
 pub struct MetaConfig {
     /// Identity of the cluster's metadata, set on a joining node. Trees of different lineages cannot be compared. With
     /// `None`, a new lineage is created if none exists. Existing mirrors keep their own lineage id.
     pub lineage_id: Option<u128>,
-    /// Whether other nodes may have a copy of the state. If so, the engine opens even if its state is too damaged to
+    /// Whether other nodes may have a copy of the metadata. If so, the engine opens even if its state is too damaged to
     /// use, so that [`MetaEngine::restore_from_peer`] can run.
     pub may_restore_from_peer: bool,
     /// The highest supported feature level: that of this release, or a lower one to emulate an earlier release.
     pub highest_level: FeatureLevel,
-    /// How many of the candidate directories hold copies.
+    /// The number of metadata mirrors: how many of the candidate directories hold a copy.
     pub mirror_count: usize,
     /// Lower bound of the active overlay's memory limit, in bytes. A frozen overlay may use as much again.
     pub overlay_bytes_min: usize,
-    /// Upper bound of that limit, in bytes. Between the bounds, the limit is a twentieth of the size of the trees.
+    /// Upper bound of the active overlay's memory limit, in bytes. Between its lower and upper bound, the limit is a
+    /// twentieth of the size of the trees.
     pub overlay_bytes_max: usize,
     /// Number of commands that triggers a flush regardless of the overlay's size. A restart replays at most about twice
     /// as many, at about 10 µs each.
     pub replay_commands_max: usize,
     /// Bytes of log entries that trigger a flush. Commands without effects grow the log but not the overlay.
     pub replay_bytes_max: u64,
-    /// Memory for decoded pages, in bytes.
+    /// Memory for the cache of decoded tree pages, in bytes.
     pub page_cache_bytes: usize,
-    /// Largest pack, in bytes.
+    /// Maximum size of a pack, in bytes.
     pub pack_bytes_max: u32,
     /// Minimum growth of the packs, in bytes, that triggers garbage collection.
     pub collect_bytes_min: u64,
@@ -139,14 +141,14 @@ impl Default for MetaConfig {
 pub struct Opened {
     /// The state.
     pub engine: Arc<MetaEngine>,
-    /// The log on the same mirrors.
+    /// The Raft log, which is stored on the same mirrors as the metadata trees.
     pub log: Arc<MetaLog>,
 }
 
 /// The log positions up to which the state is durable without the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durable {
-    /// Newest entry whose effect is in the newest durable root.
+    /// The newest log entry whose effect is in the newest durable root record.
     pub newest: Option<LogId>,
     /// Newest entry that may be purged from the log. Its effect is also in the second-newest durable root.
     pub purgeable: Option<LogId>,
@@ -160,17 +162,17 @@ pub struct MirrorHealth {
     /// Whether the mirror is in service. A retired mirror is retried at the next start, or after
     /// [`MetaEngine::replace_mirror`].
     pub in_service: bool,
-    /// Whether the mirror has all packs. If not, they are being copied to it.
+    /// Whether the mirror has all packs of the metadata. If not, they are being copied to it.
     pub complete: bool,
 }
 
-/// The state machine over durable trees.
+/// The metadata engine, which runs the metadata state machine over durable trees.
 pub struct MetaEngine {
     env: Env,
     core: Arc<Core>,
     jobs: mpsc::Sender<Job>,
     worker: Mutex<Option<Worker>>,
-    /// The pack verified last.
+    /// The pack that the metadata scrub verified last.
     scrubbed: Mutex<PackId>,
 }
 
@@ -219,12 +221,12 @@ impl MetaEngine {
         self.core.config.highest_level
     }
 
-    /// Returns the last applied entry. A view taken afterwards includes it.
+    /// Returns the last applied log entry. A view of the metadata taken afterwards includes it.
     pub fn applied(&self) -> Option<LogId> {
         self.core.current().marks.applied
     }
 
-    /// Returns the last applied membership, as given to [`MetaEngine::apply_membership`].
+    /// Returns the last applied Raft membership, as given to [`MetaEngine::apply_membership`].
     pub fn membership(&self) -> Option<Bytes> {
         self.core.current().marks.membership.clone()
     }
@@ -242,7 +244,7 @@ impl MetaEngine {
         self.apply_stamped(id, LogStamp { index: id.index, time, confirmed: None }, commands)
     }
 
-    /// Works like [`MetaEngine::apply`], for entries whose stamp carries the confirmed time.
+    /// Applies commands as [`MetaEngine::apply`] does, for log entries whose stamp carries the confirmed time.
     ///
     /// # Errors
     ///
@@ -265,7 +267,7 @@ impl MetaEngine {
         decide: impl Fn(&dyn View, &S) -> meta::Result<(T, Edits)>,
     ) -> Result<Vec<T>> {
         let mut applier = self.core.lock();
-        // Work on a copy, so that an error leaves the state unchanged.
+        // Apply the edits to a copy of the metadata state, so that an error leaves the state unchanged.
         let mut layers = applier.layers.clone();
         let mut effects = EntryEffects::new(layers.marks.effects, id);
         let mut outcomes = Vec::with_capacity(steps.len());
@@ -317,7 +319,7 @@ impl MetaEngine {
     }
 
     fn request_flush(&self, applier: &mut Applier) {
-        // A full queue contains a flush that has not frozen anything yet.
+        // A full job queue is no problem: it already contains a flush that has not frozen the overlay yet.
         applier.flush_requested = self.jobs.try_send(Job::Flush(None)).is_ok();
     }
 
@@ -449,7 +451,7 @@ impl MetaEngine {
 
     /// Stops the worker and the log's writers. Call [`MetaEngine::flush`] first for a quick restart.
     pub async fn close(&self) {
-        // The channel is closed only once the worker has ended.
+        // A failed send is ignored: the job channel is closed only once the worker has ended.
         let _ = self.jobs.send(Job::Close).await;
         let worker = self.worker.lock().take();
         if let Some(worker) = worker {

@@ -30,13 +30,13 @@ struct MirrorRecords {
     records: Vec<RootRecord>,
 }
 
-/// The state to start from.
+/// The root record and the trees that the engine selects as its state at startup.
 struct Chosen {
     record: Option<RootRecord>,
     base: Base,
 }
 
-/// Opens everything except the worker, and returns the worker's initial state.
+/// Opens all parts of the metadata engine except its background worker, and returns the worker's initial state.
 pub(super) async fn open(env: &Env, candidates: &[PathBuf], config: MetaConfig) -> Result<(Core, Start)> {
     let (mirrors_env, candidates) = (env.clone(), candidates.to_vec());
     let mirrors =
@@ -166,7 +166,7 @@ fn open_base(
         Some(record) => ground.open_tree(record.forest)?,
         None => ground.empty_tree(),
     };
-    // Read the path to the first tree, because the record is unusable without it.
+    // Read the pages down to the first tree's root, because the root record is unusable without them.
     forest.cursor().next()?;
     Ok(Base::new(ground, forest, list))
 }
@@ -184,7 +184,7 @@ pub(super) fn refuse_gap(applied: Option<LogId>, log: &MetaLog) -> Result<()> {
     }
 }
 
-/// Returns a fill task for each mirror that lacks the chosen root record or any of its packs.
+/// Returns a task that copies packs for each mirror that lacks the chosen root record or any of its packs.
 fn missing_packs<'a>(
     found: impl Iterator<Item = &'a MirrorRecords>,
     chosen: &Chosen,
@@ -215,7 +215,7 @@ fn settle_mirrors(mirrors: &Mirrors, start: &Start, count: usize) {
             mirror.retire(&error);
         }
     }
-    // While any mirror lacks packs, a surplus mirror may hold the only copy.
+    // Surplus mirrors are kept while any mirror lacks packs, because one of them may hold the only copy.
     if start.fills.is_empty() {
         mirrors.release_beyond(count);
     }

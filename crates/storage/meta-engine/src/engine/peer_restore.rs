@@ -1,4 +1,4 @@
-//! Restores the state from a peer when part of the local state is damaged in every copy.
+//! Restores the metadata from a peer when part of the local metadata is damaged in every copy.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::snapshot_source::SnapshotHeader;
 use crate::error::{Error, Result};
 
 impl MetaEngine {
-    /// Returns whether part of the state was found damaged in every copy. The flag survives restarts.
+    /// Returns whether part of the metadata was found damaged in every copy. The flag survives restarts.
     pub fn is_damaged(&self) -> bool {
         self.core.storage.is_damaged()
     }

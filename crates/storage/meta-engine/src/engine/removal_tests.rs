@@ -12,11 +12,11 @@ use crate::sim::{block_on, directories, env_of, new_files};
 
 const TREE: TreeId = TreeId::Objects(BucketId(1));
 
-/// The edits of one entry on the keys `0..3000`.
+/// One step of the tombstone test: the edits of one log entry on the keys `0..3000`, or a flush.
 #[derive(Clone, Debug)]
 enum Step {
     Put(u32, u32),
-    /// Removes every key in the range that is a multiple of the last number.
+    /// Removes every key in the range given by the first two numbers that is a multiple of the third.
     Remove(u32, u32, u32),
     Flush,
 }

@@ -15,13 +15,13 @@ pub struct MetaScrub {
     pub pack_count: usize,
     /// Bytes read, all copies together.
     pub bytes: u64,
-    /// Damaged pieces of copies. Each was repaired if another copy was intact.
+    /// Number of damaged pieces in the copies of the pack. Each was repaired if another copy was intact.
     pub damaged: u64,
-    /// Pages and values of which no copy is intact.
+    /// Number of pages and values in the pack of which no copy is intact.
     pub lost: u64,
 }
 
-/// Verifies the pack after `last`, or the first one after the last, and advances `last` even if that fails. Returns
+/// Verifies the pack after `last`, wrapping around to the first pack, and advances `last` even if that fails. Returns
 /// `None` when there is nothing to verify, or a mirror is being filled and lacks packs for that reason.
 pub(super) fn scrub_after(last: &mut PackId, layers: &Layers, mirrors: &Mirrors) -> Result<Option<MetaScrub>> {
     let packs = layers.base.packs();

@@ -17,7 +17,7 @@ use super::base::Base;
 use super::snapshot_source::{OfferedTree, PageRequest, SnapshotHeader};
 use crate::error::{Error, Result};
 
-/// How long an interrupted fetch is kept so that it can be resumed.
+/// How long an interrupted fetch of a metadata snapshot is kept so that it can be resumed.
 const IDLE_TIME: Duration = Duration::from_secs(600);
 
 /// The future returned by [`PageSource::pages`].
@@ -25,8 +25,8 @@ pub type PagesFuture<'a> = Pin<Box<dyn Future<Output = Result<Bytes>> + Send + '
 
 /// Transport to the node that has a snapshot. [`MetaEngine::serve`] handles the requests there.
 pub trait PageSource: Send + Sync {
-    /// Sends `request` and returns the response. An error ends the fetch, but the fetched pages are kept for the next
-    /// one.
+    /// Sends `request` for pages of a snapshot, and returns the response. An error ends the fetch, but the fetched
+    /// pages are kept for the next one.
     fn pages(&self, request: PageRequest) -> PagesFuture<'_>;
 }
 
@@ -34,7 +34,7 @@ pub trait PageSource: Send + Sync {
 pub struct FetchedSnapshot {
     pub(super) header: SnapshotHeader,
     pub(super) roots: Vec<(TreeId, RootRef)>,
-    /// The writer of the fetched pages.
+    /// The pack writer that stores the fetched pages of the snapshot.
     pub(super) writer: PackWriter,
     /// The local trees whose pages the snapshot reuses.
     pub(super) base: Arc<Base>,
@@ -47,7 +47,7 @@ impl FetchedSnapshot {
     }
 }
 
-/// A fetch that is running or was interrupted.
+/// A fetch of a metadata snapshot that is running or was interrupted.
 struct Progress {
     header: SnapshotHeader,
     trees: Vec<TreeId>,
@@ -88,7 +88,8 @@ fn goals_of(header: &SnapshotHeader, base: &Base) -> Result<(Vec<TreeId>, Vec<Go
     let local_root = |id| base.tree(id).map_or_else(|_| *base.ground().empty_tree().root(), |tree| *tree.root());
     let goal = |OfferedTree { id, root: remote, .. }| {
         let (mut nearest, mut local) = (id, local_root(id));
-        // A missing tree usually resembles a local relative. Relatives are older, so the loop terminates.
+        // A tree that is missing locally usually resembles a local relative, which the fetch starts from. Relatives are
+        // older, so the loop terminates.
         while local.is_empty()
             && let Some(relative) = relatives.get(&nearest).copied().filter(|relative| *relative < nearest)
         {
@@ -102,7 +103,7 @@ fn goals_of(header: &SnapshotHeader, base: &Base) -> Result<(Vec<TreeId>, Vec<Go
 /// The state of the node's single snapshot fetch.
 pub(super) struct Fetching {
     clock: Arc<dyn Clock>,
-    /// Held for the duration of a fetch, so that only one runs at a time.
+    /// A lock that is held for the duration of a snapshot fetch, so that only one runs at a time.
     pub(super) turn: tokio::sync::Mutex<()>,
     progress: Mutex<Option<Progress>>,
 }
@@ -124,7 +125,7 @@ impl Fetching {
         Ok(())
     }
 
-    /// Returns the next request, or the snapshot if it is complete. Blocks.
+    /// Returns the next request for pages, or the fetched snapshot if it is complete. Blocks.
     pub(super) fn step(&self) -> Result<Step> {
         let mut slot = self.progress.lock();
         let mut progress = slot.take().ok_or(Error::SnapshotGone)?;
@@ -139,21 +140,22 @@ impl Fetching {
         }
     }
 
-    /// Processes a response. Blocks.
+    /// Processes a response with pages of the snapshot being fetched. Blocks.
     pub(super) fn take(&self, response: Bytes) -> Result<()> {
         let mut slot = self.progress.lock();
         let mut progress = slot.take().ok_or(Error::SnapshotGone)?;
         let taken = progress.walk.take(response, &mut progress.writer);
-        // A bad response changes nothing, so the progress is kept. After a failed pack write it is discarded.
+        // A bad response changes nothing, so the fetch's progress is kept. After a failed pack write the progress is
+        // discarded.
         if matches!(taken, Ok(()) | Err(prolly::Error::Malformed { .. } | prolly::Error::Gone)) {
             *slot = Some(progress);
         }
         Ok(taken?)
     }
 
-    /// Discards a fetch that has been idle for `IDLE_TIME`.
+    /// Discards a snapshot fetch that has been idle for `IDLE_TIME`.
     pub(super) fn expire(&self) {
-        // If the lock is held, the fetch is active.
+        // If the lock is held, the snapshot fetch is active and does not expire.
         let Some(mut progress) = self.progress.try_lock() else { return };
         let now = self.clock.monotonic();
         if progress.as_ref().is_some_and(|progress| progress.used_at + IDLE_TIME <= now) {
@@ -200,7 +202,7 @@ impl MetaEngine {
     }
 }
 
-/// The next step of a fetch.
+/// The next step in fetching a metadata snapshot.
 pub(super) enum Step {
     Ask(PageRequest),
     Done(Box<FetchedSnapshot>),

@@ -38,7 +38,7 @@ impl MetaEngine {
 pub(super) enum Installed {
     /// The snapshot is now the node's state.
     Now,
-    /// The node's state was at least as new, and was kept.
+    /// The snapshot was not installed, because the node's state was at least as new.
     TooLate,
 }
 
@@ -52,7 +52,7 @@ impl Worker {
     /// later release. Nothing is installed in either case. [`Error::Unavailable`] if no mirror works.
     pub(super) fn install(&mut self, fetched: FetchedSnapshot) -> Result<Installed> {
         let FetchedSnapshot { header, roots, mut writer, base } = fetched;
-        // A damaged state is also replaced by a snapshot of the same index.
+        // A damaged local state is replaced not only by a newer snapshot, but also by one of the same log index.
         let oldest = header.applied().index + u64::from(self.core.storage.is_damaged());
         if self.core.current().marks.applied.is_some_and(|applied| oldest <= applied.index) {
             tracing::info!(
@@ -86,7 +86,8 @@ impl Worker {
         let marks = header.marks(level);
         self.write_record(&installed, &marks)?;
         let replaced = self.core.replace_all(installed.clone(), marks.clone());
-        // Overwrite the other slot too, because the log is about to be purged past the state that it references.
+        // Overwrite the second root record slot too, because the log is about to be purged past the state that it
+        // references.
         self.write_record(&installed, &marks)?;
         self.retire_base(replaced);
         tracing::info!(
@@ -97,16 +98,16 @@ impl Worker {
         Ok(Installed::Now)
     }
 
-    /// Fills mirrors until one is complete, because root records are written only to complete mirrors. No mirror is
-    /// complete after a start that found no readable root.
+    /// Copies packs to mirrors until one has all of them, because root records are written only to complete mirrors. No
+    /// mirror is complete after a start that found no readable root.
     fn complete_one(&mut self) {
         while !self.fills.is_empty() && !self.core.mirrors.in_service().iter().any(|mirror| mirror.has_packs()) {
             self.fill_some();
         }
     }
 
-    /// Copies missing packs of `installed` to each mirror, or adds them to its pending fill. A mirror lacks packs if it
-    /// joined during the fetch, or was being filled with other packs.
+    /// Copies missing packs of the `installed` snapshot to each mirror, or adds them to the mirror's pending copy task.
+    /// A mirror lacks packs if it joined during the fetch, or was being filled with other packs.
     fn complete_mirrors(&mut self, installed: &Base) {
         for mirror in self.core.mirrors.in_service() {
             let mut missing = installed.packs().clone();

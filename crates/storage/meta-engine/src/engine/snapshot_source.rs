@@ -26,14 +26,14 @@ use crate::roots::RootRecord;
 const LEASES_MAX: usize = 4;
 /// A snapshot stays pinned for this long after the last request for it.
 const LEASE_TIME: Duration = Duration::from_secs(120);
-/// No further page is added to a response of this size, in bytes. One large value may exceed it by 8 MiB.
+/// No further page of a snapshot is added to a response of this size, in bytes. One large value may exceed it by 8 MiB.
 const RESPONSE_BYTES_MAX: usize = 2 << 20;
 
 /// Describes a snapshot that another node can fetch. The header does not pin the snapshot. If its pages are gone, the
 /// fetching node must request a newer header.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotHeader {
-    /// Number of the root record on the serving node.
+    /// Number of the snapshot's root record on the serving node.
     number: u64,
     applied: LogId,
     membership: Option<Vec<u8>>,
@@ -53,7 +53,8 @@ pub struct PageRequest {
 }
 
 impl SnapshotHeader {
-    /// Builds the header for `record`, or returns `None` if no entry was applied. Reads the forest.
+    /// Builds the snapshot header for the root `record`, or returns `None` if no log entry was applied. Reads the roots
+    /// of all trees.
     fn new(record: &RootRecord, base: &Arc<Base>) -> Result<Option<Self>> {
         let Some(applied) = record.applied else { return Ok(None) };
         let relatives = match record.level {
@@ -81,17 +82,17 @@ impl SnapshotHeader {
         self.applied
     }
 
-    /// Returns the membership as of that entry, as given to [`MetaEngine::apply_membership`].
+    /// Returns the Raft membership as of the snapshot's last log entry, as given to [`MetaEngine::apply_membership`].
     pub fn membership(&self) -> Option<&[u8]> {
         self.membership.as_deref()
     }
 
-    /// Returns the hash of all records. Equal states have equal hashes on all nodes.
+    /// Returns the hash of all metadata records in the snapshot. Equal states have equal hashes on all nodes.
     pub fn state_hash(&self) -> [u8; 32] {
         self.state
     }
 
-    /// Returns the header with a falsified state hash.
+    /// Returns the snapshot header with a falsified state hash, for tests.
     #[cfg(test)]
     pub(super) fn with_state_hash(self, state: [u8; 32]) -> Self {
         Self { state, ..self }
@@ -101,7 +102,8 @@ impl SnapshotHeader {
         self.number
     }
 
-    /// Returns the snapshot's marks. The caller reads the feature level, `level`, from the snapshot's records.
+    /// Returns the snapshot's state outside the trees, such as its applied log position and Raft membership. The caller
+    /// reads the feature level, `level`, from the snapshot's records.
     pub(super) fn marks(&self, level: FeatureLevel) -> Marks {
         Marks {
             applied: Some(self.applied),
@@ -111,7 +113,7 @@ impl SnapshotHeader {
         }
     }
 
-    /// Returns the trees, with their roots as stored on the serving node.
+    /// Returns the snapshot's trees, with their roots as stored on the serving node.
     pub(super) fn trees(&self) -> Result<Vec<OfferedTree>> {
         let known = |id| TreeId::decode(id).ok_or(meta::Error::Inconsistent("a snapshot has a tree of unknown kind"));
         let decode = |(id, root): &([u8; TreeId::ENCODED_SIZE], Vec<u8>)| {
@@ -124,12 +126,12 @@ impl SnapshotHeader {
     }
 }
 
-/// A tree of a snapshot.
+/// A tree of a metadata snapshot, as the serving node offers it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OfferedTree {
     pub(super) id: TreeId,
     pub(super) root: RootRef,
-    /// The most similar tree, if this one is a copy.
+    /// The most similar tree in the snapshot, if this tree is a copy of another.
     pub(super) relative: Option<TreeId>,
 }
 
@@ -185,7 +187,7 @@ impl SnapshotSource {
         Self { clock, state: Mutex::new(SourceState { newest: None, leases: BTreeMap::new() }) }
     }
 
-    /// Records the newest durable state.
+    /// Records the newest durable state as the snapshot that other nodes can fetch.
     pub(super) fn set_newest(&self, record: RootRecord, base: Arc<Base>) {
         self.state.lock().newest = Some((Arc::new(record), base));
     }
@@ -196,7 +198,7 @@ impl SnapshotSource {
         SnapshotHeader::new(&record, &base)
     }
 
-    /// Handles a request for pages. Blocks.
+    /// Handles another node's request for pages of a snapshot. Blocks.
     ///
     /// # Errors
     ///

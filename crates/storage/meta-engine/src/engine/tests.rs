@@ -15,7 +15,7 @@ use super::*;
 use crate::log::LogEntry;
 use crate::sim::{block_on, case_factor, directories, env_of, new_files};
 
-/// Returns small limits, so that every mechanism is exercised.
+/// Returns an engine configuration with small limits, so that every mechanism is exercised.
 pub(super) fn config() -> MetaConfig {
     MetaConfig {
         overlay_bytes_min: 20_000,
@@ -66,7 +66,7 @@ fn edits_of(index: u64) -> Edits {
     }
     let mut edits: Edits = edits.into_values().collect();
     if index.is_multiple_of(23) {
-        // Copy either a tree that other entries change, or another copy.
+        // The test copies either a tree that other log entries change, or another copy.
         let from = trees[usize::try_from(1 + next(2)).unwrap()];
         let from = if next(3) == 0 { copy_of(index + 1) } else { from };
         edits.insert(0, Edit::CopyTree { from, to: copy_of(index) });
@@ -151,7 +151,8 @@ fn check_queries(view: &dyn View, model: &MemoryView, probes: &[u32]) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
-    /// P11 with overlays: a view keeps showing the state at its creation, regardless of later freezes and flushes.
+    /// A view over the overlays keeps showing the metadata at its creation, regardless of later freezes and
+    /// flushes.
     #[test]
     fn views_equal_a_sorted_map_whenever_they_were_taken(
         steps in prop::collection::vec((1..40u64, prop::bool::ANY, prop::bool::ANY), 1..12),
@@ -183,7 +184,7 @@ proptest! {
     }
 }
 
-/// Runs entries `range` through log and engine, flushing and purging now and then. Waits for every third
+/// Runs entries `range` through the log and the engine, flushing and purging now and then. Waits for every third
 /// acknowledgement only. Returns the last entry acknowledged and the last one given to the log.
 pub(super) fn run(opened: &Opened, range: std::ops::Range<u64>) -> (u64, u64) {
     let acknowledged = Arc::new(AtomicU64::new(0));
@@ -225,7 +226,7 @@ pub(super) fn run(opened: &Opened, range: std::ops::Range<u64>) -> (u64, u64) {
     (acknowledged.load(Ordering::SeqCst), given)
 }
 
-/// Applies what the log holds beyond the engine's state; the number of the last entry.
+/// Applies the log entries beyond the engine's state, and returns the index of the last entry.
 pub(super) fn replay(opened: &Opened) -> Result<u64> {
     let applied = opened.engine.applied().map_or(0, |id| id.index);
     let entries = opened.log.read(applied + 1..u64::MAX)?;
@@ -236,7 +237,7 @@ pub(super) fn replay(opened: &Opened) -> Result<u64> {
     Ok(entries.last().map_or(applied, |entry| entry.id.index))
 }
 
-/// The running hash after `count` entries.
+/// Returns the expected effects hash after `count` log entries.
 pub(super) fn effects_of(count: u64) -> [u8; 32] {
     let mut hash = EffectsHash::EMPTY;
     for index in 1..=count {
@@ -255,7 +256,7 @@ pub(super) fn check_recovered(opened: &Opened, found: u64, bounds: (u64, u64), c
     assert_eq!(opened.engine.effects_hash(), expected, "{context}");
 }
 
-/// P14: cuts the power at call `crash_at`, then again during or after recovery.
+/// Checks crash recovery: cuts the power at file system call `crash_at`, then again during or after recovery.
 fn check_power_cuts(mirror_count: usize, crash_at: u64, seed: u64) -> bool {
     let context = format!("{mirror_count} mirrors, crash at call {crash_at}, seed {seed}");
     let all = directories(mirror_count);
@@ -305,7 +306,7 @@ fn filled(mirror_count: usize, seed: u64) -> SimFiles {
 
 fn wait_until_complete(opened: &Opened) {
     for _ in 0..1000 {
-        // Packs are copied while the worker waits for requests.
+        // The worker copies packs to incomplete mirrors between jobs, so each flush lets it make progress.
         block_on(opened.engine.flush()).unwrap();
         if opened.engine.mirrors().iter().all(|mirror| mirror.in_service && mirror.complete) {
             return;
@@ -392,7 +393,7 @@ fn a_directory_that_vanishes_is_noticed_and_made_a_mirror_again() {
 fn a_damaged_newest_root_costs_a_longer_replay_and_nothing_else() {
     let files = new_files(2, 4);
     let all = directories(2);
-    // A collection would write a record of the same entry.
+    // Garbage collection is disabled, because it would write another root record for the same log entry.
     let config = MetaConfig { collect_bytes_min: u64::MAX, ..config() };
     let opened = block_on(MetaEngine::open(&env_of(&files, 4), &all, config)).unwrap();
     assert_eq!(run(&opened, 1..61), (60, 60));
@@ -635,7 +636,7 @@ fn a_full_disk_stops_writes_until_there_is_space_again() {
         while !opened.engine.admits() {
             std::thread::yield_now();
         }
-        // If only one disk was full, its mirror was retired.
+        // If only one disk was full, its mirror was retired and must be replaced.
         for mirror in opened.engine.mirrors().iter().filter(|mirror| !mirror.in_service) {
             block_on(opened.engine.replace_mirror(&mirror.directory)).unwrap();
         }

@@ -164,7 +164,8 @@ fn any_power_cut_leaves_the_old_state_or_the_new_one() {
     block_on(from.engine.close());
 }
 
-/// Commands of a bucket with `count` objects, of which a few change between snapshots.
+/// Applies commands, from entry `first` on, that fill a bucket with `count` objects and take snapshots of it. A few
+/// objects change between snapshots.
 fn take_snapshots(opened: &Opened, first: u64, count: u64) -> u64 {
     let mut index = first;
     let mut apply = |command: Command| {
@@ -248,7 +249,8 @@ fn a_fetch_that_broke_off_goes_on_though_both_sides_moved_on() {
             }
             Err(error) => assert!(matches!(error, Error::Meta(meta::Error::Stopping)), "{error}"),
         }
-        // Between attempts the follower flushes, and the leader occasionally applies more entries.
+        // Between attempts to fetch the snapshot, the follower flushes, and the leader occasionally applies more
+        // entries.
         block_on(opened.engine.flush()).unwrap();
         if round % 2 == 0 && round < 6 {
             run(&from, 403 + round * 3..409 + round * 3);
@@ -301,7 +303,7 @@ fn what_is_damaged_in_every_copy_is_taken_from_another_node() {
             files.flip_bits(&directory.join("packs"), flips, 1);
         }
         if has_diverged {
-            // Uncommitted entries from a deposed leader.
+            // The diverged node's log gets uncommitted entries from a deposed leader.
             let stray = |index| LogEntry { id: LogId { term: 99, ..id(index) }, kind: 1, payload: Bytes::new() };
             block_on(opened.log.append((31..70).map(stray).collect(), Box::new(|_| {}))).unwrap();
         }
@@ -326,7 +328,8 @@ fn what_is_damaged_in_every_copy_is_taken_from_another_node() {
     block_on(from.engine.close());
 }
 
-/// Reads the time from the first clock and sleeps on the second, so that pending timeouts do not advance the time.
+/// A test clock that reads the time from a manual clock and sleeps on the real one, so that pending timeouts do not
+/// advance the time.
 struct StandingClock(ManualClock, RealClock);
 
 impl Clock for StandingClock {
@@ -363,7 +366,8 @@ fn a_state_is_kept_while_it_is_fetched_and_no_longer() {
     assert!(matches!(fetch(&old, 1), Err(Error::Meta(meta::Error::Stopping))));
     move_on(61);
     assert_eq!(fetch(&old, u64::MAX).unwrap().header().applied(), old.applied());
-    // The idle lease expires. A snapshot whose pages were never requested was never pinned.
+    // The lease of the idle snapshot expires. A snapshot whose pages were never requested was never pinned, so both are
+    // gone.
     let unasked = header(&from);
     clock.0.advance(Duration::from_secs(121));
     move_on(181);
@@ -399,7 +403,8 @@ fn put_objects(opened: &Opened, first_entry: u64, keys: impl Iterator<Item = u64
     entry
 }
 
-/// One key in a hundred changed, all over the bucket: `STONECROP_TEST_CASES=50` makes it a million keys.
+/// Tests the cost of catching up after one key in a hundred changed, all over the bucket. `STONECROP_TEST_CASES=50`
+/// makes it a million keys.
 #[test]
 fn catching_up_costs_less_than_a_twentieth_of_the_tree() {
     let keys = 20_000 * case_factor();

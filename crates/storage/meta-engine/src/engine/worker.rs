@@ -20,7 +20,7 @@ use crate::error::{Error, Result};
 use crate::mirror::{Mirror, change_each};
 use crate::roots::{PackList, RootRecord};
 
-/// Work for the worker.
+/// A job for the metadata engine's background worker.
 pub(super) enum Job {
     /// Flushes all applied entries. The result goes to the sender, if any.
     Flush(Option<oneshot::Sender<Result<()>>>),
@@ -32,7 +32,7 @@ pub(super) enum Job {
     Close,
 }
 
-/// A mirror that lacks packs.
+/// The task of copying packs to a mirror that lacks them.
 pub(super) struct Fill {
     pub(super) mirror: Arc<Mirror>,
     pub(super) missing: PackList,
@@ -52,7 +52,7 @@ pub(super) struct Worker {
     collector: Collector,
 }
 
-/// The worker's initial state.
+/// The initial state of the metadata engine's background worker.
 pub(super) struct Start {
     pub(super) newest: Option<RootRecord>,
     pub(super) previous: Option<RootRecord>,
@@ -94,9 +94,10 @@ impl Worker {
                     self.fills.push(Fill { mirror, missing, done: Some(done) });
                 }
                 Some(Job::Install(fetched, done)) => {
-                    // The new trees may reference pages that the marking considers dead.
+                    // Garbage collection is cancelled, because the installed trees may reference pages that its mark
+                    // phase considers dead.
                     self.collector.abandon();
-                    // The requester may have stopped waiting.
+                    // A failed send is ignored, because the requester of the installation may have stopped waiting.
                     let _ = done.send(self.install(*fetched));
                 }
                 Some(Job::Close) | None => return,
@@ -111,7 +112,7 @@ impl Worker {
             self.core.note_failure();
         }
         if let Some(done) = done {
-            // The requester may have stopped waiting.
+            // A failed send is ignored, because the requester of the flush may have stopped waiting.
             let _ = done.send(result);
         }
         self.collect_some().await;
@@ -148,7 +149,7 @@ impl Worker {
             packs: base.packs().clone(),
             forwards: base.ground().packs.forward_lists().to_vec(),
         };
-        // A failed write also consumes the number, because some mirror may have stored the record.
+        // A failed write also consumes the root record's number, because some mirror may have stored the record.
         self.next_number += 1;
         let complete = self.core.mirrors.in_service().into_iter().filter(|mirror| mirror.has_packs());
         change_each(complete.map(|mirror| (mirror, ())), |mirror, ()| {
@@ -162,7 +163,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Tracks the replaced `base` until its last reader is gone, and removes unreferenced packs.
+    /// Tracks the replaced durable trees, `base`, until their last reader is gone, and removes unreferenced packs.
     pub(super) fn retire_base(&mut self, base: Arc<Base>) {
         self.old_bases.push(Arc::downgrade(&base));
         drop(base);
@@ -238,21 +239,21 @@ impl Worker {
                     fill.mirror.retire(error);
                 }
                 if let Some(done) = fill.done {
-                    // The requester may have stopped waiting.
+                    // A failed send is ignored, because the requester of the new mirror may have stopped waiting.
                     let _ = done.send(finished.map(|_| ()));
                 }
             }
         }
     }
 
-    /// Runs one step of `fill`. Returns whether the mirror is now complete.
+    /// Runs one step of `fill`, which copies packs to a mirror. Returns whether the mirror is now complete.
     fn fill_step(&self, fill: &mut Fill) -> Result<bool> {
         if !fill.mirror.in_service() {
             return Err(Error::Unavailable);
         }
         match fill.missing.pop_first() {
             Some((id, pack)) => {
-                // Skip packs that garbage collection has emptied since.
+                // Skip packs that garbage collection has emptied since they were listed for copying.
                 if self.core.current().base.packs().get(&id) == Some(&pack) {
                     self.core.storage.copy_to(id, &pack, &fill.mirror)?;
                 }
@@ -273,7 +274,8 @@ impl Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // This also runs after a panic, so that no task waits for a flush that will never happen.
+        // Recording a failure on drop also covers a panic of the worker, so that no task waits for a flush that will
+        // never happen.
         self.core.note_failure();
     }
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 pub struct LogId {
     /// Term of the leader that proposed the entry.
     pub term: u64,
-    /// That leader's node number.
+    /// The node number of the leader that proposed the log entry.
     pub node: u64,
     /// Position in the log. Indexes are consecutive.
     pub index: u64,
@@ -26,7 +26,7 @@ pub struct LogEntry {
     pub payload: Bytes,
 }
 
-/// The bounds of the log.
+/// The bounds of the metadata log: its last purged entry and its newest entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogState {
     /// The newest entry that was purged; the log continues right after it.

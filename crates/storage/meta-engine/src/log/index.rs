@@ -9,7 +9,7 @@ use super::entry::{LogId, LogState};
 use super::record::Sequence;
 use super::scan::SegmentName;
 
-/// The position of a record, which is the same in every mirror.
+/// The position of a record in the metadata log's files, which is the same in every mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) segment: SegmentName,
@@ -24,16 +24,16 @@ pub(super) struct Slot {
     pub(super) id: LogId,
     pub(super) kind: u8,
     pub(super) place: Place,
-    /// Present for the newest entries.
+    /// The cached payload of the log entry. It is present only for the newest entries.
     pub(super) payload: Option<Bytes>,
 }
 
-/// The entries in order of index, without holes.
+/// The in-memory index of the log: its entries in order of log index, without holes.
 #[derive(Default)]
 pub(super) struct Index {
     purged: Option<LogId>,
     slots: VecDeque<Slot>,
-    /// The number of leading slots whose payload is not cached.
+    /// The number of oldest log entries whose payload is not cached.
     uncached: usize,
     cached_bytes: usize,
     appended_bytes: u64,
@@ -113,7 +113,7 @@ impl Index {
         self.slots.range(start.min(end)..end)
     }
 
-    /// Returns the total size of all payloads ever pushed, in bytes.
+    /// Returns the total size of the payloads of all log entries ever added, in bytes.
     pub(super) fn appended_bytes(&self) -> u64 {
         self.appended_bytes
     }

@@ -17,12 +17,13 @@ impl MetaLog {
     /// [`Error::Io`] when the mirror cannot be written, [`Error::Unavailable`] when no other mirror works.
     pub(crate) async fn join(&self, mirror: &Arc<Mirror>) -> Result<()> {
         let (id, older, sources) = self.begin_joining(mirror);
-        // Once the new segment is acknowledged, the sources hold the older ones to their ends.
+        // Once the new log segment is acknowledged, the source mirrors hold the older segments completely, so those can
+        // be copied.
         let joining = async {
             self.change_and_wait(|_| {}).await?;
             self.copy_segments(older, sources, mirror).await?;
-            // Write the identity file before the mirror counts. From then on it may hold the only copy of an entry, and
-            // startup empties directories that are not mirrors.
+            // Write the identity file before the mirror counts toward acknowledgements. From then on it may hold the
+            // only copy of an entry, and startup empties directories that are not mirrors.
             let (mirror, lineage_id) = (mirror.clone(), self.shared.state.lock().tail.lineage_id);
             self.env.blocking(move || declare(&mirror, lineage_id)).await
         };
@@ -42,15 +43,16 @@ impl MetaLog {
         joined
     }
 
-    /// Adds `mirror` to the stream at the start of a new segment. Returns its member id, the older segments, and the
-    /// mirrors that have them.
+    /// Adds `mirror` to the log's stream of writes at the start of a new segment. Returns its member id, the older
+    /// segments, and the mirrors that have them.
     fn begin_joining(&self, mirror: &Arc<Mirror>) -> (MemberId, Vec<SegmentName>, Vec<Arc<Mirror>>) {
         let mut state = self.shared.state.lock();
         let finished = state.stream.remove_retired(mirror.directory());
         let older = state.tail.segments.clone();
         let sources: Vec<Arc<Mirror>> = state.stream.counted_mirrors().cloned().collect();
         let id = state.stream.add_joining(mirror.clone());
-        // Done under the same lock as joining, because the mirror's first operation must start a segment.
+        // The segment is started under the same lock as adding the mirror, because the mirror's first operation must
+        // start a segment.
         state.begin_segment(0);
         drop(state);
         finished.announce();

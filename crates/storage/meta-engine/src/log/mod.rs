@@ -63,15 +63,15 @@ pub(crate) const PAYLOAD_SIZE_MAX: usize = 64 << 20;
 /// Settings of the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogConfig {
-    /// Size to which segments are preallocated, in bytes.
+    /// Size to which the log's segment files are preallocated, in bytes.
     pub(crate) segment_size: u64,
-    /// Payloads of the newest entries kept in memory, in bytes.
+    /// Memory for caching the payloads of the newest log entries, in bytes.
     pub(crate) cache_bytes: usize,
     /// Bytes that may be queued for the mirrors before appenders have to wait.
     pub(crate) queue_bytes_max: usize,
 }
 
-/// The log. Every method may be called from any thread.
+/// The Raft log of the metadata, stored on every mirror. Every method may be called from any thread.
 pub struct MetaLog {
     shared: Arc<Shared>,
     config: LogConfig,
@@ -176,7 +176,7 @@ impl MetaLog {
         Ok(())
     }
 
-    /// Replaces the stored vote; durable on return.
+    /// Replaces the stored Raft vote; durable on return.
     ///
     /// # Errors
     ///
@@ -189,20 +189,20 @@ impl MetaLog {
         .await
     }
 
-    /// Returns the last saved vote.
+    /// Returns the last saved Raft vote.
     pub fn vote(&self) -> Option<Bytes> {
         self.shared.state.lock().vote.clone()
     }
 
-    /// Replaces the committed position. It becomes durable with the next append. Losing it only shortens the replay at
-    /// startup, until Raft commits again.
+    /// Replaces the saved position of the last committed log entry. It becomes durable with the next append. Losing it
+    /// only shortens the replay at startup, until Raft commits again.
     pub fn save_committed(&self, committed: Option<LogId>) {
         let mut state = self.shared.state.lock();
         state.committed_is_new |= state.committed != committed;
         state.committed = committed;
     }
 
-    /// Returns the last saved committed position.
+    /// Returns the saved position of the last committed log entry.
     pub fn committed(&self) -> Option<LogId> {
         self.shared.state.lock().committed
     }
@@ -238,7 +238,7 @@ impl MetaLog {
                 Some(payload) => payload,
                 None => match reader.read(&slot.place) {
                     Ok(payload) => payload,
-                    // The entry was purged during the read.
+                    // The log entry was purged during the read, so the read error is ignored.
                     Err(_) if self.state().purged.is_some_and(|purged| slot.id.index <= purged.index) => continue,
                     Err(error) => return Err(error),
                 },
@@ -261,7 +261,7 @@ impl MetaLog {
 
     /// Writes the queued records, appends a record that shows they were all durable, and stops the writers.
     pub(crate) async fn close(&self) {
-        // When no mirror works any more there is nothing left to write.
+        // An error on closing is ignored: when no mirror works any more, there is nothing left to write.
         let _ = self.change_and_wait(|_| {}).await;
         self.end_stream();
         let writers = std::mem::take(&mut *self.writers.lock());
@@ -297,7 +297,7 @@ impl MetaLog {
         .await
     }
 
-    /// Runs `change` under the lock, and waits until all records so far are acknowledged.
+    /// Runs `change` under the log's lock, and waits until all log records so far are acknowledged.
     async fn change_and_wait(&self, change: impl FnOnce(&mut State) + Send) -> Result<()> {
         let (done, acknowledged) = completion();
         {
@@ -319,7 +319,7 @@ impl MetaLog {
     async fn wait_for_space(&self) {
         loop {
             let mut freed = std::pin::pin!(self.shared.space.notified());
-            // Register before checking, so that space freed in between is not missed.
+            // Register for the notification before checking, so that queue space freed in between is not missed.
             freed.as_mut().enable();
             if self.shared.state.lock().stream.queued_bytes() < self.config.queue_bytes_max {
                 return;
@@ -331,7 +331,7 @@ impl MetaLog {
 
 impl Drop for MetaLog {
     fn drop(&mut self) {
-        // Without `close` the writers finish the queue on their own.
+        // If the log is dropped without `close`, its writers finish the queued operations on their own.
         self.shared.state.lock().stream.close();
         self.shared.work.notify_waiters();
     }

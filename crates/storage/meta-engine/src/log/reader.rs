@@ -15,7 +15,7 @@ use crate::mirror::Mirror;
 pub(super) struct Reader {
     mirrors: Vec<Arc<Mirror>>,
     format: Records,
-    /// The segment read last, in the first mirror.
+    /// The log segment that was read last, with its open file in the first mirror.
     open: Option<(SegmentName, Arc<dyn File>)>,
 }
 

@@ -11,11 +11,11 @@ use crate::error::{Error, Result};
 /// The sequence number of a record. Both entries and control records are numbered.
 pub(super) type Sequence = u64;
 
-/// Bytes before a record's payload.
+/// Size of a log record's header, which precedes its payload, in bytes.
 pub(super) const RECORD_HEADER_SIZE: usize = 56;
-/// Records start at multiples of this.
+/// Log records start at multiples of this many bytes.
 pub(super) const ALIGNMENT: usize = 8;
-/// Bytes before a segment's first record.
+/// Size of a log segment's header, which precedes its first record, in bytes.
 pub(super) const SEGMENT_HEADER_SIZE: usize = 64;
 
 const RECORD_MAGIC: [u8; 4] = *b"SCLR";
@@ -24,25 +24,25 @@ const SEGMENT_VERSION: u16 = 1;
 const TYPE_ENTRY: u8 = 1;
 const TYPE_CONTROL: u8 = 2;
 
-/// A control record: any record other than an entry. The order of the variants is part of the format.
+/// A control record: any log record other than a Raft entry. The order of the variants is part of the format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Control {
-    /// The hard state as of the start of a segment.
+    /// The log's persistent state other than its entries, as of the start of a segment.
     State(HardState),
-    /// Removes the entries from this index on.
+    /// Removes the log entries from this index on.
     Truncate(u64),
     /// Removes the entries up to and including `last`. Records below sequence number `floor` are no longer needed.
     Purge { last: LogId, floor: Sequence },
     /// Replaces the vote.
     Vote(Vec<u8>),
-    /// Replaces the committed position.
+    /// Replaces the position of the last committed log entry.
     Committed(Option<LogId>),
 }
 
 /// The log's persistent state other than its entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct HardState {
-    /// Records below this sequence number are no longer needed.
+    /// Log records below this sequence number are no longer needed.
     pub(super) floor: Sequence,
     pub(super) purged: Option<LogId>,
     pub(super) vote: Option<Vec<u8>>,
@@ -63,7 +63,7 @@ pub(super) struct RecordHeader {
     pub(super) stamp: Stamp,
     pub(super) is_entry: bool,
     pub(super) kind: u8,
-    /// The entry's id. Unused in control records.
+    /// The id of the log entry in this record. Unused in control records.
     pub(super) id: LogId,
     pub(super) payload_length: usize,
 }
@@ -80,8 +80,8 @@ pub(super) fn record_size(payload_length: usize) -> usize {
     (RECORD_HEADER_SIZE + payload_length).next_multiple_of(ALIGNMENT)
 }
 
-/// Encodes and decodes the records of one lineage. Checksums are salted with the secret lineage id. Recovery therefore
-/// cannot mistake user-chosen bytes in the payload of a damaged record for a record.
+/// Encodes and decodes the log records of one metadata lineage. Checksums are salted with the secret lineage id.
+/// Recovery therefore cannot mistake user-chosen bytes in the payload of a damaged record for a record.
 #[derive(Clone, Copy)]
 pub(super) struct Records {
     salt: u32,

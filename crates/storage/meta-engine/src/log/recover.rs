@@ -16,11 +16,11 @@ use crate::mirror::Mirror;
 pub(super) struct Recovered {
     pub(super) hard_state: HardState,
     pub(super) slots: VecDeque<Slot>,
-    /// Segments that every mirror in service holds completely now, in order.
+    /// The log segments that every mirror in service holds completely after recovery, in order.
     pub(super) segments: Vec<SegmentName>,
     /// Sequence number of the next record.
     pub(super) next: Sequence,
-    /// Highest generation found on any mirror, or 0 if there is none.
+    /// The highest log generation found on any mirror, or 0 if there is none. Every start begins a new generation.
     pub(super) generation: u32,
 }
 
@@ -30,7 +30,7 @@ struct Copy {
     segments: BTreeMap<SegmentName, Scanned>,
 }
 
-/// The union of all copies of a segment, limited to the records that no later segment supersedes.
+/// The union of all mirrors' copies of a log segment, limited to the records that no later segment supersedes.
 struct Merged {
     name: SegmentName,
     records: BTreeMap<Sequence, Located>,
@@ -119,7 +119,7 @@ fn live_segments(copies: &[Copy]) -> Vec<Merged> {
     }
     let mut live: Vec<Merged> = Vec::new();
     for (name, records) in merged {
-        // A segment without records was interrupted during creation, so nothing was written after it.
+        // A log segment without records is skipped: its creation was interrupted, so nothing was written after it.
         let replaced = live.last().is_some_and(|last| name.generation < last.name.generation);
         if records.is_empty() || replaced {
             continue;
@@ -152,7 +152,8 @@ fn whole_chain(live: Vec<Merged>) -> Result<(Vec<Merged>, Sequence)> {
         }
         let is_complete = segment.end == Some(next);
         if !is_complete && next <= confirmed {
-            // Discard the records before a gap. The floor check below fails if they are still needed.
+            // Discard the log records before a gap. The check against the oldest needed sequence number below fails if
+            // they are still needed.
             hole = Some(next);
             chain.clear();
             next = segment.end.ok_or(Error::LogHole { sequence: next })?;
@@ -181,7 +182,7 @@ fn floor_of(record: &Located) -> Option<Sequence> {
     }
 }
 
-/// Replays the chain's records, and returns the resulting hard state and entries.
+/// Replays the records of the recovered log segments, and returns the resulting hard state and entries.
 fn replay(chain: &[Merged]) -> Result<(HardState, VecDeque<Slot>)> {
     let mut state = HardState::default();
     let mut slots: VecDeque<Slot> = VecDeque::new();
@@ -226,7 +227,7 @@ fn replay(chain: &[Merged]) -> Result<(HardState, VecDeque<Slot>)> {
     Ok((state, slots))
 }
 
-/// Makes the mirror of `copy` hold exactly the segments of the chain, complete and durable.
+/// Makes the mirror of `copy` hold exactly the segments of the recovered log, complete and durable.
 fn repair(
     copy: &Copy,
     chain: &[Merged],
@@ -252,7 +253,7 @@ fn repair(
     for name in copy.segments.keys().filter(|name| !kept.contains(name)) {
         copy.mirror.remove(&name.path(&directory))?;
     }
-    // The directory entries may also exist only in the kernel's cache.
+    // Sync the log directory too, because its entries may exist only in the kernel's cache.
     copy.mirror.sync_directory(&directory)
 }
 
@@ -261,7 +262,8 @@ fn repair(
 fn settle(mirror: &Mirror, segment: &Merged, lineage_id: u128) -> Result<bool> {
     let (bytes, scanned) = read_segment(mirror, segment.name, lineage_id)?;
     let end = usize::try_from(size_of(segment)).expect("a segment fits in memory");
-    // The bytes seen by the first scan may have been evicted from the page cache since.
+    // The segment is verified again, because the bytes seen by the first scan may have been evicted from the page cache
+    // since.
     let Some(content) = bytes.get(..end).filter(|_| holds(&scanned, segment)) else { return Ok(false) };
     mirror.attempt("settle", &segment.name.path(&mirror.log_directory()), |files| {
         let file = files.open(&segment.name.path(&mirror.log_directory()), OpenMode::ReadWrite)?;
@@ -320,7 +322,8 @@ pub(super) fn reread(name: SegmentName, end: Sequence, mirrors: &[Arc<Mirror>], 
     Ok(damaged.len())
 }
 
-/// Returns whether `own` has a valid header and all records of `segment` at the right offsets.
+/// Returns whether a mirror's copy, `own`, has a valid header and all records of the log `segment` at the right
+/// offsets.
 fn holds(own: &Scanned, segment: &Merged) -> bool {
     let mut records = own.records.iter();
     own.nonce.is_some()

@@ -7,7 +7,7 @@ use super::record::{ALIGNMENT, Control, RecordHeader, Records, SEGMENT_HEADER_SI
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
-/// Identifies a segment. Files with the same name hold the same bytes on every mirror.
+/// Identifies a segment of the metadata log. Files with the same name hold the same bytes on every mirror.
 ///
 /// Segments are ordered by their first sequence number, then by generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,7 +25,7 @@ impl SegmentName {
         let (first, generation) = name.strip_suffix(".segment")?.split_once('-')?;
         let first = Sequence::from_str_radix(first, 16).ok()?;
         let parsed = Self { first, generation: u32::from_str_radix(generation, 16).ok()? };
-        // Accept only the canonical spelling that `path` produces.
+        // Accept only the canonical spelling of a segment's file name, as `path` produces it.
         parsed.path(Path::new("")).to_str().is_some_and(|canonical| canonical == name).then_some(parsed)
     }
 }
@@ -42,9 +42,9 @@ pub(super) struct Located {
 /// The result of scanning one segment file.
 pub(super) struct Scanned {
     pub(super) name: SegmentName,
-    /// The nonce from the header, or `None` if the header is damaged.
+    /// The nonce from the segment's header, or `None` if the header is damaged.
     pub(super) nonce: Option<u64>,
-    /// In order of offset.
+    /// The valid records of the log segment, in order of offset.
     pub(super) records: Vec<Located>,
     pub(super) file_size: u64,
 }
@@ -94,7 +94,7 @@ pub(super) fn read_segment(mirror: &Mirror, name: SegmentName, lineage_id: u128)
     Ok((bytes, scanned))
 }
 
-/// Returns the valid records, including those that follow a damaged region.
+/// Returns the valid records of a log segment, including those that follow a damaged region.
 fn find_records(bytes: &[u8], name: SegmentName, format: Records, path: &Path) -> Result<Vec<Located>> {
     let mut found: Vec<Located> = Vec::new();
     let mut position = SEGMENT_HEADER_SIZE;

@@ -17,9 +17,9 @@ use bytes::Bytes;
 
 pub(super) struct Shared {
     pub(super) state: Mutex<State>,
-    /// Writers wait on it for operations.
+    /// The notification on which the log's writers wait for queued operations.
     pub(super) work: Notify,
-    /// Appenders wait on it for space in the queue.
+    /// The notification on which appenders wait for space in the log's write queue.
     pub(super) space: Notify,
     pub(super) clock: Arc<dyn Clock>,
 }
@@ -29,7 +29,7 @@ pub(super) struct State {
     pub(super) index: Index,
     pub(super) vote: Option<Bytes>,
     pub(super) committed: Option<LogId>,
-    /// Whether `committed` has changed since it was last put into the stream.
+    /// Whether the `committed` position has changed since it was last queued for writing to the mirrors.
     pub(super) committed_is_new: bool,
     pub(super) stream: Stream,
     /// The number of mirrors waiting for disk space for the next segment.
@@ -39,21 +39,21 @@ pub(super) struct State {
     pub(super) tail: Tail,
 }
 
-/// The write position of the stream.
+/// The position in the log's segment files at which the next record is written.
 pub(super) struct Tail {
     pub(super) format: Records,
     pub(super) lineage_id: u128,
     pub(super) generation: u32,
     pub(super) nonce: u64,
     pub(super) segment_size: u64,
-    /// All segments, with the open one last. Empty until the first segment is started.
+    /// All segments of the log, with the open one last. Empty until the first segment is started.
     pub(super) segments: Vec<SegmentName>,
     pub(super) floor: Sequence,
     /// Sequence number of the next record.
     pub(super) next: Sequence,
     /// Offset of the next record in the open segment.
     pub(super) offset: u64,
-    /// End of the open segment.
+    /// Offset at which the open log segment ends.
     pub(super) end: u64,
 }
 
@@ -64,7 +64,7 @@ impl Tail {
 }
 
 impl State {
-    /// Appends `entries` to the index and the stream.
+    /// Adds `entries` to the log's index, and queues them for writing to the mirrors.
     pub(super) fn append(&mut self, entries: Vec<LogEntry>) {
         if self.committed_is_new {
             self.committed_is_new = false;
@@ -94,7 +94,7 @@ impl State {
         self.write(start, bytes);
     }
 
-    /// Appends a control record to the stream.
+    /// Queues a control record of the log for writing to the mirrors.
     pub(super) fn control(&mut self, control: &Control) {
         let stamp = |tail: &Tail, stream: &Stream| Stamp { sequence: tail.next, acknowledged: stream.acknowledged() };
         let mut bytes = Vec::new();

@@ -22,11 +22,11 @@ const COPIES_WANTED: usize = 2;
 /// A file operation that is executed identically on every mirror.
 #[derive(Clone)]
 pub(super) enum Operation {
-    /// Creates a segment of `size` bytes that begins with `bytes`.
+    /// Creates a log segment of `size` bytes that begins with `bytes`.
     Begin { name: SegmentName, size: u64, bytes: Bytes, last: Sequence },
     /// Writes records into the newest segment.
     Write { offset: u64, bytes: Bytes, last: Sequence },
-    /// Removes segments that are not needed any more.
+    /// Removes log segments that are not needed any more.
     Remove(Arc<[SegmentName]>),
 }
 
@@ -39,29 +39,30 @@ impl Operation {
     }
 }
 
-/// Whether a member's copy counts toward acknowledgements.
+/// Whether a mirror's copy of the log counts toward acknowledgements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum MemberState {
-    /// The member receives new operations, but does not have the older segments yet.
+    /// The mirror receives new log operations, but does not have the older segments yet.
     Joining,
     Counted,
     Gone,
 }
 
-/// One mirror's progress in the stream.
+/// One mirror's progress in the log's stream of file operations.
 struct Member {
     mirror: Arc<Mirror>,
     state: MemberState,
-    /// Number of the member's next operation.
+    /// Number of the next queued operation that the mirror must execute.
     next: u64,
     durable: Sequence,
-    /// Start time of the batch in progress, if any.
+    /// Start time of the batch of operations that the mirror is executing, if any.
     busy_since: Option<Duration>,
-    /// Whether it was removed by somebody other than its writer, which must still mark the mirror.
+    /// Whether the mirror was removed from the log's stream by somebody other than its writer, which must still mark
+    /// the mirror as retired.
     is_dismissed: bool,
 }
 
-/// Identifies a member; never used twice.
+/// Identifies a mirror in the log's stream of operations. An id is never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MemberId(usize);
 
@@ -78,16 +79,16 @@ pub(super) struct Stream {
     closing: bool,
 }
 
-/// Callbacks to run after the lock is released, and their result.
+/// Callbacks of log appends to run after the log's lock is released, and their result.
 #[must_use = "the callbacks must be run, or their waiters block"]
 pub(super) struct Finished {
     pub(super) waiters: Vec<Done>,
-    /// Whether the callbacks receive success.
+    /// Whether the log records were acknowledged, so that the callbacks receive success.
     pub(super) acknowledged: bool,
 }
 
 impl Finished {
-    /// Runs the callbacks. Never call it under the log's lock.
+    /// Runs the callbacks of the finished appends. Never call it under the log's lock.
     pub(super) fn announce(self) {
         for done in self.waiters {
             done(if self.acknowledged { Ok(()) } else { Err(Error::Unavailable) });
@@ -101,7 +102,7 @@ impl Stream {
         Self { acknowledged, ..Self::default() }
     }
 
-    /// Adds a mirror that has all records so far.
+    /// Adds a mirror that has all log records so far, and that counts toward acknowledgements at once.
     pub(super) fn add_counted(&mut self, mirror: Arc<Mirror>) -> MemberId {
         self.add(mirror, MemberState::Counted)
     }
@@ -124,7 +125,7 @@ impl Stream {
         MemberId(self.members.len() - 1)
     }
 
-    /// Counts a joining member toward acknowledgements. Call it once the member has the older segments.
+    /// Counts a joining mirror toward acknowledgements. Call it once the mirror has the older log segments.
     pub(super) fn count(&mut self, id: MemberId) {
         let member = &mut self.members[id.0];
         if member.state == MemberState::Joining {
@@ -141,7 +142,7 @@ impl Stream {
         self.counted().map(|member| &member.mirror)
     }
 
-    /// Returns the counted mirrors on which all records before `end` are durable.
+    /// Returns the mirrors that count toward acknowledgements, and on which all log records before `end` are durable.
     pub(super) fn mirrors_that_have(&self, end: Sequence) -> Vec<Arc<Mirror>> {
         self.counted().filter(|member| end <= member.durable + 1).map(|member| member.mirror.clone()).collect()
     }
@@ -158,7 +159,7 @@ impl Stream {
         self.queued_bytes
     }
 
-    /// Queues an operation for all members.
+    /// Queues a file operation for all mirrors of the log.
     pub(super) fn push(&mut self, operation: Operation) {
         self.queued_bytes += operation.size();
         self.operations.push_back(operation);
@@ -183,8 +184,8 @@ impl Stream {
         self.members[id.0].state != MemberState::Gone && !self.closing
     }
 
-    /// Returns the next batch for `id`: at most `bytes` bytes, or one larger operation. Returns `None` if the writer
-    /// should stop.
+    /// Returns the next batch of operations for the writer of mirror `id`: at most `bytes` bytes, or one larger
+    /// operation. Returns `None` if the writer should stop.
     pub(super) fn take(&mut self, id: MemberId, bytes: usize, now: Duration) -> Option<Vec<Operation>> {
         let base = self.base;
         let member = &mut self.members[id.0];
@@ -210,7 +211,7 @@ impl Stream {
         Some(taken)
     }
 
-    /// Records that `id` has made `count` operations durable, up to record `durable`.
+    /// Records that mirror `id` has made `count` operations durable, up to log record `durable`.
     pub(super) fn complete(&mut self, id: MemberId, count: usize, durable: Option<Sequence>) -> Finished {
         let member = &mut self.members[id.0];
         member.busy_since = None;
@@ -221,19 +222,20 @@ impl Stream {
         self.settle()
     }
 
-    /// Removes the member `id`. The others continue without it.
+    /// Removes mirror `id` from the log's stream. The other mirrors continue without it.
     pub(super) fn remove(&mut self, id: MemberId) -> Finished {
         self.members[id.0].state = MemberState::Gone;
         self.settle()
     }
 
-    /// Goes on without `id`, whose writer does not respond.
+    /// Continues the log without mirror `id`, whose writer does not respond.
     pub(super) fn dismiss(&mut self, id: MemberId) -> Finished {
         self.members[id.0].is_dismissed = true;
         self.remove(id)
     }
 
-    /// Goes on without the mirrors that were retired elsewhere. A new mirror is about to begin in `joining`.
+    /// Continues the log without the mirrors that were retired elsewhere. `joining` is the directory in which a new
+    /// mirror is about to begin.
     pub(super) fn remove_retired(&mut self, joining: &Path) -> Finished {
         for member in self.members.iter_mut().filter(|member| !member.mirror.in_service()) {
             let is_pending = member.is_dismissed || member.state != MemberState::Gone;
@@ -243,12 +245,12 @@ impl Stream {
         self.settle()
     }
 
-    /// Returns whether the stream has gone on without `id` before its writer noticed.
+    /// Returns whether the log has continued without mirror `id` before that mirror's writer noticed.
     pub(super) fn is_dismissed(&self, id: MemberId) -> bool {
         self.members[id.0].is_dismissed
     }
 
-    /// Members that have been at one piece of work since before `since`.
+    /// Returns the mirrors that have been writing one batch of log operations since before `since`.
     pub(super) fn stalled(&self, since: Duration) -> Vec<(MemberId, Arc<Mirror>)> {
         let members = self.members.iter().enumerate();
         let stalled = members.filter(|(_, member)| {
@@ -262,7 +264,7 @@ impl Stream {
         !self.waiters.is_empty()
     }
 
-    /// Drops the operations that all members have executed, advances the acknowledged sequence number, and returns the
+    /// Drops the operations that all mirrors have executed, advances the acknowledged sequence number, and returns the
     /// callbacks that are now due.
     fn settle(&mut self) -> Finished {
         let present = self.members.iter().filter(|member| member.state != MemberState::Gone);
@@ -293,7 +295,7 @@ impl Stream {
 pub(super) fn completion() -> (Done, impl Future<Output = Result<()>> + Send) {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let done: Done = Box::new(move |result| {
-        // The caller may have stopped waiting.
+        // A failed send is ignored, because the caller may have stopped waiting for the result.
         let _ = sender.send(result);
     });
     (done, async move { receiver.await.unwrap_or(Err(Error::Unavailable)) })

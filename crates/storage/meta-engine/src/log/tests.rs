@@ -20,7 +20,7 @@ struct Model {
     vote: Option<Bytes>,
 }
 
-/// A change that produces one record.
+/// A test step: a change to the log that produces one record.
 #[derive(Clone, Debug)]
 enum Step {
     Append(LogEntry),
@@ -51,7 +51,7 @@ impl Model {
         self.entries.last().map(|entry| entry.id).or(self.purged).map_or(0, |id| id.index)
     }
 
-    /// Returns a step that is valid in this state. Every kind of step occurs.
+    /// Returns a test step that is valid in this state of the log. Every kind of step occurs.
     fn next_step(&self, number: u64) -> Step {
         let id = |index| LogId { term: number / 10, node: 1, index };
         match (number % 11, self.entries.len()) {
@@ -86,8 +86,8 @@ fn open(files: &SimFiles, directories: &[PathBuf], seed: u64) -> Result<(MetaLog
     if mirrors.in_service().is_empty() { Err(Error::Unavailable) } else { Ok((log, mirrors)) }
 }
 
-/// Makes `steps` steps, waiting for every third only. Returns the states after each step, the first being `start`, and
-/// how many steps were acknowledged. Stops at the first failure.
+/// Applies `steps` test steps to the log, waiting for every third only. Returns the states after each step, the first
+/// being `start`, and how many steps were acknowledged. Stops at the first failure.
 fn run(log: &MetaLog, start: Model, numbers: Range<u64>) -> (Vec<Model>, usize) {
     let acknowledged = Arc::new(AtomicUsize::new(0));
     let mut states = vec![start];
@@ -132,7 +132,8 @@ fn check_is_prefix(found: &Model, states: &[Model], acknowledged: usize, context
     assert!(acknowledged <= place, "{acknowledged} steps were acknowledged, {place} found: {context}");
 }
 
-/// Cuts the power at call `crash_at` of a run, starts again, cuts it again, and checks both recoveries.
+/// Cuts the power at file system call `crash_at` of a test run, starts again, cuts it again, and checks both recoveries
+/// of the log.
 fn check_power_cuts(mirror_count: usize, crash_at: u64, seed: u64) -> bool {
     let context = format!("{mirror_count} mirrors, crash at call {crash_at}, seed {seed}");
     let directories = directories(mirror_count);
@@ -170,7 +171,8 @@ fn any_power_cut_leaves_a_prefix_with_all_that_was_acknowledged() {
     }
 }
 
-/// Has call `fail_at` of a run fail, kills the process, starts again, cuts the power, and checks both recoveries.
+/// Fails file system call `fail_at` of a test run, kills the process, starts again, cuts the power, and checks both
+/// recoveries of the log.
 fn check_kill_after_failure(mirror_count: usize, fail_at: u64, seed: u64) -> bool {
     let context = format!("{mirror_count} mirrors, call {fail_at} failed, seed {seed}");
     let directories = directories(mirror_count);
@@ -193,7 +195,8 @@ fn check_kill_after_failure(mirror_count: usize, fail_at: u64, seed: u64) -> boo
     failed
 }
 
-/// After a failed sync, reads return bytes that never reached the device, until the power fails.
+/// Recovery must not trust the page cache after a kill: after a failed sync, reads return bytes that never reached the
+/// device, until the power fails.
 #[test]
 fn what_a_failed_sync_left_in_memory_is_not_trusted_after_a_kill() {
     for (mirror_count, round) in (1..=3).flat_map(|count| (0..case_factor()).map(move |round| (count, round))) {
@@ -313,7 +316,7 @@ fn rot_in_one_mirror_is_healed_from_another() {
     }
 }
 
-/// I13: damage before the end of the log is never mistaken for a torn tail.
+/// Invariant I13: damage before the end of the log is never mistaken for a torn tail.
 #[test]
 fn rot_without_another_mirror_is_refused_or_harmless() {
     let mut refused = 0;
@@ -322,7 +325,8 @@ fn rot_without_another_mirror_is_refused_or_harmless() {
         let flips = files.flip_bits(&directories(1)[0].join("log"), 1, seed);
         match open(&files, &directories(1), seed + 1) {
             Ok((log, _)) => {
-                // The flip hit the last record, which is not needed, or the unused space after it.
+                // If the log opens, the bit flip hit its last record, which is not needed, or the unused space after
+                // it.
                 assert_eq!(Model::of(&log), model, "seed {seed}, {flips:?}");
             }
             Err(Error::LogHole { .. }) => refused += 1,

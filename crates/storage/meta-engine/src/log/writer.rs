@@ -13,17 +13,18 @@ use super::stream::{Finished, MemberId, Operation};
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
-/// Maximum bytes between two syncs. It bounds the time that a caller waits for the bytes of others.
+/// Maximum bytes that a log writer writes between two syncs. It bounds the time that a caller waits for the bytes of
+/// others.
 const BATCH_BYTES_MAX: usize = 8 << 20;
-/// Timeout for one batch. The writer of another mirror retires a mirror that exceeds it.
+/// Timeout for writing one batch to a mirror's log. The writer of another mirror retires a mirror that exceeds it.
 const STALL_LIMIT: Duration = Duration::from_secs(10);
 /// How often an idle writer checks the other mirrors for stalls.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Timer for the next stall check.
+/// Timer for the next check for stalled mirrors.
 type Watch = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Writes one mirror's copy until the log is closed or the mirror fails.
+/// Writes one mirror's copy of the log until the log is closed or the mirror fails.
 pub(super) struct Writer {
     shared: Arc<Shared>,
     mirror: Arc<Mirror>,
@@ -39,7 +40,7 @@ struct OpenSegment {
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        // This also runs after a panic, so that no caller waits for a writer that has stopped.
+        // Removing the mirror on drop also covers a panic, so that no caller waits for a writer that has stopped.
         let finished = self.shared.state.lock().stream.remove(self.id);
         finished.announce();
     }
@@ -68,20 +69,21 @@ impl Writer {
             // Wake the appenders that wait for space in the queue.
             self.shared.space.notify_waiters();
         }
-        // A stalled write may succeed in the end. The mirror still lacks what the others have written since.
+        // A mirror that was dropped for stalling is marked as retired even if its write succeeds in the end. It still
+        // lacks what the others have written since.
         let is_dismissed = self.shared.state.lock().stream.is_dismissed(self.id);
         if is_dismissed {
             self.mirror.mark_retired();
         }
     }
 
-    /// Removes this mirror from the stream.
+    /// Removes this writer's mirror from the mirrors to which the log is written.
     fn leave(&self) -> Finished {
         let (finished, others_go_on) = {
             let mut state = self.shared.state.lock();
             (state.stream.remove(self.id), state.stream.is_alive())
         };
-        // The last mirror to fail has missed no writes, so it is not marked.
+        // The last mirror to fail has missed no writes, so it is not marked as retired.
         if others_go_on {
             self.mirror.mark_retired();
         }
@@ -92,7 +94,7 @@ impl Writer {
     async fn next_batch(&self, watch: &mut Watch) -> Option<Vec<Operation>> {
         loop {
             let mut work = std::pin::pin!(self.shared.work.notified());
-            // Register before checking, so that work queued in between is not missed.
+            // Register for the notification before checking the queue, so that work queued in between is not missed.
             work.as_mut().enable();
             let now = self.shared.clock.monotonic();
             let batch = self.shared.state.lock().stream.take(self.id, BATCH_BYTES_MAX, now)?;
@@ -111,7 +113,7 @@ impl Writer {
     }
 
     fn look_after_others(&self) {
-        // Disk space may have been freed without any write by this writer.
+        // Measure the free space again, because it may have grown without any write by this writer.
         self.mirror.measure_space();
         let since = self.shared.clock.monotonic().saturating_sub(STALL_LIMIT);
         let state = self.shared.state.lock();
@@ -131,7 +133,8 @@ impl Writer {
         while let Some((operation, others)) = rest.split_first() {
             match operation {
                 Operation::Begin { name, size, bytes, last } => {
-                    // Recovery takes the existence of a segment as proof that its predecessor is complete.
+                    // Sync the previous log segment first: recovery takes the existence of a segment as proof that its
+                    // predecessor is complete.
                     self.sync()?;
                     self.begin(*name, *size, bytes).await?;
                     durable = Some(*last);
@@ -171,7 +174,8 @@ impl Writer {
         }
     }
 
-    /// Waits for new work or `WATCH_INTERVAL`. Returns whether to retry.
+    /// Waits for new work or `WATCH_INTERVAL` while the disk is full. Returns whether to retry creating the log
+    /// segment.
     async fn wait_for_space(&mut self) -> bool {
         self.shared.state.lock().full_mirrors += 1;
         tokio::select! {

@@ -7,7 +7,7 @@ use env::{Files, OpenMode};
 
 use crate::error::{Error, Result};
 
-/// Name of the file in the mirror's directory.
+/// Name of the identity file in the mirror's directory.
 pub(super) const FILE: &str = "mirror";
 
 const MAGIC: [u8; 8] = *b"SCMIRR\r\n";

@@ -135,7 +135,7 @@ impl Mirror {
         self.in_service.load(Ordering::Acquire)
     }
 
-    /// Takes the mirror out of service because of `error`. Only the first call logs.
+    /// Takes the mirror out of service because of `error`. Only the first call logs the error.
     pub(crate) fn retire(&self, error: &Error) {
         if self.in_service.swap(false, Ordering::AcqRel) {
             tracing::error!(
@@ -168,7 +168,7 @@ impl Mirror {
     fn mark(&self, name: &str) {
         let path = self.directory.join(name);
         let marked = self.files.exists(&self.directory.join(identity::FILE)).and_then(|is_mirror| {
-            // Without an identity file, the directory may be about to become a new mirror.
+            // A directory without an identity file gets no marker file, because it may be about to become a new mirror.
             if is_mirror {
                 self.files.open(&path, OpenMode::CreateOrOpen)?;
                 self.files.sync_directory(&self.directory)?;
@@ -321,7 +321,7 @@ impl Mirror {
 
     /// Removes the mirror's identity file and empties the directory.
     fn release(&self) -> Result<()> {
-        // Remove the identity first, because a partly emptied mirror would appear damaged.
+        // Remove the identity file first, because a partly emptied mirror would appear damaged.
         self.remove(&self.directory.join(identity::FILE))?;
         self.sync_directory(&self.directory)?;
         self.prepare()

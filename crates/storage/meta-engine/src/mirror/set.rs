@@ -15,7 +15,7 @@ pub(crate) struct Mirrors {
     members: RwLock<Vec<Arc<Mirror>>>,
 }
 
-/// The candidate directories, classified.
+/// The candidate directories for metadata mirrors, classified by what they contain.
 #[derive(Default)]
 struct Found {
     lineage_id: Option<u128>,
@@ -37,7 +37,7 @@ impl Mirrors {
         let mut found = inspect(env, candidates)?;
         let lineage_id = match (found.lineage_id, found.damaged.take().or(found.unreadable.take())) {
             (Some(lineage_id), _) => lineage_id,
-            // An unreadable candidate may be the only mirror. Starting empty would then lose all metadata.
+            // An unreadable candidate directory may be the only mirror. Starting empty would then lose all metadata.
             (None, Some(error)) => return Err(error),
             (None, None) => lineage_id.unwrap_or_else(|| env.random_u128()),
         };

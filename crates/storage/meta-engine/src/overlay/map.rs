@@ -3,17 +3,18 @@
 use std::borrow::Borrow;
 use std::sync::Arc;
 
-/// Maximum entries per node. Wider nodes make lookups cheaper, and the first change after a clone more expensive.
+/// Maximum entries per node of the copy-on-write B-tree. Wider nodes make lookups cheaper, and the first change after a
+/// clone more expensive.
 const NODE_SIZE_MAX: usize = 24;
 
-/// Aggregate counts over a range of entries.
+/// The weight of a range of overlay entries: their counts in total and by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Weight {
-    /// The number of entries.
+    /// The total number of overlay entries in the range.
     pub(crate) entries: usize,
-    /// Entries that remove a record known to exist in the lower layers.
+    /// The number of overlay entries that remove a record known to exist in the lower layers.
     pub(crate) removing: usize,
-    /// Entries that hold a value, or remove a key whose presence in the lower layers is unknown.
+    /// The number of overlay entries that hold a value, or remove a key whose presence in the lower layers is unknown.
     pub(crate) others: usize,
 }
 

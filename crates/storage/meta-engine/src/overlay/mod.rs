@@ -15,14 +15,14 @@ pub(crate) use self::map::{MapCursor, PersistentMap, Weight};
 
 /// Memory per overlay record in addition to its key and value, in bytes: the entry, counters and a share of the nodes.
 const ENTRY_OVERHEAD: usize = 160;
-/// Bytes charged per change for each copy of its tree. A copy uses no extra memory, but each is folded and compared
-/// separately. The charge makes many copies trigger an earlier flush.
+/// Bytes charged to the overlay's memory limit per change for each copy of the change's tree. A copy uses no extra
+/// memory, but each is folded and compared separately. The charge makes many copies trigger an earlier flush.
 const COPIED_CHANGE_SIZE: usize = 32;
 
 /// The newest value of a key, or a tombstone.
 #[derive(Clone, Default)]
 pub(crate) struct Change {
-    /// `None` if the record was removed.
+    /// The key's new value, or `None` if the record was removed.
     pub(crate) value: Option<Bytes>,
     below: Below,
 }
@@ -30,11 +30,11 @@ pub(crate) struct Change {
 /// Whether the layers below this overlay contain a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Below {
-    /// The key is present.
+    /// The key is present in the layers below the overlay.
     Present,
-    /// The key is absent.
+    /// The key is absent from the layers below the overlay.
     Absent,
-    /// The key was not looked up.
+    /// The key was not looked up in the layers below the overlay.
     #[default]
     Unknown,
 }
@@ -54,14 +54,14 @@ impl Weigh for TreeOverlay {
     }
 }
 
-/// The changes to all trees. A clone is a snapshot.
+/// The overlay: the in-memory changes to all metadata trees. A clone is a snapshot.
 #[derive(Clone, Default)]
 pub(crate) struct Overlay {
     trees: PersistentMap<TreeId, TreeOverlay>,
     size: usize,
 }
 
-/// Changes of one tree.
+/// The in-memory changes to one metadata tree.
 #[derive(Clone, Default)]
 pub(crate) struct TreeOverlay {
     pub(crate) underlay: Underlay,
@@ -76,9 +76,9 @@ pub(crate) enum Underlay {
     /// The tree itself.
     #[default]
     Itself,
-    /// No tree: it was dropped before these changes.
+    /// The changes apply to no lower tree, because the tree was dropped before them.
     Nothing,
-    /// Another tree, of which it is a copy.
+    /// The changes apply to this other tree in the lower layers, of which the changed tree is a copy.
     Copied(TreeId),
 }
 
@@ -145,7 +145,8 @@ impl Overlay {
             let replaced = overlay.changes.update(key, |value| std::mem::replace(value, change));
             let is_new = known < overlay.changes.len();
             let removed = if is_new { 0 } else { size_of_change(key_length, &replaced) };
-            // The replaced change may be shared with another tree and charged to that one.
+            // The subtraction saturates, because the replaced change may be shared with another tree and counted in
+            // that tree's size.
             overlay.size = (size + added).saturating_sub(removed);
             (size, overlay.size)
         });

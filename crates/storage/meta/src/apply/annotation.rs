@@ -71,7 +71,8 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAnnotation) -> Decis
     let annotation_key = keys::annotation(key.name, version, &command.name);
     let shown = key.versioning.map(|_| version);
     let Some(record) = draft.read::<ObjectRecord>(key.tree(), &annotation_key)? else {
-        // No result is remembered: a replay that finds an annotation deletes it, which is the command's only effect.
+        // The result for a missing annotation is not remembered: a replay that finds an annotation deletes it, which is
+        // the command's only effect.
         return Ok(Reply::ObjectDeleted(ObjectDeleted { version: shown, ..ObjectDeleted::default() }));
     };
     lock::check_removal(draft, &key, &object, command.governance)?;
@@ -143,7 +144,8 @@ pub(super) fn attach(
 ) -> Decision<ObjectPut> {
     let tree_key = keys::annotation(key.name, version, name);
     let mut modified = draft.date();
-    // The body's key contains the timestamp. Only the log clock is unique, so other timestamps may collide.
+    // The key of the annotation's body contains its timestamp, so the timestamp is advanced until the key is unused.
+    // Only the log clock is unique, so other timestamps may collide.
     while modified != draft.now() && draft.holds(key.tree(), &keys::annotation_body(modified, name))? {
         modified = modified.next();
     }

@@ -56,7 +56,7 @@ pub(super) fn append(draft: &mut Draft<'_>, command: &AppendObject) -> Decision<
 
     let lifecycle = lifecycle::of(draft, command.bucket, &record)?;
     let key = Key::of(command.bucket, &record, &command.key, lifecycle.as_ref());
-    // The previous version is replaced but not retired: the new version keeps its segments.
+    // The object's previous version is replaced but its data is not retired: the appended version keeps its segments.
     let (put, _) = supersede(draft, &key, Some(current), object)?;
     draft.remember(result, RememberedReply::Put(put.clone()))?;
     Ok(Reply::ObjectPut(put))

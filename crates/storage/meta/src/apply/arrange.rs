@@ -12,10 +12,10 @@ use crate::keys;
 use crate::query::{self, PlacedVersion};
 use crate::record::{Body, BodyRecord, Current, EventObject, UnknownFields, VersionId, VersionName, VersionRecord};
 
-/// A version that the command may move.
+/// An object version that may get another tree key when the command rearranges the versions of its key.
 pub(super) struct Candidate {
     pub(super) version: PlacedVersion,
-    /// Its present tree key; `None` if it is new.
+    /// The version's present key in the metadata tree; `None` if the version is new.
     pub(super) tree_key: Option<Vec<u8>>,
 }
 

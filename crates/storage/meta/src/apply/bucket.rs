@@ -80,7 +80,8 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<
 /// Deletes a bucket with all its objects. Garbage collection later retires the writes that are left unreferenced.
 pub(super) fn remove(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<Reply> {
     let record = draft.require_bucket(command.bucket)?;
-    // Manifests that are not yet in the write index would be lost with their object records.
+    // The deletion is refused while some manifests are not yet in the write index, because they would be lost with
+    // their object records.
     draft.require_source(command.bucket)?;
     if record.lock.is_some() {
         return Err(Refusal::Locked.into());
@@ -106,7 +107,8 @@ fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -
     if draft.view().cursor(uploads)?.next()?.is_none() {
         draft.drop_tree(uploads);
     } else {
-        // The number of parts is unbounded and the work of one command must not be, so `DrainUploads` removes them.
+        // The number of upload parts is unbounded and the work of one command must not be, so later `DrainUploads`
+        // commands remove them.
         draft.put(TreeId::Internal, keys::draining(command.bucket), &DrainingRecord::default());
     }
     Ok(Reply::Done)

@@ -84,7 +84,8 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
     let previous: Option<PartRecord> = draft.read(tree, &key)?;
     let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
     if !Bug::PartCopyUnmarked.is_injected() {
-        // The source's key is recorded, so that damage reports keep identifying the write by that key.
+        // The object key of the copy's source is recorded, so that damage reports keep identifying the shared write by
+        // that key.
         share(draft, &source, command.from, &keys::object(&command.source_key))?;
     }
     let (segment, unknown) = (segment.clone(), UnknownFields::default());

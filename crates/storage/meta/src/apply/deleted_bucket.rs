@@ -26,7 +26,8 @@ pub(super) fn keep(draft: &mut Draft<'_>, id: BucketId, record: &BucketRecord) -
         let own_name = snapshot::own_name(&bucket.record)?;
         let expires = match record.kind {
             SnapshotKind::Manual | SnapshotKind::Undo => record.expires.map(|expires| expires.max(earliest)),
-            // The schedule or bucket that would have deleted these snapshots is gone, so they need an expiry time.
+            // The schedule or bucket that would have deleted these scheduled or fork base snapshots is gone, so they
+            // need an expiry time.
             SnapshotKind::Scheduled | SnapshotKind::ForkBase => record.expires.max(Some(earliest)),
         };
         draft.put(TreeId::Catalog, keys::snapshot(id, own_name), &SnapshotRecord { expires, ..record });

@@ -33,9 +33,9 @@ const DATE_ERROR_MILLIS: u64 = 1000;
 
 /// The reason why a command has no effect.
 pub(super) enum Stop {
-    /// The state forbids it.
+    /// The command is refused, because the metadata's state forbids it.
     Refused(Refusal),
-    /// The state cannot be read.
+    /// The command failed, because the metadata cannot be read.
     Failed(Error),
 }
 
@@ -56,17 +56,18 @@ pub(super) type Decision<T> = std::result::Result<T, Stop>;
 
 /// The key under which a command's result is remembered.
 pub(super) enum ResultKey {
-    /// For a put or a deletion: [`keys::write_result`].
+    /// The key of the remembered result of a put or a deletion: [`keys::write_result`].
     Write(Vec<u8>),
-    /// For a completed upload: [`keys::upload_result`].
+    /// The key of the remembered result of a completed upload: [`keys::upload_result`].
     Upload(Vec<u8>),
 }
 
-/// The view before the command, and the edits so far. Reads do not see the edits.
+/// A command being applied: the view of the metadata before the command, and its edits so far. Reads do not see the
+/// edits.
 pub(super) struct Draft<'a> {
     view: &'a dyn View,
     stamp: LogStamp,
-    /// Written back when the command has any effect.
+    /// The metadata's state record, which is written back when the command has any effect.
     pub(super) state: StateRecord,
     state_before: StateRecord,
     edits: Edits,
@@ -78,15 +79,16 @@ pub(super) struct Draft<'a> {
     pub(super) growth: Option<Growth>,
     /// The attributes that the new version had in another store, if it is a replica.
     pub(super) replica: Option<Replica>,
-    /// The bucket that the command changes and the start time of its shadow, if it has one.
+    /// The bucket that the command changes and the time at which it started to shadow a migration source, if it is a
+    /// shadow bucket.
     pub(super) shadowed: Cell<Option<(BucketId, Hlc)>>,
     /// The bucket that the command changes, if it has consumers of events.
     pub(super) observed: Cell<Option<BucketId>>,
-    /// The events to enqueue for those consumers.
+    /// The events to enqueue for the event consumers of the bucket that the command changes.
     pub(super) events: Vec<Event>,
-    /// The request behind the command.
+    /// The client request that caused the command, as its events report it.
     pub(super) cause: Option<&'a Cause>,
-    /// The bucket that the command changes, if it is bound to a source.
+    /// The bucket that the command changes, if it is bound to a replication source.
     pub(super) bound: Cell<Option<BucketId>>,
     /// Writes that this command has marked as shared. Kept here because reads do not see pending edits.
     pub(super) shared: BTreeSet<WriteId>,
@@ -119,7 +121,7 @@ impl<'a> Draft<'a> {
         self.view
     }
 
-    /// Returns the index of the log entry.
+    /// Returns the index of the log entry that contains the command.
     pub(super) fn index(&self) -> u64 {
         self.stamp.index
     }
@@ -157,7 +159,8 @@ impl<'a> Draft<'a> {
     /// newer than all existing noncurrent versions.
     pub(super) fn place_below(&self, modified: Hlc) -> Hlc {
         let below = self.now().previous();
-        // From feature level 2 on, timestamps may lag behind the log clock and cannot be used for ordering.
+        // From feature level 2 on, a version's timestamp may lag behind the log clock, so only the log clock determines
+        // its order.
         if self.stamp.confirmed.is_none() { modified.min(below) } else { below }
     }
 
@@ -309,12 +312,12 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Remembers a reply, evicting the oldest one from the ring buffer.
+    /// Remembers a command's reply to deduplicate replays, evicting the oldest one from the ring buffer.
     pub(super) fn remember(&mut self, result: ResultKey, reply: RememberedReply) -> Result<()> {
         self.remember_result(result, ResultRecord { reply, fingerprint: None, unknown: UnknownFields::default() })
     }
 
-    /// Remembers a result, evicting the oldest one from the ring buffer.
+    /// Remembers a command's result to deduplicate replays, evicting the oldest one from the ring buffer.
     pub(super) fn remember_result(&mut self, result: ResultKey, record: ResultRecord) -> Result<()> {
         let (ring, count, sequence, key) = match result {
             ResultKey::Write(key) => (0, WRITE_RESULT_COUNT, &mut self.state.write_results, key),

@@ -15,7 +15,7 @@ use crate::record::{
 };
 use crate::view::{BucketId, TreeId};
 
-/// Creates an event whose source and rule are filled in later.
+/// Creates a bucket event whose source and notification rule are filled in later.
 pub(super) fn new(kind: EventKind, key: &str, object: EventObject, current: Current) -> Event {
     let (source, rule) = (EventSource::default(), String::new());
     Event { kind, key: key.to_owned(), object, current, source, rule, is_minio: false }
@@ -27,22 +27,22 @@ fn note(draft: &mut Draft<'_>, event: impl FnOnce() -> Event) {
     }
 }
 
-/// Records that `object` becomes the current version.
+/// Records the event that `object` becomes the current version.
 pub(super) fn created(draft: &mut Draft<'_>, key: &str, object: &ObjectRecord) {
     note(draft, || new(EventKind::Put, key, EventObject::of(object), Current::New));
 }
 
-/// Records that a delete marker becomes the newest version.
+/// Records the event that a delete marker becomes the newest version.
 pub(super) fn hidden(draft: &mut Draft<'_>, key: &str, marker: VersionName) {
     note(draft, || new(EventKind::Marker, key, EventObject::named(marker), Current::Absent));
 }
 
-/// Records that a version or delete marker is removed.
+/// Records the event that a version or delete marker is removed.
 pub(super) fn removed(draft: &mut Draft<'_>, key: &str, version: VersionName, current: impl FnOnce() -> Current) {
     note(draft, || new(EventKind::Delete, key, EventObject::named(version), current()));
 }
 
-/// Records that replication adds or removes a version, which need not be the newest.
+/// Records the event that replication adds or removes a version, which need not be the newest.
 pub(super) fn received(draft: &mut Draft<'_>, command: &ReceiveVersion, current: Current) {
     note(draft, || {
         let (kind, object) = match &command.received {
@@ -56,7 +56,7 @@ pub(super) fn received(draft: &mut Draft<'_>, command: &ReceiveVersion, current:
     });
 }
 
-/// Records that replication changes the tags, ACL or lock of an existing version.
+/// Records the event that replication changes the tags, ACL or lock of an existing version.
 pub(super) fn amended(draft: &mut Draft<'_>, key: &str, old: &ObjectRecord, object: &ObjectRecord) {
     let details = [
         (old.tags != object.tags, of_tags(object)),
@@ -69,7 +69,7 @@ pub(super) fn amended(draft: &mut Draft<'_>, key: &str, old: &ObjectRecord, obje
     }
 }
 
-/// Records that the tags, ACL or lock of `object` were set.
+/// Records the event that the tags, ACL or lock of `object` were set.
 pub(super) fn detail_set(draft: &mut Draft<'_>, key: &str, object: &ObjectRecord, detail: &ObjectDetail) {
     let kind = match detail {
         ObjectDetail::Tags(_) => of_tags(object),
@@ -86,13 +86,13 @@ pub(super) fn of_tags(object: &ObjectRecord) -> EventKind {
     if object.tags.is_empty() { EventKind::DeleteTags } else { EventKind::PutTags }
 }
 
-/// Records that the annotation `name` of `object` is put or deleted.
+/// Records the event that the annotation `name` of `object` is put or deleted.
 pub(super) fn annotated(draft: &mut Draft<'_>, kind: EventKind, key: &str, object: &ObjectRecord, name: &str) {
     let object = || EventObject { annotation: Some(name.to_owned()), ..EventObject::of(object) };
     note(draft, || new(kind, key, object(), Current::Unchanged));
 }
 
-/// Records that a part is added to an upload.
+/// Records the event that a part is added to an upload.
 pub(super) fn part_put(draft: &mut Draft<'_>, key: &str, upload: UploadId, number: u16, part: &PartRecord) {
     note(draft, || {
         let (size, etag) = (Some(part.size()), Some(part.etag.clone()));
@@ -101,7 +101,7 @@ pub(super) fn part_put(draft: &mut Draft<'_>, key: &str, upload: UploadId, numbe
     });
 }
 
-/// Records that an upload is aborted.
+/// Records the event that an upload is aborted.
 pub(super) fn aborted(draft: &mut Draft<'_>, key: &str, upload: UploadId) {
     note(draft, || new(EventKind::Abort, key, of_upload(upload), Current::Unchanged));
 }
