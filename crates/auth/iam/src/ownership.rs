@@ -18,12 +18,12 @@ impl ObjectOwnership {
         (Self::ObjectWriter, "ObjectWriter"),
     ];
 
-    /// Parses the name of a setting.
+    /// Parses the name of an object ownership setting.
     pub fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(_, own)| *own == name).map(|(ownership, _)| *ownership)
     }
 
-    /// Returns the name used in the S3 API.
+    /// Returns the name of the object ownership setting in the S3 API.
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(own, _)| *own == self).map(|(_, name)| *name).expect("every setting has a name")
     }
@@ -37,12 +37,12 @@ impl ObjectOwnership {
 /// The four Block Public Access settings of a bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PublicAccessBlock {
-    /// Rejects new ACLs that have public grants.
+    /// Whether new ACLs that have public grants are rejected.
     pub block_public_acls: bool,
-    /// Ignores the public grants of all ACLs.
+    /// Whether the public grants of all ACLs are ignored.
     pub ignore_public_acls: bool,
-    /// Rejects new bucket policies that are public.
+    /// Whether new bucket policies that are public are rejected.
     pub block_public_policy: bool,
-    /// Restricts a public bucket policy to services and the bucket owner's account.
+    /// Whether a public bucket policy is restricted to services and the bucket owner's account.
     pub restrict_public_buckets: bool,
 }

@@ -9,7 +9,7 @@ use crate::condition::{ConditionKey, Value, Values};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {
     kind: Kind,
-    /// Empty for principals without an account.
+    /// The ID of the principal's account. Empty for principals without an account.
     account_id: String,
     canonical_id: String,
     /// The ARN of the user or, for a role session, of the role.
@@ -36,7 +36,7 @@ enum Kind {
     Federated {
         provider: String,
     },
-    /// A service of this server itself.
+    /// A service principal of this server itself, such as access logging.
     Service {
         name: String,
     },
@@ -45,7 +45,8 @@ enum Kind {
 /// The attributes of a session with temporary credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Session {
-    /// The issue time in milliseconds since the Unix epoch, or `None` for long-term credentials.
+    /// The time at which the session was issued, in milliseconds since the Unix epoch, or `None` for long-term
+    /// credentials.
     pub token_issued: Option<i64>,
     /// The number of seconds since multi-factor authentication.
     pub multi_factor_age: Option<i64>,
@@ -145,7 +146,7 @@ impl Principal {
         self.session_arn().is_some()
     }
 
-    /// Returns the unique ID, `aws:userid`.
+    /// Returns the principal's unique ID, `aws:userid`.
     pub fn user_id(&self) -> &str {
         &self.user_id
     }

@@ -20,7 +20,7 @@ const KEYS_MAX: usize = 20;
 pub struct KeyHolder {
     /// The 12-digit account ID.
     pub account: String,
-    /// The user name, or `None` for the account's root user.
+    /// The name of the user who owns the access keys, or `None` for the account's root user.
     pub user: Option<String>,
 }
 
@@ -38,13 +38,13 @@ pub struct NewAccessKey {
 pub struct AccessKeyEntry {
     /// The access key ID.
     pub id: String,
-    /// The name of the owning user, or `None` for the root user.
+    /// The name of the user who owns the access key, or `None` for the root user.
     pub user: Option<String>,
     /// Whether the key is active. An inactive key cannot authenticate requests.
     pub active: bool,
     /// The creation time.
     pub created: UnixMillis,
-    /// The expiry time, if any.
+    /// The expiry time of the access key, if any.
     pub expires: Option<UnixMillis>,
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn random_secret(entropy: &dyn Entropy) -> String {
     STANDARD.encode(random)
 }
 
-/// Builds the record of an active key. The secret is encrypted with the key ID as associated data.
+/// Builds the stored record of an active access key. The secret is encrypted with the key ID as associated data.
 pub(crate) fn seal(seals: &Seals, entropy: &dyn Entropy, id: &str, secret: &str, created: u64) -> KeyRecord {
     let sealed = STANDARD.encode(seals.keys.seal(secret.as_bytes(), id.as_bytes(), entropy));
     KeyRecord { id: id.to_owned(), sealed, active: true, created, expires: None }
@@ -238,7 +238,7 @@ impl Users<'_> {
     }
 }
 
-/// Deletes the owner document and the last-use document of the access key `id`.
+/// Deletes the stored documents that record the owner and the last use of the access key `id`.
 pub(crate) fn erase(transaction: &mut Transaction<'_>, id: &str) {
     transaction.erase(KeyOwner::document_name(id));
     transaction.erase(UseRecord::document_name(id));

@@ -43,14 +43,14 @@ pub struct NewAccount {
     pub secret_key: String,
 }
 
-/// The number of entities of each kind in an account.
+/// The number of IAM entities of each kind in an account.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Summary {
-    /// The number of users.
+    /// The number of users in the account.
     pub users: usize,
-    /// The number of groups.
+    /// The number of groups in the account.
     pub groups: usize,
-    /// The number of roles.
+    /// The number of roles in the account.
     pub roles: usize,
     /// The number of managed policies, excluding built-in ones.
     pub policies: usize,
@@ -233,7 +233,7 @@ impl Accounts<'_> {
             .await
     }
 
-    /// Counts the entities of each kind in an account.
+    /// Counts the IAM entities of each kind in an account.
     ///
     /// # Errors
     ///

@@ -20,7 +20,7 @@ pub(crate) struct Cache {
 
 struct State {
     stamp: u64,
-    /// Entries by access key ID. The entry of a session includes the token that it was decrypted from.
+    /// The cached lookups by access key ID. The entry of a session includes the token that it was decrypted from.
     entries: LruCache<String, (Option<String>, Arc<Known>)>,
 }
 
@@ -31,7 +31,8 @@ impl Default for State {
 }
 
 impl Cache {
-    /// Returns the entry for `access_key` and `token` if it was cached at this `stamp`.
+    /// Returns the lookup of `access_key` and `token` if it was cached at `stamp`, the version number of all
+    /// identities.
     pub(crate) fn find(&self, stamp: u64, access_key: &str, token: Option<&str>) -> Option<Arc<Known>> {
         let mut state = self.state.lock();
         if state.stamp != stamp {
@@ -41,7 +42,8 @@ impl Cache {
         (own.as_deref() == token).then(|| known.clone())
     }
 
-    /// Caches a lookup made at `stamp`. A newer stamp clears the cache first, and an older one is ignored.
+    /// Caches a lookup made at `stamp`, the version number of all identities. A newer stamp clears the cache first, and
+    /// a lookup with an older one is ignored.
     pub(crate) fn keep(&self, stamp: u64, access_key: &str, token: Option<&str>, known: Arc<Known>) {
         let mut state = self.state.lock();
         if stamp < state.stamp {

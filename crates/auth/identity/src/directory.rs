@@ -27,7 +27,7 @@ use crate::{access_key, account, policy, session};
 
 /// The result of an access key lookup.
 pub struct Found {
-    /// The owner of the key.
+    /// The owner of the access key.
     pub known: Arc<Known>,
     /// The log index of the metadata state that was read, or `None` for the root key, which needs no read.
     pub found_at: Option<u64>,
@@ -43,8 +43,8 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Opens the directory with the root credential. If the sealing key is still wrapped under the `previous` root
-    /// secret, it is rewrapped under the current one.
+    /// Opens the identity directory with the root credential. If the sealing key is still wrapped under the `previous`
+    /// root secret, it is rewrapped under the current one.
     ///
     /// # Errors
     ///
@@ -117,7 +117,8 @@ impl Directory {
             Some(known) => known,
             None => self.load(reading.view, access_key, token).await?,
         };
-        // A rotation does not invalidate the cache, so each request compares the binding.
+        // A rotation of the root secret does not invalidate the cache, so each request checks that a session started
+        // with the root secret is bound to the current one.
         let is_outdated = |binding: &String| *binding != session_binding(&self.documents.root().credential.secret_key);
         if known.root_binding.as_ref().is_some_and(is_outdated) {
             return Err(LookUpError::BadToken);
@@ -136,7 +137,7 @@ impl Directory {
         access_key: &str,
         token: Option<&str>,
     ) -> std::result::Result<Arc<Known>, LookUpError> {
-        // No stored key or session can exist before the sealing key has been created.
+        // No stored access key or session can exist before the sealing key, so without that key the lookup is rejected.
         let seals = match self.documents.seals_of(view.clone()).await? {
             Some(seals) => seals,
             None if token.is_some() => return Err(LookUpError::BadToken),

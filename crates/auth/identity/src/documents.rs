@@ -16,40 +16,40 @@ use crate::record::{SEAL, decode, encode};
 use crate::seal::{SealRecord, Seals};
 use crate::transaction::Transaction;
 
-/// A change whose result type is erased, so that the retry loop is compiled once and not for each change.
+/// An identity change whose result type is erased, so that the retry loop is compiled once and not for each change.
 type ErasedChange = Arc<dyn Fn(&mut Transaction<'_>) -> Result<Box<dyn Any + Send>> + Send + Sync>;
 
 /// Maximum number of attempts to create or rewrap the sealing key. Creation needs one write, by any node.
 const SEAL_ATTEMPTS_MAX: usize = 16;
 
-/// Timeout for a change that waits for, or conflicts with, other changes on this node and on other nodes.
+/// Timeout for an identity change that waits for, or conflicts with, other changes on this node and on other nodes.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The backoff before a change is retried after a conflict.
+/// The backoff before an identity change is retried after a conflict.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(5), max: Duration::from_millis(500) };
 
-/// The state shared by the directory and all operations that change identities.
+/// The state shared by the identity directory and all operations that change identities.
 pub(crate) struct Documents {
     pub(crate) env: Env,
     pub(crate) consensus: Arc<dyn Consensus>,
     /// The root user of the cluster's own account. Its secret wraps the sealing key, which encrypts all other secrets.
     root: RwLock<Arc<Known>>,
-    /// The access key of `root`. A rotation does not change it.
+    /// The access key of the cluster's root user. A rotation of the root secret does not change it.
     pub(crate) root_key: AccessKey,
     seals: Mutex<Option<Arc<Seals>>>,
-    /// Serializes the changes of this node. Of several concurrent changes, all but one would fail with a conflict.
+    /// Serializes this node's identity changes. Of several concurrent changes, all but one would fail with a conflict.
     turn: tokio::sync::Mutex<()>,
 }
 
 impl Documents {
-    /// Creates the handle without checking that `root` unwraps the sealing key.
+    /// Creates a handle to the identity documents without checking that `root` unwraps the sealing key.
     pub(crate) fn new(env: Env, consensus: Arc<dyn Consensus>, root: Credential) -> Self {
         let (root_key, root) = (root.access_key.clone(), RwLock::new(Arc::new(Known::root(root))));
         Self { env, consensus, root, root_key, seals: Mutex::default(), turn: tokio::sync::Mutex::default() }
     }
 
-    /// Opens the documents with the root credential. If the sealing key is still wrapped under the `previous` root
-    /// secret, it is rewrapped under the current one.
+    /// Opens the identity documents with the root credential. If the sealing key is still wrapped under the `previous`
+    /// root secret, it is rewrapped under the current one.
     ///
     /// # Errors
     ///
@@ -77,7 +77,8 @@ impl Documents {
         self.root.read().clone()
     }
 
-    /// Makes `secret` the root secret of this node, if it opens the seal. Returns whether the node had another one.
+    /// Makes `secret` the root secret of this node, if it unwraps the sealing key. Returns whether the node had a
+    /// different secret.
     pub(crate) async fn adopt_root_secret(&self, secret: &SecretKey) -> Result<bool> {
         let seals = Seals::unwrap(&self.seal_record().await?.0, secret)?;
         *self.seals.lock() = Some(Arc::new(seals));
@@ -87,7 +88,8 @@ impl Documents {
         Ok(is_new)
     }
 
-    /// Loads the sealing keys. Returns `None` if they have not been created yet.
+    /// Loads the sealing keys, which encrypt the secrets of identities. Returns `None` if they have not been created
+    /// yet.
     async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
         let reading = self.consensus.read().await?;
         self.seals_of(reading.view).await
@@ -106,7 +108,7 @@ impl Documents {
         Ok(Some(seals))
     }
 
-    /// Returns the sealing keys, creating them if necessary.
+    /// Returns the sealing keys, which encrypt the secrets of identities. Creates them if necessary.
     pub(crate) async fn seals(&self) -> Result<Arc<Seals>> {
         for _ in 0..SEAL_ATTEMPTS_MAX {
             if let Some(seals) = self.load_seals().await? {
@@ -119,7 +121,7 @@ impl Documents {
         Err(Error::Contended)
     }
 
-    /// Wraps the sealing key under `new` in place of `previous`, unless that was already done.
+    /// Wraps the sealing key under the root secret `new` in place of `previous`, unless that was already done.
     ///
     /// # Errors
     ///
@@ -146,7 +148,8 @@ impl Documents {
 
     async fn set_seal(&self, expected: DocumentState, record: &SealRecord) -> Result<()> {
         let set = SetDocument { name: SEAL.to_owned(), expected, value: Some(encode(record)) };
-        // A rejection means that another node wrote the seal first. The caller then reads that seal.
+        // A rejection is ignored: another node has stored the wrapped sealing key first, and the caller then reads that
+        // key.
         drop(self.consensus.propose(Command::SetDocument(set)).await?);
         Ok(())
     }

@@ -8,7 +8,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// The error of an identity operation.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The entity does not exist.
+    /// The IAM entity does not exist.
     #[error("The {what} with name {name} cannot be found.")]
     NoSuchEntity {
         /// The entity type.
@@ -16,7 +16,7 @@ pub enum Error {
         /// The entity name.
         name: String,
     },
-    /// The name is already in use.
+    /// The name is already in use by another IAM entity.
     #[error("{what} with name {name} already exists.")]
     EntityAlreadyExists {
         /// The entity type.
@@ -24,10 +24,10 @@ pub enum Error {
         /// The entity name.
         name: String,
     },
-    /// The entity has dependents that must be removed first.
+    /// The IAM entity cannot be deleted, because it has dependents that must be removed first.
     #[error("Cannot delete entity, must {0} first.")]
     DeleteConflict(&'static str),
-    /// The operation would exceed a quota.
+    /// The operation would exceed an IAM quota.
     #[error("Cannot exceed quota for {what}: {limit}")]
     LimitExceeded {
         /// The name of the quota.
@@ -44,7 +44,7 @@ pub enum Error {
     /// A parameter is well formed but not acceptable for this operation.
     #[error("{0}")]
     InvalidInput(String),
-    /// Built-in policies cannot be changed.
+    /// The operation would change a built-in policy, which is not allowed.
     #[error("Policy {0} is managed by the server and cannot be changed.")]
     Unmodifiable(String),
     /// The root secret does not unwrap the sealing key. To change the secret, start the server once with the previous
@@ -54,13 +54,13 @@ pub enum Error {
          the server once with the previous key in STONECROP_PREVIOUS_SECRET_KEY, which re-encrypts the secrets"
     )]
     OtherRootSecret,
-    /// A stored document cannot be read. Restore it, or delete the entity that it describes.
+    /// A stored identity document cannot be read. Restore it, or delete the entity that it describes.
     #[error("cannot read the identity document {name}")]
     Damaged {
         /// The document's name.
         name: String,
     },
-    /// Concurrent changes prevented the commit. The operation can be retried.
+    /// Concurrent identity changes prevented the commit. The operation can be retried.
     #[error("too many concurrent identity changes")]
     Contended,
     /// The metadata operation failed. It can be retried later.
@@ -90,7 +90,7 @@ pub enum LookUpError {
     /// The temporary credentials have expired.
     #[error("the session token has expired")]
     Expired,
-    /// The lookup itself failed, so the key may still be valid.
+    /// The access key lookup itself failed, so the key may still be valid.
     #[error(transparent)]
     Failed(#[from] Error),
 }

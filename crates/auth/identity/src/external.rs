@@ -14,7 +14,7 @@ use crate::transaction::Transaction;
 
 /// The feature level required for session tokens of external users.
 const LEVEL: FeatureLevel = 4;
-/// Maximum number of policies per session. The token must fit into an HTTP header.
+/// Maximum number of policies per session of an external user. The session token must fit into an HTTP header.
 const POLICIES_MAX: usize = 20;
 
 /// Builds the session subject for the external user `name`. Names in `wanted` that match no policy are skipped, because

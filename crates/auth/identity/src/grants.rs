@@ -14,7 +14,7 @@ use crate::transaction::{Page, Transaction, check_limit};
 const POLICY_NAME_LENGTH_MAX: usize = 128;
 const ATTACHED_MAX: usize = 10;
 
-/// The kind of entity that has policies.
+/// The kind of entity that has policies: a user, group or role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HolderKind {
     /// A user.

@@ -17,11 +17,11 @@ const GROUPS_PER_USER_MAX: usize = 10;
 /// A group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
-    /// The name, in its original letter case.
+    /// The group's name, in its original letter case.
     pub name: String,
-    /// The IAM path, which starts and ends with a slash.
+    /// The group's IAM path, which starts and ends with a slash.
     pub path: String,
-    /// The unique ID (`AGPA...`), which is never reused.
+    /// The group's unique ID (`AGPA...`), which is never reused.
     pub id: String,
     /// The ARN.
     pub arn: String,

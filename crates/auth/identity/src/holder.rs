@@ -19,10 +19,10 @@ pub(crate) trait Holder: Record + 'static {
     /// The capitalized entity type, for the start of an error message.
     const TITLE: &'static str;
 
-    /// The maximum number per account, and the name of that quota.
+    /// The maximum number of entities of this type per account, and the name of that quota.
     const QUOTA: (usize, &'static str);
 
-    /// Returns the name in its original letter case.
+    /// Returns the entity's name in its original letter case.
     fn name(&self) -> &str;
 
     /// Returns the inline and attached policies.
@@ -86,7 +86,7 @@ actors! {
     RoleRecord "role";
 }
 
-/// Loads the record `name`, which must exist.
+/// Loads the record of the user, group or role `name`, which must exist.
 ///
 /// # Errors
 ///
@@ -95,7 +95,7 @@ pub(crate) fn require<H: Holder>(transaction: &Transaction<'_>, account: &str, n
     transaction.find(account, &fold(name))?.ok_or_else(|| Error::no_such(H::WHAT, name))
 }
 
-/// Checks that `name` is not in use.
+/// Checks that no entity of this type (user, group or role) in the account is named `name`.
 ///
 /// # Errors
 ///
@@ -105,7 +105,7 @@ pub(crate) fn check_free<H: Holder>(transaction: &Transaction<'_>, account: &str
     if taken { Err(Error::exists(H::TITLE, name)) } else { Ok(()) }
 }
 
-/// Adds a record, after checking that its name is unused and that the quota allows it.
+/// Adds a user, group or role, after checking that its name is unused and that the quota allows it.
 ///
 /// # Errors
 ///
@@ -118,17 +118,18 @@ pub(crate) fn add<H: Holder>(transaction: &mut Transaction<'_>, account: &str, r
     Ok(())
 }
 
-/// Writes a record under its case-folded name.
+/// Writes the record of a user, group or role under its case-folded name.
 pub(crate) fn save<H: Holder>(transaction: &mut Transaction<'_>, account: &str, record: &H) {
     transaction.put(account, &fold(record.name()), record);
 }
 
-/// Returns the conflicts that remaining policies cause on deletion, each as a flag and the required remedy.
+/// Returns the ways in which remaining policies can block the deletion of an entity, each as whether it applies and the
+/// required remedy.
 pub(crate) fn policies_left(grants: &Grants) -> [(bool, &'static str); 2] {
     [(!grants.inline.is_empty(), "delete policies"), (!grants.attached.is_empty(), "detach all policies")]
 }
 
-/// Fails with the first of the deletion `conflicts` whose flag is set.
+/// Fails with the first of the `conflicts` that applies and so blocks the deletion of an entity.
 ///
 /// # Errors
 ///
@@ -140,7 +141,7 @@ pub(crate) fn check_bare(conflicts: impl IntoIterator<Item = (bool, &'static str
     }
 }
 
-/// Removes the tags with the keys in `gone`, then sets the tags in `more`.
+/// Removes a user's or role's tags with the keys in `gone`, then sets the tags in `more`.
 ///
 /// # Errors
 ///
@@ -163,7 +164,7 @@ pub(crate) async fn tag<A: Actor>(
         .await
 }
 
-/// Sets the permissions boundary, or removes it if `boundary` is `None`.
+/// Sets the permissions boundary of a user or role, or removes it if `boundary` is `None`.
 ///
 /// # Errors
 ///

@@ -22,13 +22,13 @@ use crate::{arn, group, holder, policy};
 /// An identity to import into the cluster's own account. Policies and groups are referenced by name.
 #[derive(Clone, Debug)]
 pub enum ForeignIdentity {
-    /// A managed policy with this document.
+    /// A managed policy to import, with its policy document.
     Policy(String),
-    /// A group with these policies.
+    /// A group to import, with the names of its attached policies.
     Group(BTreeSet<String>),
     /// A user.
     User {
-        /// The names of the attached policies.
+        /// The names of the policies attached to the user.
         policies: BTreeSet<String>,
         /// The names of the user's groups.
         groups: BTreeSet<String>,
@@ -37,13 +37,13 @@ pub enum ForeignIdentity {
     },
     /// An access key.
     Key {
-        /// The name of the owning user.
+        /// The name of the user who owns the access key.
         user: String,
         /// The secret access key.
         secret_key: SecretKey,
-        /// Whether the key is active.
+        /// Whether the access key is active.
         active: bool,
-        /// The expiry time, in milliseconds since the Unix epoch.
+        /// The expiry time of the access key, in milliseconds since the Unix epoch.
         expires: Option<u64>,
     },
 }

@@ -15,15 +15,16 @@ pub struct Known {
     pub principal: Principal,
     /// The identity-based policies that apply.
     pub policies: EffectivePolicies,
-    /// The expiry time of the key, if any.
+    /// The expiry time of the access key, if any.
     pub(crate) expires: Option<UnixMillis>,
-    /// Whether the key belongs to a session.
+    /// Whether the access key is temporary, that is, belongs to a session.
     pub(crate) temporary: bool,
-    /// Whether the policies were selected by an OIDC provider or an LDAP directory.
+    /// Whether the caller's policies were selected by an OIDC provider or an LDAP directory.
     pub(crate) external: bool,
     /// The transitive tags, which sessions started by this session inherit.
     pub(crate) transitive_tags: BTreeMap<String, String>,
-    /// For a session that the root secret has started: the binding to that secret.
+    /// For a session started with the root secret: the value that identifies that secret, so that a rotation ends the
+    /// session.
     pub(crate) root_binding: Option<String>,
 }
 
@@ -57,7 +58,7 @@ impl Known {
         &self.transitive_tags
     }
 
-    /// Returns whether the policies were selected by an OIDC provider or an LDAP directory.
+    /// Returns whether the caller's policies were selected by an OIDC provider or an LDAP directory.
     pub fn is_external(&self) -> bool {
         self.external
     }

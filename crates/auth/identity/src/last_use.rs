@@ -12,24 +12,25 @@ use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::record::{KeyOwner, UseRecord, encode};
 
-/// The interval at which recorded uses are persisted.
+/// The interval at which the recorded uses of access keys are persisted.
 const FLUSH_PERIOD: Duration = Duration::from_secs(10 * 60);
 
-/// Maximum number of keys with unpersisted uses. Uses of further keys are dropped until the next flush.
+/// Maximum number of access keys whose last use is not persisted yet. Uses of further keys are dropped until the next
+/// flush.
 const WAITING_MAX: usize = 8192;
 
 /// The time, service and region of the last use of an access key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastUse {
-    /// The time of the request.
+    /// The time of the last request that used the access key.
     pub at: UnixMillis,
-    /// The service, `s3`, `iam` or `sts`.
+    /// The service for which the access key was last used: `s3`, `iam` or `sts`.
     pub service: String,
     /// The region that the client signed for.
     pub region: String,
 }
 
-/// The uses that have not been persisted yet, by access key ID.
+/// The last uses of access keys that have not been persisted yet, by access key ID.
 #[derive(Default)]
 pub(crate) struct Uses(Mutex<BTreeMap<String, LastUse>>);
 
@@ -57,7 +58,7 @@ impl Directory {
         self.uses.note(access_key, self.documents.env.clock.now(), service, region);
     }
 
-    /// Persists the recorded uses periodically. Runs until the future is dropped.
+    /// Persists the recorded uses of access keys periodically. Runs until the future is dropped.
     pub async fn keep_uses(&self) {
         loop {
             self.documents.env.clock.sleep(FLUSH_PERIOD).await;
@@ -65,7 +66,7 @@ impl Directory {
         }
     }
 
-    /// Persists the recorded uses. Uses that cannot be written are kept for the next flush.
+    /// Persists the recorded uses of access keys. Uses that cannot be written are kept for the next flush.
     pub async fn flush_uses(&self) {
         let mut waiting = std::mem::take(&mut *self.uses.0.lock());
         while let Some((access_key, last)) = waiting.pop_first() {
@@ -73,7 +74,8 @@ impl Directory {
             tracing::warn!(%error, "cannot record the last use of an access key");
             self.uses.0.lock().entry(access_key).or_insert(last);
             if matches!(error, Error::Meta(_)) {
-                // Each remaining write would wait as long for the same error, which would delay a shutdown.
+                // The flush stops at a metadata error: each remaining write would wait as long for it, which would
+                // delay a shutdown.
                 break;
             }
         }
@@ -92,7 +94,7 @@ impl Directory {
         let value = encode(&UseRecord { at: at.0, service, region });
         let name = UseRecord::document_name(access_key);
         let set = SetDocument { name, expected: DocumentState::Any, value: Some(value) };
-        // An unconditional write cannot be rejected.
+        // The outcome is ignored, because an unconditional write cannot be rejected.
         drop(self.documents.consensus.propose(Command::SetDocument(set)).await?);
         Ok(())
     }

@@ -17,7 +17,7 @@ use crate::seal::{SealRecord, Seals};
 use crate::transaction::Transaction;
 use crate::transfer;
 
-/// The changes made by replacing the seal.
+/// The changes made by replacing the seal (the wrapped sealing key) after the root secret was lost.
 #[derive(Default)]
 pub struct ReplacedSeal {
     /// The name of the user or account, and the id, of each deleted access key.
@@ -28,7 +28,8 @@ pub struct ReplacedSeal {
 }
 
 impl Directory {
-    /// Returns 16 hexadecimal digits that identify the seal, if there is one. They do not depend on the root secret.
+    /// Returns 16 hexadecimal digits that identify the seal (the wrapped sealing key), if there is one. They do not
+    /// depend on the root secret.
     ///
     /// # Errors
     ///
@@ -39,8 +40,8 @@ impl Directory {
         Ok(seal.as_ref().map(SealRecord::fingerprint))
     }
 
-    /// Replaces the seal `fingerprint` by one that `root` opens, and deletes all access keys, in one transaction.
-    /// Changes nothing if `root` opens the seal.
+    /// Replaces the seal (the wrapped sealing key) that has `fingerprint` by one that `root` unwraps, and deletes all
+    /// access keys, in one transaction. Changes nothing if `root` unwraps the existing seal.
     ///
     /// # Errors
     ///
@@ -56,7 +57,8 @@ impl Directory {
         documents.change(move |transaction| replace(&own, transaction, &fingerprint)).await
     }
 
-    /// Checks that the root secret of this node opens the seal, which another node may have changed since the start.
+    /// Checks that this node's root secret unwraps the stored sealing key, which another node may have changed since
+    /// this node started.
     ///
     /// # Errors
     ///

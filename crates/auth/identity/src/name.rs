@@ -2,7 +2,7 @@
 
 use crate::error::{Error, Result};
 
-/// Checks a name of 1 to `length_max` letters, digits and `_+=,.@-`.
+/// Checks that an IAM name consists of 1 to `length_max` letters, digits and `_+=,.@-`.
 ///
 /// # Errors
 ///
@@ -18,7 +18,7 @@ pub(crate) fn check(parameter: &str, name: &str, length_max: usize) -> Result<()
     )))
 }
 
-/// Checks that a path starts and ends with a slash and has at most 512 visible ASCII characters.
+/// Checks that an IAM path starts and ends with a slash and has at most 512 visible ASCII characters.
 ///
 /// # Errors
 ///
@@ -52,14 +52,14 @@ pub(crate) fn fold(name: &str) -> String {
     name.to_ascii_lowercase()
 }
 
-/// The filter and pagination parameters of a listing.
+/// The filter and pagination parameters of a listing of IAM entities.
 #[derive(Clone, Debug, Default)]
 pub struct Listing {
-    /// The required path prefix. An empty prefix matches all paths.
+    /// The prefix that the IAM path of each listed entity must have. An empty prefix matches all paths.
     pub path_prefix: String,
-    /// The marker returned with the previous page.
+    /// The pagination marker returned with the previous page.
     pub marker: Option<String>,
-    /// The maximum number of entries.
+    /// The maximum number of entries per page.
     pub limit: usize,
 }
 

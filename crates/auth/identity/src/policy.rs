@@ -23,21 +23,21 @@ const VERSIONS_MAX: usize = 5;
 /// A managed policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManagedPolicy {
-    /// The name, in its original letter case.
+    /// The policy's name, in its original letter case.
     pub name: String,
-    /// The IAM path, which starts and ends with a slash.
+    /// The policy's IAM path, which starts and ends with a slash.
     pub path: String,
-    /// The unique ID (`ANPA...`), which is never reused.
+    /// The policy's unique ID (`ANPA...`), which is never reused.
     pub id: String,
     /// The ARN.
     pub arn: String,
     /// The creation time.
     pub created: UnixMillis,
-    /// The time at which the default version last changed.
+    /// The time at which the policy's default version last changed.
     pub updated: UnixMillis,
     /// A free-text description.
     pub description: Option<String>,
-    /// The number of the default version, which is the one in effect.
+    /// The number of the policy's default version, which is the one in effect.
     pub default_version: u32,
     /// The number of users, groups and roles that the policy is attached to.
     pub attachments: u32,
@@ -52,7 +52,7 @@ pub struct ManagedPolicy {
 pub struct PolicyVersion {
     /// The version number.
     pub number: u32,
-    /// Whether this is the default version, which is the one in effect.
+    /// Whether this is the policy's default version, which is the one in effect.
     pub is_default: bool,
     /// The creation time.
     pub created: UnixMillis,
@@ -63,11 +63,11 @@ pub struct PolicyVersion {
 /// Selects the managed policies of a listing by their owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyScope {
-    /// Both built-in policies and the account's own.
+    /// Lists both built-in policies and the account's own.
     All,
     /// Only built-in policies.
     Server,
-    /// Only the account's own policies.
+    /// Lists only the account's own policies.
     Account,
 }
 
@@ -78,7 +78,7 @@ pub struct PolicyFilter {
     pub scope: PolicyScope,
     /// Whether to list only policies that are attached to a user, group or role.
     pub only_attached: bool,
-    /// If set, only policies with this kind of use are listed.
+    /// If set, only policies that are used in this way (attached, or as a permissions boundary) are listed.
     pub how: Option<PolicyUse>,
 }
 
@@ -200,7 +200,8 @@ pub(crate) fn count_use(
     Ok(())
 }
 
-/// Creates a managed policy or adds a new default version to it. At the limit, deletes the oldest non-default version.
+/// Creates a managed policy or adds a new default version to it. At the limit on versions, deletes the oldest
+/// non-default version.
 ///
 /// # Errors
 ///
@@ -345,7 +346,8 @@ impl Policies<'_> {
     pub async fn list(self, account: String, filter: PolicyFilter, listing: Listing) -> Result<Page<ManagedPolicy>> {
         self.documents
             .view(move |transaction| {
-                // The marker prefixes `a` and `b` sort built-in policies before the account's own.
+                // Pagination markers get the prefix `a` or `b`, so that built-in policies sort before the account's
+                // own.
                 let mut all: Vec<(String, ManagedPolicy)> = Vec::new();
                 if filter.scope != PolicyScope::Account {
                     let uses = policy_use::count(transaction, &account)?;
@@ -446,7 +448,7 @@ impl Policies<'_> {
             .await
     }
 
-    /// Deletes a version other than the default version.
+    /// Deletes a version of a managed policy other than the default version.
     ///
     /// # Errors
     ///

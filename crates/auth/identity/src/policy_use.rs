@@ -22,7 +22,7 @@ pub enum PolicyUse {
 /// A user, group or role that uses a managed policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyUser {
-    /// The kind of entity.
+    /// The kind of entity that uses the policy: a user, group or role.
     pub kind: HolderKind,
     /// The entity name.
     pub name: String,
@@ -111,7 +111,8 @@ impl Policies<'_> {
                     let fits =
                         kind.is_none_or(|kind| kind == holder.kind) && holder.path.starts_with(&listing.path_prefix);
                     if fits && holder.uses(&wanted, how) {
-                        // These markers sort in the order in which the entities are visited.
+                        // The pagination markers sort in the order in which the entities are visited: groups, roles,
+                        // users.
                         let marker = match holder.kind {
                             HolderKind::Group => "group",
                             HolderKind::Role => "role",

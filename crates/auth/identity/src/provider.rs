@@ -15,7 +15,7 @@ const WHAT: &str = "OpenIDConnect Provider";
 const PROVIDERS_MAX: usize = 100;
 const CLIENT_IDS_MAX: usize = 100;
 const THUMBPRINTS_MAX: usize = 5;
-/// Limits the URL, which is part of the name of the provider's document.
+/// Maximum length of an identity provider's URL, which is part of the name of the provider's stored document.
 const URL_LENGTH_MAX: usize = 200;
 
 /// An identity provider.
@@ -27,7 +27,7 @@ pub struct Provider {
     pub url: String,
     /// The creation time.
     pub created: UnixMillis,
-    /// The accepted audiences (`aud` claim).
+    /// The audiences (`aud` claim) that are accepted in the provider's tokens.
     pub client_ids: Vec<String>,
     /// SHA-1 certificate thumbprints, stored only for API clients. Certificates are verified by normal TLS validation.
     pub thumbprints: Vec<String>,
@@ -76,7 +76,7 @@ fn check_thumbprints(thumbprints: &[String]) -> Result<()> {
     Err(Error::Validation("Thumbprints must have 40 hexadecimal digits.".to_owned()))
 }
 
-/// Loads the provider with the ARN `wanted`. Returns the name of its record and the record.
+/// Loads the identity provider with the ARN `wanted`. Returns the name of its record and the record.
 fn require(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result<(String, ProviderRecord)> {
     let prefix = format!("arn:aws:iam::{account}:oidc-provider/");
     let unknown = || Error::no_such(WHAT, wanted);
@@ -92,7 +92,7 @@ pub struct Providers<'a> {
 }
 
 impl Providers<'_> {
-    /// Creates a provider.
+    /// Creates an OIDC identity provider.
     ///
     /// # Errors
     ///
@@ -123,7 +123,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// Looks up a provider by ARN.
+    /// Looks up an identity provider by ARN.
     ///
     /// # Errors
     ///
@@ -134,7 +134,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// Lists all providers of an account.
+    /// Lists all identity providers of an account.
     ///
     /// # Errors
     ///
@@ -149,7 +149,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// Looks up an account's provider by the issuer of its tokens.
+    /// Looks up an account's identity provider by the issuer of its tokens.
     ///
     /// # Errors
     ///
@@ -157,12 +157,13 @@ impl Providers<'_> {
     pub async fn find_by_issuer(self, account: String, issuer: String) -> Result<Provider> {
         let wanted = format!("arn:aws:iam::{account}:oidc-provider/{}", address(&issuer));
         let provider = self.find(account, wanted).await?;
-        // The ARN omits the scheme, but a different scheme means a different issuer.
+        // The provider's ARN omits the URL scheme, so the full URLs are compared: a different scheme is a different
+        // issuer.
         let same = provider.url.trim_end_matches('/') == issuer.trim_end_matches('/');
         if same { Ok(provider) } else { Err(Error::no_such(WHAT, &issuer)) }
     }
 
-    /// Removes a provider.
+    /// Removes an identity provider.
     ///
     /// # Errors
     ///
@@ -212,7 +213,7 @@ impl Providers<'_> {
             .await
     }
 
-    /// Replaces the thumbprints of a provider.
+    /// Replaces the certificate thumbprints of an identity provider.
     ///
     /// # Errors
     ///

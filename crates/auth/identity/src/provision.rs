@@ -15,10 +15,10 @@ use crate::seal::Seals;
 use crate::transaction::Transaction;
 use crate::{access_key, arn, group, holder, managed, policy};
 
-/// The placeholder digest for entries that have no value and only need to exist.
+/// The placeholder digest for provisioning entries that have no value and only need to exist.
 const THERE: &str = "there";
 
-/// Maximum number of entries per transaction.
+/// Maximum number of provisioning entries per transaction.
 const BATCH: usize = 256;
 
 /// An identity to provision in the cluster's own account.
@@ -37,7 +37,7 @@ pub enum NewIdentity {
     User(String),
     /// An access key of a user.
     Key {
-        /// The name of the owning user.
+        /// The name of the user who owns the access key.
         user: String,
         /// The access key ID.
         access_key: AccessKey,
@@ -51,7 +51,7 @@ pub enum NewIdentity {
         /// The group name.
         group: String,
     },
-    /// The attachment of a managed policy.
+    /// The attachment of a managed policy to an entity.
     Attached {
         /// The kind and name of the entity that the policy is attached to.
         holder: (HolderKind, String),
@@ -61,7 +61,7 @@ pub enum NewIdentity {
 }
 
 impl NewIdentity {
-    /// Validates the name and the policy document, without reading the store.
+    /// Validates the name and the policy document of an identity to provision, without reading the store.
     ///
     /// # Errors
     ///
@@ -90,7 +90,7 @@ impl NewIdentity {
         managed::ALL.iter().map(|builtin| builtin.name)
     }
 
-    /// Returns the key that identifies this entry in the provisioning state.
+    /// Returns the key that identifies this provisioning entry in the provisioning state.
     fn entry(&self) -> String {
         match self {
             Self::Policy { name, .. } => format!("policy {}", fold(name)),
@@ -105,7 +105,7 @@ impl NewIdentity {
         }
     }
 
-    /// Returns the digest of the desired value.
+    /// Returns the digest of the value that the provisioning plan requests for this entry.
     fn value(&self) -> String {
         match self {
             Self::Policy { document, .. } => ProvisionState::digest(document),
@@ -113,7 +113,7 @@ impl NewIdentity {
         }
     }
 
-    /// Describes the entry for messages.
+    /// Describes the provisioning entry for messages to the operator.
     fn title(&self) -> String {
         match self {
             Self::Policy { name, .. } => format!("the policy {name}"),
@@ -126,17 +126,18 @@ impl NewIdentity {
     }
 }
 
-/// The current state of a provisioned entry.
+/// The current state in the store of an entry of the provisioning plan.
 enum Found {
-    /// The user or group that the entry belongs to does not exist.
+    /// The user or group that the provisioning entry belongs to does not exist.
     NoHolder,
-    /// The entry does not exist.
+    /// The entry of the provisioning plan does not exist in the store.
     Nothing,
-    /// The entry exists, and its value has this digest.
+    /// The entry of the provisioning plan exists in the store, and its value has this digest.
     Value(String),
 }
 
-/// An entry with its random and time-dependent values, generated in advance because the transaction may be retried.
+/// A provisioning entry with its random and time-dependent values, generated in advance because the transaction may be
+/// retried.
 #[derive(Clone)]
 struct Prepared {
     wanted: NewIdentity,
@@ -184,8 +185,8 @@ impl Directory {
     }
 }
 
-/// Applies the value of an entry, unless that value was provisioned before. Returns a message if the operator should
-/// know why it was not applied.
+/// Applies the value of a provisioning entry, unless that value was provisioned before. Returns a message if the
+/// operator should know why it was not applied.
 fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option<String>> {
     let (wanted, account) = (&prepared.wanted, Account::root());
     let (account, title, value) = (account.account_id(), wanted.title(), wanted.value());
@@ -207,7 +208,7 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
             if found.as_ref() == state.values.last() {
                 match make(transaction, account, prepared) {
                     Err(error @ (Error::Damaged { .. } | Error::Meta(_))) => return Err(error),
-                    // The value is not recorded, so the next start retries it.
+                    // A rejected value is not recorded as provisioned, so the next server start retries it.
                     Err(refused) => return Ok(Some(format!("{title} was not created: {refused}"))),
                     Ok(()) => None,
                 }
@@ -221,7 +222,7 @@ fn give(transaction: &mut Transaction<'_>, prepared: &Prepared) -> Result<Option
     Ok(left)
 }
 
-/// Returns a message if an existing key's secret differs from the plan. The secret is not changed.
+/// Returns a message if an existing access key's secret differs from the provisioning plan. The secret is not changed.
 fn other_secret(transaction: &Transaction<'_>, account: &str, prepared: &Prepared) -> Result<Option<String>> {
     let (NewIdentity::Key { user, access_key, secret_key }, Some((_, seals))) = (&prepared.wanted, &prepared.key)
     else {

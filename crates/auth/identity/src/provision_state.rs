@@ -11,22 +11,22 @@ use crate::record;
 pub struct ProvisionState {
     /// The [`ProvisionState::digest`] of each provisioned value, oldest first.
     pub values: Vec<String>,
-    /// Present while it is unknown whether the last value took effect.
+    /// The provisioning write that has started. It is present while it is unknown whether that write took effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub begun: Option<Begun>,
 }
 
-/// An intent record, written before the last value of an entry is applied.
+/// An intent record, written before provisioning applies the latest value of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Begun {
-    /// Identifies the node start that applies the value.
+    /// Identifies the run of the server process that applies the provisioned value.
     pub by: String,
-    /// A marker of the entry's state, used to detect later changes.
+    /// A marker of the provisioned entry's state, used to detect later changes to that entry.
     pub stamp: String,
 }
 
 impl ProvisionState {
-    /// Returns the name of the document that stores the state of `entry`.
+    /// Returns the name of the document that stores the provisioning state of `entry`.
     pub fn document_name(entry: &str) -> String {
         format!("provision/{}", Self::digest(entry))
     }
@@ -36,7 +36,8 @@ impl ProvisionState {
         Sha256::digest(text).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Explains why an entry keeps the value `found` although the plan requests the earlier value `wanted` again.
+    /// Explains why a provisioned entry keeps the value `found` although the plan requests the earlier value `wanted`
+    /// again.
     ///
     /// The earlier value is not applied, because it may come from a node with an outdated file. Returns `None` if the
     /// plan is current, or if the entry was changed by hand.
@@ -48,12 +49,12 @@ impl ProvisionState {
         )
     }
 
-    /// Serializes the state as a document.
+    /// Serializes the provisioning state as a metadata document.
     pub fn encode(&self) -> Vec<u8> {
         record::encode(self)
     }
 
-    /// Parses the document `name`, as written by [`ProvisionState::encode`].
+    /// Parses the provisioning state in the document `name`, as written by [`ProvisionState::encode`].
     ///
     /// # Errors
     ///

@@ -7,34 +7,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 
-/// The format version, stored in the first byte of each document.
+/// The format version, stored in the first byte of each identity document.
 const VERSION: u8 = 1;
 
-/// The stamp document. Every identity transaction rewrites it, so its version identifies the state of all identities.
+/// The name of the stamp document. Every identity transaction rewrites it, so its version identifies the state of all
+/// identities.
 pub(crate) const STAMP: &str = "iam/stamp";
 
-/// The seal document, which holds the wrapped key that encrypts secrets.
+/// The name of the seal document, which holds the wrapped key that encrypts secrets.
 pub(crate) const SEAL: &str = "iam/seal";
 
-/// A kind of record that is stored per account.
+/// A kind of identity record, such as a user or role, that is stored per account.
 pub(crate) trait Record: Serialize + DeserializeOwned {
-    /// The component of the document name that follows `iam/`.
+    /// The kind of record, as the component of its document name that follows `iam/`.
     const KIND: &'static str;
 }
 
-/// Returns the document name for the record `name` of an account.
+/// Returns the name of the document that stores the identity record `name` of an account.
 pub(crate) fn document_name<R: Record>(account: &str, name: &str) -> String {
     format!("iam/{}/{account}/{name}", R::KIND)
 }
 
-/// Serializes a record as a version byte followed by JSON.
+/// Serializes an identity record as a version byte followed by JSON.
 pub(crate) fn encode(record: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![VERSION];
     serde_json::to_writer(&mut bytes, record).expect("records have only string keys");
     bytes
 }
 
-/// Reads the record in the document `name`.
+/// Parses the identity record in the document `name`.
 ///
 /// # Errors
 ///
@@ -51,10 +52,11 @@ pub(crate) fn decode<R: DeserializeOwned>(name: &str, bytes: &[u8]) -> Result<R>
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KeyRecord {
     pub(crate) id: String,
-    /// The secret, encrypted under the sealing key with the ID as associated data, in base64.
+    /// The secret access key, encrypted under the sealing key with the access key ID as associated data, in base64.
     pub(crate) sealed: String,
     pub(crate) active: bool,
-    /// Milliseconds since the Unix epoch, like all timestamps in these records.
+    /// The creation time of the access key, in milliseconds since the Unix epoch like all timestamps in identity
+    /// records.
     pub(crate) created: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) expires: Option<u64>,
@@ -76,7 +78,7 @@ impl KeyOwner {
     }
 }
 
-/// An account. The document is keyed by the 12-digit account ID.
+/// The stored record of an account. Its document is keyed by the 12-digit account ID.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct AccountRecord {
     pub(crate) canonical_id: String,
@@ -103,12 +105,12 @@ pub(crate) struct Grants {
     /// Inline policy documents, by policy name.
     #[serde(default)]
     pub(crate) inline: BTreeMap<String, String>,
-    /// ARNs of managed policies.
+    /// The ARNs of the attached managed policies.
     #[serde(default)]
     pub(crate) attached: BTreeSet<String>,
 }
 
-/// A user. The document is keyed by the case-folded name.
+/// The stored record of a user. Its document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UserRecord {
     pub(crate) name: String,
@@ -128,7 +130,7 @@ pub(crate) struct UserRecord {
     pub(crate) keys: Vec<KeyRecord>,
 }
 
-/// A group. The document is keyed by the case-folded name.
+/// The stored record of a group. Its document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct GroupRecord {
     pub(crate) name: String,
@@ -142,7 +144,7 @@ pub(crate) struct GroupRecord {
     pub(crate) grants: Grants,
 }
 
-/// A role. The document is keyed by the case-folded name.
+/// The stored record of a role. Its document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RoleRecord {
     pub(crate) name: String,
@@ -162,7 +164,7 @@ pub(crate) struct RoleRecord {
     pub(crate) boundary: Option<String>,
 }
 
-/// A managed policy. The document is keyed by the case-folded name.
+/// The stored record of a managed policy. Its document is keyed by the case-folded name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PolicyRecord {
     pub(crate) name: String,
@@ -174,11 +176,11 @@ pub(crate) struct PolicyRecord {
     pub(crate) description: Option<String>,
     #[serde(default)]
     pub(crate) tags: BTreeMap<String, String>,
-    /// The versions, by version number.
+    /// The versions of the managed policy, by version number.
     pub(crate) versions: BTreeMap<u32, VersionRecord>,
-    /// The number of the default version.
+    /// The number of the policy's default version.
     pub(crate) default: u32,
-    /// The highest version number assigned so far.
+    /// The highest version number that the policy has been assigned so far.
     pub(crate) newest: u32,
     /// The number of users, groups and roles that the policy is attached to.
     #[serde(default)]
@@ -195,7 +197,7 @@ pub(crate) struct VersionRecord {
     pub(crate) document: String,
 }
 
-/// An identity provider. The document is keyed by the issuer URL without its scheme.
+/// The stored record of an identity provider. Its document is keyed by the issuer URL without its scheme.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProviderRecord {
     pub(crate) url: String,
@@ -208,7 +210,8 @@ pub(crate) struct ProviderRecord {
     pub(crate) tags: BTreeMap<String, String>,
 }
 
-/// The last use of an access key. The document is keyed by the access key ID. Writing it does not change the stamp.
+/// The last use of an access key. The document is keyed by the access key ID. Writing it does not change the stamp, the
+/// version number of all identities.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UseRecord {
     pub(crate) at: u64,

@@ -22,11 +22,11 @@ const SESSION_SECONDS: u32 = 3600;
 /// A role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Role {
-    /// The name, in its original letter case.
+    /// The role's name, in its original letter case.
     pub name: String,
-    /// The IAM path, which starts and ends with a slash.
+    /// The role's IAM path, which starts and ends with a slash.
     pub path: String,
-    /// The unique ID (`AROA...`), which is never reused.
+    /// The role's unique ID (`AROA...`), which is never reused.
     pub id: String,
     /// The ARN.
     pub arn: String,
@@ -36,7 +36,7 @@ pub struct Role {
     pub trust: String,
     /// A free-text description.
     pub description: Option<String>,
-    /// The maximum session duration.
+    /// The maximum duration of a session of the role.
     pub session_seconds_max: u32,
     /// The tags.
     pub tags: BTreeMap<String, String>,
@@ -49,13 +49,13 @@ pub struct Role {
 pub struct NewRole {
     /// The entity name.
     pub name: String,
-    /// The IAM path, which starts and ends with a slash.
+    /// The role's IAM path, which starts and ends with a slash.
     pub path: String,
     /// The trust policy, which determines the principals that may assume the role.
     pub trust: String,
     /// A free-text description.
     pub description: Option<String>,
-    /// The maximum session duration. Defaults to one hour.
+    /// The maximum duration of a session of the role. Defaults to one hour.
     pub session_seconds_max: Option<u32>,
     /// The tags.
     pub tags: BTreeMap<String, String>,
@@ -70,7 +70,7 @@ pub struct RoleChange {
     pub trust: Option<String>,
     /// A free-text description.
     pub description: Option<String>,
-    /// The maximum session duration.
+    /// The new maximum duration of a session of the role.
     pub session_seconds_max: Option<u32>,
 }
 

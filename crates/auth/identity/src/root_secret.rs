@@ -9,8 +9,8 @@ use ring::hmac;
 use crate::directory::Directory;
 use crate::error::Result;
 
-/// Returns the hexadecimal HMAC-SHA256 of `new` under `current`. It shows that the sender knows the current secret,
-/// which the holder of a session of the root user does not.
+/// Returns the proof for a rotation of the root secret: the hexadecimal HMAC-SHA256 of `new` under `current`. It shows
+/// that the sender knows the current secret, which the holder of a session of the root user does not.
 pub fn rotation_proof(current: &str, new: &SecretKey) -> String {
     hexadecimal_hmac(current, new.expose())
 }
@@ -32,8 +32,8 @@ impl Directory {
         hmac::verify(&key, new.expose().as_bytes(), &hex::decode(proof).ok()?).ok().map(|()| current)
     }
 
-    /// Loads the sealing key into memory, so that the keys of users keep working during a rotation. Creates the seal
-    /// if there is none.
+    /// Loads the sealing key into memory, so that the access keys of users keep working during a rotation of the root
+    /// secret. Creates and stores the sealing key if there is none.
     ///
     /// # Errors
     ///
@@ -43,7 +43,8 @@ impl Directory {
         self.documents.seals().await.map(drop)
     }
 
-    /// Wraps the sealing key under `new`. From then on, no node starts with the former secret. Durable on return.
+    /// Wraps the sealing key under the root secret `new`. From then on, no node starts with the former secret. Durable
+    /// on return.
     ///
     /// # Errors
     ///

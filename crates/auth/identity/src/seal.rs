@@ -16,7 +16,7 @@ use crate::error::{Error, Result};
 
 const KEY_SIZE: usize = 32;
 
-/// The seal: the cluster's master key in wrapped form.
+/// The seal: the master key that protects the secrets of identities, wrapped under the root secret.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SealRecord {
     /// The random HKDF salt for deriving the wrapping key from the root secret, in hexadecimal.
@@ -26,7 +26,7 @@ pub(crate) struct SealRecord {
 }
 
 impl SealRecord {
-    /// Returns the first 16 digits of the salt.
+    /// Returns the fingerprint of the wrapped master key: the first 16 hexadecimal digits of its salt.
     pub(crate) fn fingerprint(&self) -> String {
         self.salt.chars().take(16).collect()
     }
@@ -35,11 +35,11 @@ impl SealRecord {
 /// An AES-256-GCM key that is derived for one purpose.
 pub(crate) struct Sealer(LessSafeKey);
 
-/// The cluster's master key and the keys derived from it.
+/// The master key that protects the secrets of identities (the sealing key), and the keys derived from it.
 pub(crate) struct Seals {
-    /// Encrypts the secrets of access keys.
+    /// The key that encrypts the secrets of access keys.
     pub(crate) keys: Sealer,
-    /// Encrypts the credentials used to access other servers.
+    /// The key that encrypts the credentials used to access other servers.
     pub(crate) foreign: Sealer,
     /// Encrypts session tokens.
     pub(crate) sessions: Sealer,

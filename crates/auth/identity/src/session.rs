@@ -24,7 +24,7 @@ use crate::tags;
 /// Maximum number of managed session policies.
 const POLICY_ARNS_MAX: usize = 10;
 
-/// The feature level required for tokens whose subject is a policy.
+/// The feature level required for the session tokens of clients whose TLS certificate names a policy.
 const POLICY_LEVEL: FeatureLevel = 2;
 
 /// The plaintext of a session token.
@@ -34,7 +34,7 @@ pub(crate) struct SessionRecord {
     /// The 12-digit account ID.
     pub(crate) account: String,
     pub(crate) subject: Subject,
-    /// Milliseconds since the Unix epoch.
+    /// The time at which the session was issued, in milliseconds since the Unix epoch.
     pub(crate) issued: u64,
     pub(crate) expires: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -50,7 +50,8 @@ pub(crate) struct SessionRecord {
     pub(crate) source_identity: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) provider: Option<String>,
-    /// For a session that the root secret has started: its [`session_binding`]. A rotation ends the session.
+    /// For a session started with the root secret: the [`session_binding`] of that secret. A rotation of the root
+    /// secret ends the session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) root_binding: Option<String>,
 }
@@ -76,7 +77,7 @@ pub(crate) enum Subject {
         id: String,
         session_name: String,
     },
-    /// A client whose TLS certificate names this policy.
+    /// The session belongs to a client whose TLS certificate names this managed policy.
     Policy {
         name: String,
         id: String,
@@ -88,16 +89,16 @@ pub(crate) enum Subject {
     },
 }
 
-/// The subject for which a session is requested.
+/// The identity for which a session with temporary credentials is requested.
 #[derive(Clone, Debug)]
 pub enum SessionSubject {
     /// The owner of a long-term access key: a user or an account's root user.
     Own {
         /// The 12-digit account ID.
         account: String,
-        /// `None` for the root user.
+        /// The name of the user who requests the session, or `None` for the root user.
         user: Option<String>,
-        /// The key that has signed the request.
+        /// The access key that has signed the request for the session.
         credential: Box<Credential>,
     },
     /// A principal that assumes a role.
@@ -122,7 +123,7 @@ pub enum SessionSubject {
         account: String,
         /// The user name that appears in policies and logs.
         name: String,
-        /// Policy names. Unknown names are skipped, but at least one policy must exist.
+        /// The names of the external user's policies. Unknown names are skipped, but at least one policy must exist.
         policies: Vec<String>,
     },
 }
@@ -130,11 +131,11 @@ pub enum SessionSubject {
 /// A request to create a session.
 #[derive(Clone, Debug)]
 pub struct SessionRequest {
-    /// The subject of the session.
+    /// The identity for which the session is requested.
     pub subject: SessionSubject,
     /// The lifetime of the session.
     pub duration: Duration,
-    /// An upper bound on the expiry time, regardless of `duration`.
+    /// An upper bound on the session's expiry time, regardless of `duration`.
     pub ends_by: Option<UnixMillis>,
     /// An inline session policy, which restricts the session's permissions.
     pub policy: Option<String>,
@@ -148,7 +149,7 @@ pub struct SessionRequest {
     pub source_identity: Option<String>,
     /// The identity provider that authenticated the user.
     pub provider: Option<String>,
-    /// The minimum token size in bytes. Shorter tokens are padded.
+    /// The minimum size of the session token, in bytes. Shorter tokens are padded.
     pub token_size_min: usize,
 }
 
@@ -206,7 +207,8 @@ impl Directory {
             return Err(Error::LimitExceeded { what: "SessionPolicyArns", limit: POLICY_ARNS_MAX });
         }
         let seals = self.documents.seals().await?;
-        // The secret is that of the request, because a rotation may have happened since its signature was checked.
+        // The session is bound to the root secret that signed the request, not to the current one, because a rotation
+        // may have happened since the signature was checked.
         let root_binding = match &request.subject {
             SessionSubject::Own { credential, .. } if credential.access_key == self.documents.root_key => {
                 Some(session_binding(&credential.secret_key))
@@ -266,7 +268,8 @@ impl Directory {
         };
         let access_key = self.documents.random_id("ASIA");
         let mut plain = serde_json::to_vec(&record).expect("sessions have only string keys");
-        // Base64 encodes three bytes as four characters. JSON parsers ignore the trailing spaces.
+        // Pads the token to its minimum size with spaces, which JSON parsers ignore. Base64 encodes three bytes as four
+        // characters.
         let size = plain.len().max(request.token_size_min.div_ceil(4) * 3);
         plain.resize(size, b' ');
         let token = seals.sessions.seal_text(&plain, access_key.as_bytes(), self.documents.env.entropy.as_ref());

@@ -7,7 +7,7 @@ use crate::error::{Error, Result};
 /// Maximum number of tags per entity or session.
 const TAGS_MAX: usize = 50;
 
-/// Checks a whole set of tags.
+/// Validates the whole set of tags of a user, role or session.
 ///
 /// # Errors
 ///

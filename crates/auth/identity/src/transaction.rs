@@ -12,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::name::Listing;
 use crate::record::{self, Record, STAMP};
 
-/// Maximum number of documents that a scan reads per batch.
+/// Maximum number of identity documents that a scan reads per batch.
 const BATCH: usize = 256;
 
 /// A consistent view of the identity documents, with buffered writes.
@@ -24,7 +24,7 @@ pub(crate) struct Transaction<'a> {
     changes: BTreeMap<String, Option<Vec<u8>>>,
 }
 
-/// A page of a listing.
+/// One page of a listing of IAM entities.
 #[derive(Clone, Debug)]
 pub struct Page<T> {
     /// The entries of this page.
@@ -34,7 +34,7 @@ pub struct Page<T> {
 }
 
 impl<T> Page<T> {
-    /// Converts each entry and keeps the marker.
+    /// Converts each entry of the page and keeps the pagination marker.
     pub fn map<U>(self, each: impl FnMut(T) -> U) -> Page<U> {
         Page { entries: self.entries.into_iter().map(each).collect(), marker: self.marker }
     }
@@ -64,7 +64,7 @@ impl<'a> Transaction<'a> {
         Ok(level::require(self.view, level)?)
     }
 
-    /// Reads the document `name`, including this transaction's own writes.
+    /// Reads the identity document `name`, including this transaction's own writes.
     pub(crate) fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
         match self.changes.get(name) {
             Some(change) => change.as_deref().map(|bytes| record::decode(name, bytes)).transpose(),
@@ -75,33 +75,33 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// Sets the document `name`.
+    /// Writes the identity document `name` in this transaction.
     pub(crate) fn write(&mut self, name: String, record: &impl Serialize) {
         self.changes.insert(name, Some(record::encode(record)));
     }
 
-    /// Removes the document `name`.
+    /// Removes the identity document `name` in this transaction.
     pub(crate) fn erase(&mut self, name: String) {
         self.changes.insert(name, None);
     }
 
-    /// Reads the record `name` of an account.
+    /// Reads the identity record `name` of an account.
     pub(crate) fn find<R: Record>(&self, account: &str, name: &str) -> Result<Option<R>> {
         self.read(&record::document_name::<R>(account, name))
     }
 
-    /// Sets the record `name` of an account.
+    /// Writes the identity record `name` of an account.
     pub(crate) fn put<R: Record>(&mut self, account: &str, name: &str, record: &R) {
         self.write(record::document_name::<R>(account, name), record);
     }
 
-    /// Removes the record `name` of an account.
+    /// Removes the identity record `name` of an account.
     pub(crate) fn remove<R: Record>(&mut self, account: &str, name: &str) {
         self.erase(record::document_name::<R>(account, name));
     }
 
-    /// Calls `each` for the documents under `prefix` that sort after `after`, until it returns `false`. The scan does
-    /// not see this transaction's own writes.
+    /// Calls `each` for the identity documents under `prefix` that sort after `after`, until it returns `false`. The
+    /// scan does not see this transaction's own writes.
     pub(crate) fn scan<T: DeserializeOwned>(
         &self,
         prefix: &str,
@@ -123,13 +123,13 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// Counts an account's records of this kind. The count does not include this transaction's own writes.
+    /// Counts an account's identity records of kind `R`. The count does not include this transaction's own writes.
     pub(crate) fn count<R: Record>(&self, account: &str) -> Result<usize> {
         let prefix = record::document_name::<R>(account, "");
         Ok(query::documents(self.view, &prefix, None, usize::MAX)?.len())
     }
 
-    /// Returns one page of the account's records that satisfy `matches`, sorted by name.
+    /// Returns one page of the account's identity records that satisfy `matches`, sorted by name.
     pub(crate) fn page<R: Record>(
         &self,
         account: &str,
@@ -158,7 +158,8 @@ impl<'a> Transaction<'a> {
         Ok(query::document(self.view, STAMP)?.map_or(0, |document| document.version))
     }
 
-    /// Builds the command that commits the writes if the stamp is unchanged. Returns `None` if there are no writes.
+    /// Builds the command that commits the transaction's writes unless any identity has changed since it began. Returns
+    /// `None` if there are no writes.
     pub(crate) fn into_command(self) -> Result<Option<SetDocuments>> {
         if self.changes.is_empty() {
             return Ok(None);

@@ -35,7 +35,7 @@ pub struct Identities {
     /// The version of the identities at their source. It increases with each change.
     stamp: u64,
     documents: BTreeMap<String, Value>,
-    /// Absent in backups and in exports from release 0.6.
+    /// The cluster that sends these identities. Absent in backups and in exports from release 0.6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     origin: Option<Origin>,
 }
@@ -43,15 +43,15 @@ pub struct Identities {
 /// Describes the sender of replicated identities.
 #[derive(Serialize, Deserialize)]
 struct Origin {
-    /// The id of the sending cluster.
+    /// The id of the cluster that sends the identities.
     cluster: String,
-    /// The sources that this cluster has received identities from, directly or through others.
+    /// The replication sources that the sending cluster has received identities from, directly or through others.
     upstream: BTreeSet<String>,
-    /// The hash of the identities that the target had from this source before the export was read.
+    /// The hash of the identities that the replication target had from this source before the export was read.
     seen: String,
 }
 
-/// A record of the identities that a source sent last.
+/// The receipt for the identities that a replication source sent last: their version and their hashes.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Receipt {
     pub(crate) stamp: u64,
@@ -62,7 +62,7 @@ pub(crate) struct Receipt {
     /// As in [`Origin`].
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) upstream: BTreeSet<String>,
-    /// Whether the source has since sent an older state, which indicates a rollback.
+    /// Whether the replication source has since sent an older state of its identities, which indicates a rollback.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_rolled_back: bool,
 }
@@ -84,7 +84,7 @@ impl Identities {
         serde_json::to_string(self).expect("documents have only string keys")
     }
 
-    /// Returns a hash of the documents. Equal identities have the same hash in every cluster.
+    /// Returns a hash of the exported identity documents. Equal identities have the same hash in every cluster.
     pub fn hash(&self) -> String {
         hash(&self.documents)
     }
@@ -121,7 +121,7 @@ impl Identities {
         Ok(Self { stamp: transaction.stamp()?, documents, origin: None })
     }
 
-    /// Reads the current state of the documents that `receipt` lists.
+    /// Reads the current local state of the replicated identity documents that `receipt` lists.
     fn read_received(transaction: &Transaction<'_>, seals: &Seals, receipt: &Receipt) -> Result<Self> {
         let mut all = Self::read(transaction, seals)?;
         all.documents.retain(|name, _| receipt.hashes.contains_key(name));
@@ -138,14 +138,15 @@ impl Identities {
         }
     }
 
-    /// Returns the receipts of the sending cluster. It has a separate source ID for each time it added this site.
+    /// Returns the receipts for the identities that the sending cluster has sent before. That cluster has a separate
+    /// source ID for each time it added this site.
     fn receipts_of_cluster(&self, transaction: &Transaction<'_>) -> Result<BTreeMap<String, Receipt>> {
         let Some(origin) = &self.origin else { return Ok(BTreeMap::new()) };
         let all = receipts(transaction)?.into_iter();
         Ok(all.filter(|(_, receipt)| receipt.cluster.as_ref() == Some(&origin.cluster)).collect())
     }
 
-    /// Replaces what `source` sent before, and returns the receipt that is stored now.
+    /// Replaces the identities that `source` sent before by these, and returns the receipt that is now stored for it.
     fn replace(
         &self,
         transaction: &mut Transaction<'_>,
@@ -156,8 +157,8 @@ impl Identities {
         let stored: Option<Receipt> = transaction.read(&receipt_name(source))?;
         let mut of_cluster = self.receipts_of_cluster(transaction)?;
         let last = stored.clone().unwrap_or_else(|| {
-            // A new source ID continues from the cluster's earlier receipts. Adding the site again is also how the
-            // operator accepts a rollback.
+            // A new source ID continues from the sending cluster's earlier receipts. Adding the site again is also how
+            // the operator accepts a rollback of that cluster's identities.
             let former = of_cluster.values().next().cloned().unwrap_or_default();
             Receipt { stamp: if former.is_rolled_back { 0 } else { former.stamp }, is_rolled_back: false, ..former }
         });
@@ -165,15 +166,16 @@ impl Identities {
         if receipt.hashes == last.hashes || !last.is_rolled_back && last.stamp < self.stamp || last.stamp == 0 {
             self.write(transaction, seals, entropy, &last)?;
         } else {
-            // If this site has changed since the source read its hash, a newer request may have overtaken this one.
-            // That is not a rollback.
+            // If this site's identities have changed since the source read their hash, a newer request may have
+            // overtaken this one. The older state is then rejected, but not recorded as a rollback.
             let had = Self::read_received(transaction, seals, &stored.clone().unwrap_or_default())?.hash();
             if !last.is_rolled_back && self.origin.as_ref().is_none_or(|origin| origin.seen != had) {
                 return Err(Error::Validation(OLDER.to_owned()));
             }
             receipt = Receipt { is_rolled_back: true, cluster: receipt.cluster.or(last.cluster.clone()), ..last };
         }
-        // An earlier source ID keeps its receipt. It may be an alias of this site and must not be treated as new again.
+        // An earlier source ID of the sending cluster keeps a receipt. That ID may still be in use for an alias of this
+        // site, and must not be treated as new again.
         of_cluster.remove(&id_text(source));
         for (other, _) in of_cluster.into_iter().filter(|(_, other)| *other != receipt) {
             transaction.write(format!("{RECEIPT_PREFIX}{other}"), &receipt);
@@ -277,13 +279,15 @@ impl Directory {
                 None => identities.write(transaction, &seals, entropy.as_ref(), &Receipt::default()).map(|()| false),
             }
         };
-        // The rollback flag must be committed, so the error is returned outside the transaction.
+        // The flag that records the source's rollback must be committed, so the error is returned outside the
+        // transaction.
         let is_rolled_back = self.documents.change(change).await?;
         if is_rolled_back { Err(Error::Validation(ROLLED_BACK.to_owned())) } else { Ok(()) }
     }
 }
 
-/// Lets each source overwrite those of `names` that it has sent, although `transaction` has changed them.
+/// Lets each replication source overwrite the identity documents in `names` that it has sent, although `transaction`
+/// has changed them locally.
 pub(crate) fn allow_overwriting(transaction: &mut Transaction<'_>, seals: &Seals, names: &[String]) -> Result<()> {
     for (source, mut receipt) in receipts(transaction)? {
         for name in names {
@@ -292,14 +296,16 @@ pub(crate) fn allow_overwriting(transaction: &mut Transaction<'_>, seals: &Seals
                 *sent = hash(&document);
             }
         }
-        // This lets the source resend its last state. Older states are still rejected.
+        // Lowering the recorded version by one lets the source resend its last identities. Older ones are still
+        // rejected.
         receipt.stamp = receipt.stamp.saturating_sub(1);
         transaction.write(format!("{RECEIPT_PREFIX}{source}"), &receipt);
     }
     Ok(())
 }
 
-/// Returns all receipts, each with its source ID in the format of [`id_text`].
+/// Returns the receipts for the identities received from all sources, each with its source ID in the format of
+/// [`id_text`].
 fn receipts(transaction: &Transaction<'_>) -> Result<Vec<(String, Receipt)>> {
     let mut all = Vec::new();
     transaction.scan(RECEIPT_PREFIX, None, |source, receipt| {
@@ -325,7 +331,7 @@ fn keys_of(document: &mut Value) -> Option<&mut Vec<Value>> {
     document.get_mut("keys")?.as_array_mut()
 }
 
-/// Replaces the field `sealed` of each access key in a document with the result of `convert`.
+/// Replaces the secret (the field `sealed`) of each access key in an identity document with the result of `convert`.
 fn convert_secrets(name: &str, document: &mut Value, convert: impl Fn(&KeyRecord) -> Option<String>) -> Result<()> {
     for key in keys_of(document).into_iter().flatten() {
         let secret = KeyRecord::deserialize(&*key).ok().and_then(|key| convert(&key));

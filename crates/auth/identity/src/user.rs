@@ -18,11 +18,11 @@ pub(crate) const NAME_LENGTH_MAX: usize = 64;
 /// A user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
-    /// The name, in its original letter case.
+    /// The user's name, in its original letter case.
     pub name: String,
-    /// The IAM path, which starts and ends with a slash.
+    /// The user's IAM path, which starts and ends with a slash.
     pub path: String,
-    /// The unique ID (`AIDA...`), which is never reused.
+    /// The user's unique ID (`AIDA...`), which is never reused.
     pub id: String,
     /// The ARN.
     pub arn: String,

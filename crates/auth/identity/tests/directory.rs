@@ -55,7 +55,7 @@ impl Clock for StillClock {
     }
 }
 
-/// A single node for directories whose wall time is set manually.
+/// A test fixture: a single node on which identity directories are opened, with a manually set wall clock.
 struct World {
     env: Env,
     clock: Arc<StillClock>,

@@ -9,17 +9,19 @@ use crate::template;
 /// The settings of an LDAP directory. In templates, `%s` is the login name and `%d` the user's distinguished name (DN).
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// `ldaps://HOST[:PORT]`, or `ldap://HOST[:PORT]`, which uses StartTLS unless the host is this machine.
+    /// The LDAP server's URL: `ldaps://HOST[:PORT]`, or `ldap://HOST[:PORT]`, which uses StartTLS unless the host is
+    /// this machine.
     pub url: String,
-    /// The account used for searches. Without one, the user search is anonymous and the group search runs as the user.
+    /// The LDAP account used for searches. Without one, the user search is anonymous and the group search runs as the
+    /// user.
     pub service_account: Option<ServiceAccount>,
-    /// The method that resolves a login name to a DN.
+    /// The method that resolves a login name to an LDAP distinguished name (DN).
     pub users: Lookup,
-    /// The search for the groups of a user.
+    /// The LDAP search for the groups of a user.
     pub groups: Search,
 }
 
-/// The credentials of a directory entry that may run searches.
+/// The credentials of an LDAP directory entry that may run searches.
 #[derive(Clone)]
 pub struct ServiceAccount {
     /// The bind DN.
@@ -34,16 +36,16 @@ impl fmt::Debug for ServiceAccount {
     }
 }
 
-/// The method that resolves a login name to a DN.
+/// The method that resolves a login name to an LDAP distinguished name (DN).
 #[derive(Clone, Debug)]
 pub enum Lookup {
-    /// A DN template such as `uid=%s,ou=people,dc=example,dc=com`.
+    /// The user's DN is built from a template such as `uid=%s,ou=people,dc=example,dc=com`.
     Dn(String),
-    /// A search, which must find exactly one entry.
+    /// The user's DN is found by an LDAP search, which must return exactly one entry.
     Search(Search),
 }
 
-/// A search of a subtree.
+/// A search of a subtree of the LDAP directory.
 #[derive(Clone, Debug)]
 pub struct Search {
     pub(crate) base: String,
@@ -51,7 +53,7 @@ pub struct Search {
 }
 
 impl Search {
-    /// Creates a search. Returns `None` unless `filter` is a valid filter (RFC 4515) that contains `%s` or `%d`.
+    /// Creates an LDAP search. Returns `None` unless `filter` is a valid filter (RFC 4515) that contains `%s` or `%d`.
     pub fn new(base: String, filter: &str) -> Option<Self> {
         let example = template::filter(filter, "name", "dn");
         let valid = example != filter && ldap3::parse_filter(&example).is_ok();

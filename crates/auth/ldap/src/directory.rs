@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::spelling::NamingAttribute;
 use crate::template;
 
-/// Timeout for a whole login, including the wait for a connection permit.
+/// Timeout for a whole LDAP login, including the wait for a connection permit.
 const TIME_MAX: Duration = Duration::from_secs(10);
 const CONNECTIONS_MAX: usize = 16;
 /// Maximum size of a login name or password, in bytes.
@@ -34,7 +34,7 @@ pub struct Directory {
 /// An authenticated user.
 #[derive(Clone, Debug)]
 pub struct User {
-    /// The DN in the server's spelling, regardless of how the login name was typed.
+    /// The user's DN in the LDAP server's spelling, regardless of how the login name was typed.
     pub dn: String,
     /// The common names of the user's groups.
     pub groups: Vec<String>,
@@ -56,7 +56,7 @@ impl Directory {
     /// [`Error::Refused`] unless `name` identifies exactly one user and the password is correct. Any other error means
     /// that the login could not be checked completely.
     pub async fn authenticate(&self, name: &str, password: &str) -> Result<User, Error> {
-        // Servers written in C may treat a password that starts with NUL as empty.
+        // NUL is rejected, because LDAP servers written in C may treat a password that starts with it as empty.
         if [name, password].iter().any(|text| text.is_empty() || TEXT_SIZE_MAX < text.len() || text.contains('\0')) {
             return Err(Error::Refused);
         }
@@ -120,8 +120,8 @@ impl Directory {
     }
 }
 
-/// Searches for entries and returns their `attributes`. A truncated result is an error, because a missing group might
-/// have a policy that denies access.
+/// Searches for LDAP entries and returns their `attributes`. A truncated result is an error, because a missing group
+/// might have a policy that denies access.
 async fn search(
     ldap: &mut Ldap,
     base: &str,
@@ -137,7 +137,7 @@ fn only(entries: Vec<SearchEntry>) -> Result<SearchEntry, Error> {
     <[SearchEntry; 1]>::try_from(entries).map(|[entry]| entry).map_err(|_| Error::Refused)
 }
 
-/// Adds the outer parentheses, which a configured filter with one assertion may omit.
+/// Adds the outer parentheses to an LDAP filter. A configured filter with one assertion may omit them.
 fn parenthesized(filter: String) -> String {
     if filter.starts_with('(') { filter } else { format!("({filter})") }
 }

@@ -6,13 +6,13 @@ pub enum Error {
     /// The name or the password is wrong. The error does not reveal which.
     #[error("the user name or the password is wrong")]
     Refused,
-    /// The login timed out. It can be retried later.
+    /// The LDAP login timed out. It can be retried later.
     #[error("the request to the LDAP server timed out")]
     Timeout,
-    /// The attribute with the user's name is unreadable. The service account or the user needs read access to it.
+    /// The LDAP attribute with the user's name is unreadable. The service account or the user needs read access to it.
     #[error("the group filter requires the user name, but the attribute {attribute} cannot be read")]
     UnreadableName {
-        /// The attribute that holds the name.
+        /// The LDAP attribute that holds the user's name.
         attribute: String,
     },
     /// An LDAP operation failed. Check the server and the settings.

@@ -3,7 +3,8 @@
 //! `uid` matches regardless of case and extra spaces, but `memberUid` matches only exactly (RFC 4519, RFC 2307). A
 //! group search by the typed name could therefore miss a group whose policy denies access.
 
-/// An assertion such as `uid=%s` or `mail=%s@example.com`, in a filter or a DN template.
+/// An LDAP assertion that contains the login name, such as `uid=%s` or `mail=%s@example.com`, in a filter or a DN
+/// template.
 pub(crate) struct NamingAttribute<'a> {
     pub(crate) name: &'a str,
     before: &'a str,
@@ -11,7 +12,7 @@ pub(crate) struct NamingAttribute<'a> {
 }
 
 impl<'a> NamingAttribute<'a> {
-    /// Returns the assertion of `template` that contains the typed name of the user `dn`.
+    /// Returns the assertion of `template` whose attribute holds the login name of the user `dn`.
     ///
     /// Among several assertions, an account name is preferred, then the attribute that starts the DN. Users can edit
     /// neither, and `memberUid` refers to them. An email address comes last. The order in the template is irrelevant.
@@ -29,7 +30,7 @@ impl<'a> NamingAttribute<'a> {
         })
     }
 
-    /// Extracts the login names from the `values` of this attribute. Falls back to the DN if there are no values.
+    /// Extracts the login names from the `values` of this LDAP attribute. Falls back to the DN if there are no values.
     pub(crate) fn names<'v>(&self, mut values: Vec<&'v str>, dn: &'v str) -> Vec<&'v str> {
         let first = dn.split([',', '+']).next().and_then(|first| first.split_once('='));
         if let Some((name, value)) = first.filter(|_| values.is_empty())

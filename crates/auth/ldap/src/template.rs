@@ -6,7 +6,8 @@ pub(crate) fn dn(template: &str, name: &str) -> String {
     template.replace("%s", &dn_escape(name))
 }
 
-/// Substitutes `%s` and `%d` in a filter. Substituted text is not scanned again, because a name may contain `%d`.
+/// Substitutes the login name for `%s` and the DN for `%d` in an LDAP filter. Substituted text is not scanned again,
+/// because a name may contain `%d`.
 pub(crate) fn filter(template: &str, name: &str, dn: &str) -> String {
     let pieces: Vec<String> = template.split("%s").map(|piece| piece.replace("%d", &ldap_escape(dn))).collect();
     pieces.join(&ldap_escape(name))

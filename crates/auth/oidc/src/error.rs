@@ -1,6 +1,6 @@
 //! Errors of token verification and of requests to identity providers.
 
-/// The reason why a token was not obtained or accepted.
+/// The reason why an OIDC token was not obtained or accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The token is malformed, uses an unsupported feature, or fails verification.

@@ -18,17 +18,18 @@ use crate::Error;
 use crate::key_set::KeySet;
 use crate::token::Token;
 
-/// The time for which a fetched key set is cached.
+/// The time for which an identity provider's signing keys are cached.
 const FRESH: Duration = Duration::from_secs(15 * 60);
 
-/// Minimum interval after a successful fetch before a token with an unknown key ID causes another one.
+/// Minimum interval after a successful fetch of an issuer's keys before a token with an unknown key ID causes another
+/// fetch.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
-/// Maximum number of cached issuers. `FETCHES_MAX` limits the number of concurrent fetches.
+/// Maximum number of token issuers whose keys are cached. `FETCHES_MAX` limits the number of concurrent fetches.
 const ISSUERS_MAX: usize = 256;
 const FETCHES_MAX: usize = 8;
 
-/// The timeout and the size limit for fetching one document.
+/// The timeout and the size limit for fetching one document from an identity provider.
 const LIMITS: Limits = Limits { time: Duration::from_secs(10), size: 256 * 1024 };
 
 /// A cache of the signing keys of identity providers.
@@ -37,7 +38,7 @@ pub struct Issuers {
     reach: Reach,
     /// CA certificates (PEM) that are trusted in addition to those of the system.
     authorities: Vec<u8>,
-    /// Created on first use, so that the system's CA certificates are loaded only when needed.
+    /// The HTTPS client. It is created on first use, so that the system's CA certificates are loaded only when needed.
     client: OnceCell<Client>,
     /// The key sets by issuer, each with the monotonic time at which it was fetched.
     known: Mutex<BTreeMap<String, (Duration, Arc<KeySet>)>>,
@@ -54,8 +55,8 @@ pub(crate) struct Discovery {
 }
 
 impl Issuers {
-    /// Creates an empty cache. Issuers must have public addresses unless `private` is set. `authorities` holds CA
-    /// certificates (PEM) that are trusted in addition to those of the system.
+    /// Creates an empty cache of signing keys. Issuers must have public addresses unless `private` is set.
+    /// `authorities` holds CA certificates (PEM) that are trusted in addition to those of the system.
     pub fn new(env: Env, private: bool, authorities: Vec<u8>) -> Self {
         let reach = if private { Reach::Everywhere } else { Reach::Public };
         let (known, asked) = (Mutex::default(), Semaphore::new(FETCHES_MAX));
@@ -82,7 +83,7 @@ impl Issuers {
             Some(keys) => return Ok(keys),
             None => self.asked.acquire().await,
         };
-        // Another task may have fetched the keys while this one waited.
+        // The cache is checked again, because another task may have fetched the keys while this one waited.
         if let Some(keys) = self.remembered(issuer, token) {
             return Ok(keys);
         }
@@ -122,7 +123,7 @@ impl Issuers {
         Ok(discovery)
     }
 
-    /// Fetches the document at `address`. A redirect is an error.
+    /// Fetches an identity provider's document from `address`. A redirect is an error.
     async fn document(&self, address: &str) -> Result<Bytes, Error> {
         let request = Request::get(address).header(ACCEPT, "application/json").body(Bytes::new());
         let response = self.send(address, request).await?;

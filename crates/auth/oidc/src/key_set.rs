@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::token::Token;
 
-/// Maximum number of keys per issuer. Further keys are ignored.
+/// Maximum number of signing keys per token issuer. Further keys are ignored.
 const KEYS_MAX: usize = 100;
 
 /// The supported signature algorithms. HMAC is excluded, because a shared secret proves nothing to a third party.
@@ -29,7 +29,7 @@ impl Algorithm {
     }
 }
 
-/// The keys of an issuer.
+/// The public signing keys of a token issuer.
 pub(crate) struct KeySet(Vec<Key>);
 
 struct Key {
@@ -66,7 +66,7 @@ struct RawKey {
 }
 
 impl KeySet {
-    /// Parses a key set. Keys of unsupported types and keys that are not for signatures are skipped.
+    /// Parses a JSON Web Key Set. Keys of unsupported types and keys that are not for signatures are skipped.
     pub(crate) fn parse(json: &[u8]) -> Option<Self> {
         let raw: RawSet = serde_json::from_slice(json).ok()?;
         Some(Self(raw.keys.into_iter().take(KEYS_MAX).filter_map(Key::of).collect()))

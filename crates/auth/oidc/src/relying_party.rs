@@ -20,16 +20,16 @@ use crate::token::Token;
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
-/// This server's client registration with a provider.
+/// This server's client registration with an OIDC provider.
 #[derive(Clone)]
 pub struct Registration {
     /// The provider's issuer URL, as in the `iss` claim.
     pub issuer: String,
     /// This server's client ID, as in the `aud` claim.
     pub client_id: String,
-    /// `None` for a public client.
+    /// This server's client secret at the OIDC provider, or `None` for a public client.
     pub client_secret: Option<String>,
-    /// The requested scopes, separated by spaces.
+    /// The OAuth scopes that a login requests, separated by spaces.
     pub scopes: String,
     /// The name of the claim that lists the user's policies.
     pub policy_claim: String,
@@ -41,7 +41,7 @@ impl fmt::Debug for Registration {
     }
 }
 
-/// One login attempt of one browser.
+/// One OIDC login attempt of one browser.
 pub struct Attempt<'a> {
     /// The PKCE code verifier: at least 43 random characters that only this browser stores. The `state` and `nonce`
     /// parameters are derived from it.
@@ -56,7 +56,7 @@ impl Attempt<'_> {
     }
 }
 
-/// A client of one provider.
+/// This server as the client (relying party) of one OIDC provider.
 pub struct RelyingParty {
     registration: Registration,
     issuers: Issuers,
@@ -69,13 +69,13 @@ struct Endpoints {
 }
 
 impl RelyingParty {
-    /// Creates the client. The provider may be in a private network, because the operator has configured it.
+    /// Creates the OIDC client. The provider may be in a private network, because the operator has configured it.
     /// `authorities` holds additional trusted CA certificates (PEM).
     pub fn new(env: Env, registration: Registration, authorities: Vec<u8>) -> Self {
         Self { registration, issuers: Issuers::new(env, true, authorities), endpoints: OnceCell::new() }
     }
 
-    /// Returns the client registration.
+    /// Returns this server's client registration with the OIDC provider.
     pub fn registration(&self) -> &Registration {
         &self.registration
     }

@@ -8,17 +8,17 @@ use serde_json::{Map, Value};
 use crate::Error;
 use crate::key_set::Algorithm;
 
-/// Maximum token size in bytes, as in AWS.
+/// Maximum size of a JSON Web Token in bytes, as in AWS.
 const TOKEN_SIZE_MAX: usize = 20_000;
 
-/// A parsed token whose signature has not been verified.
+/// A parsed JSON Web Token whose signature has not been verified.
 pub struct Token {
     pub(crate) algorithm: Algorithm,
     pub(crate) key_id: Option<String>,
-    /// The signing input: the encoded header and payload.
+    /// The input of the token's signature: its encoded header and payload.
     pub(crate) signed: String,
     pub(crate) signature: Vec<u8>,
-    /// The claims, which must not be trusted before verification.
+    /// The token's claims, which must not be trusted before its signature is verified.
     pub claims: Claims,
 }
 
@@ -26,15 +26,15 @@ pub struct Token {
 struct Header {
     alg: String,
     kid: Option<String>,
-    /// Critical extensions. None is supported, so a token with this field is rejected.
+    /// The token's critical header extensions. None is supported, so a token with this field is rejected.
     crit: Option<Value>,
 }
 
-/// The claims of a token.
+/// The claims of a JSON Web Token.
 pub struct Claims(Map<String, Value>);
 
 impl Token {
-    /// Parses a token (RFC 7515, compact serialization).
+    /// Parses a JSON Web Token (RFC 7515, compact serialization).
     ///
     /// # Errors
     ///

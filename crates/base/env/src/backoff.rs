@@ -4,25 +4,25 @@ use std::time::Duration;
 
 use crate::Entropy;
 
-/// A delay that doubles with each consecutive failure, up to a maximum. The caller counts the failures.
+/// A retry delay that doubles with each consecutive failure, up to a maximum. The caller counts the failures.
 #[derive(Clone, Copy, Debug)]
 pub struct Backoff {
-    /// The delay after the first failure.
+    /// The retry delay after the first failure.
     pub first: Duration,
-    /// The longest delay, before jitter.
+    /// The longest retry delay, before jitter.
     pub max: Duration,
 }
 
-/// The range from which a delay is drawn, so that callers that failed together do not retry together.
+/// The range from which a retry delay is drawn, so that callers that failed together do not retry together.
 ///
 /// `Full` and `Equal` follow Brooker, "Exponential Backoff and Jitter" (AWS Architecture Blog, 2015).
 #[derive(Clone, Copy, Debug)]
 pub enum Jitter {
-    /// More than zero, and at most the delay.
+    /// The jittered delay is more than zero, and at most the backoff delay.
     Full,
-    /// At least half the delay, and less than the delay.
+    /// The jittered delay is at least half the backoff delay, and less than all of it.
     Equal,
-    /// At least half the delay, and less than one and a half times the delay.
+    /// The jittered delay is at least half the backoff delay, and less than one and a half times that delay.
     Centered,
 }
 
@@ -77,7 +77,7 @@ mod tests {
             (Jitter::Full, 1, [2, 258, 512]),
             (Jitter::Equal, 1, [256, 384, 511]),
             (Jitter::Centered, 1, [256, 512, 766]),
-            // Jitter applies after the maximum.
+            // Jitter is applied after the delay is capped, so the result can exceed the maximum.
             (Jitter::Centered, 9, [768, 1536, 2298]),
         ] {
             let millis = |random| BACKOFF.jittered_delay(failures, jitter, &Constant(random)).as_millis();

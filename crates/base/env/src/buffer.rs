@@ -34,7 +34,7 @@ struct Free {
 /// The caller must overwrite every byte that is later read.
 pub struct Buffer {
     memory: Vec<u8>,
-    /// Offset of the first aligned byte.
+    /// Offset of the buffer's first byte that is aligned for direct I/O.
     start: usize,
     size: usize,
     home: Buffers,
@@ -102,7 +102,7 @@ impl Drop for Buffer {
     fn drop(&mut self) {
         let memory = std::mem::take(&mut self.memory);
         let excess = self.home.free.lock().keep(memory);
-        // Free the memory after the lock is released.
+        // The evicted buffers are freed only after the pool's lock is released.
         drop(excess);
     }
 }

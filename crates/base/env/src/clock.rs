@@ -49,7 +49,7 @@ pub struct RealClock {
 
 #[expect(clippy::disallowed_methods, reason = "only this module may read the real clocks")]
 impl RealClock {
-    /// Starts the monotonic clock at zero.
+    /// Creates a system clock whose monotonic time starts at zero.
     pub fn new() -> Self {
         Self { started: Instant::now() }
     }
@@ -105,7 +105,7 @@ impl ManualClock {
         Self { start_millis: now.0, elapsed_millis: AtomicU64::new(0) }
     }
 
-    /// Moves both clocks forward by `span`, rounded down to milliseconds.
+    /// Moves the wall clock and the monotonic clock forward by `span`, rounded down to milliseconds.
     pub fn advance(&self, span: Duration) {
         let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         self.elapsed_millis.fetch_add(millis, Ordering::SeqCst);

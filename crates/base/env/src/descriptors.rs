@@ -2,7 +2,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// The limit assumed if the system reports none. POSIX guarantees only 20.
+/// The limit on open files that is assumed if the system reports none. POSIX guarantees only 20.
 const UNKNOWN: u64 = 256;
 
 /// Raises the limit on open files as far as permitted, and returns the resulting limit. Shells and service managers

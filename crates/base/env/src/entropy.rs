@@ -8,7 +8,7 @@ pub trait Entropy: Send + Sync + 'static {
     fn fill(&self, bytes: &mut [u8]);
 }
 
-/// The operating system's generator.
+/// The operating system's random number generator.
 pub struct RealEntropy;
 
 #[expect(clippy::disallowed_methods, reason = "only this module may read OS randomness")]
@@ -18,7 +18,7 @@ impl Entropy for RealEntropy {
     }
 }
 
-/// A deterministic generator with a seed (SplitMix64; Steele et al., OOPSLA 2014).
+/// A deterministic random number generator with a seed (SplitMix64; Steele et al., OOPSLA 2014).
 ///
 /// For tests and simulation only: its output is predictable.
 pub struct SeededEntropy {
@@ -26,7 +26,7 @@ pub struct SeededEntropy {
 }
 
 impl SeededEntropy {
-    /// Creates a generator from `seed`.
+    /// Creates a deterministic random number generator from `seed`.
     pub fn new(seed: u64) -> Self {
         Self { state: Mutex::new(seed) }
     }

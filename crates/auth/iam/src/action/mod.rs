@@ -3,11 +3,11 @@
 /// The resource type of an action. It determines which resources a statement may combine with the action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionResource {
-    /// An object, or the objects of a key pattern.
+    /// The action applies to an object, or to the objects of a key pattern.
     Object,
     /// A bucket.
     Bucket,
-    /// The whole account, or a resource that is neither a bucket nor an object.
+    /// The action applies to the whole account, or to a resource that is neither a bucket nor an object.
     Other,
 }
 
@@ -24,7 +24,7 @@ macro_rules! actions {
             /// Every action.
             pub const ALL: &'static [Self] = &[$($(Self::$variant,)*)*];
 
-            /// Returns the name with its service prefix, such as `s3:GetObject`.
+            /// Returns the action's name with its service prefix, such as `s3:GetObject`.
             pub const fn name(self) -> &'static str {
                 match self { $($(Self::$variant => $name,)*)* }
             }
@@ -370,7 +370,7 @@ impl ActionSet {
         self.0.iter_mut().zip(other.0).for_each(|(word, more)| *word |= more);
     }
 
-    /// Returns the set of all other actions.
+    /// Returns the set of all actions that are not in this set.
     pub(crate) fn complement(&self) -> Self {
         let mut others = Self::default();
         Action::ALL.iter().filter(|action| !self.contains(**action)).for_each(|action| others.insert(*action));

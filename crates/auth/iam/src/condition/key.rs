@@ -10,15 +10,15 @@ macro_rules! keys {
         pub enum ConditionKey {
             $($variant,)*
             $($tagged(Box<str>),)*
-            /// A key that is not in the table, such as an identity provider's key, in lower case.
+            /// A condition key that has no variant of its own, such as an identity provider's key, in lower case.
             Other(Box<str>),
         }
 
         impl ConditionKey {
-            /// Every key that has no tag in its name.
+            /// Every condition key whose name does not end in a tag name.
             pub const PLAIN: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// Parses a key name, ignoring case. The tag name after a slash keeps its case.
+            /// Parses the name of a condition key, ignoring case. The tag name after a slash keeps its case.
             pub fn parse(name: &str) -> Self {
                 let family = |prefix: &str| {
                     let head = name.get(..prefix.len())?;
@@ -29,7 +29,7 @@ macro_rules! keys {
                 Self::Other(name.to_ascii_lowercase().into())
             }
 
-            /// Returns the name in AWS's spelling.
+            /// Returns the name of the condition key in AWS's spelling.
             pub fn name(&self) -> String {
                 match self {
                     $(Self::$variant => $name.to_owned(),)*
@@ -139,8 +139,8 @@ keys! {
 }
 
 impl ConditionKey {
-    /// Returns whether restricting this key to fixed values makes a statement non-public (S3 user guide, "The meaning
-    /// of public").
+    /// Returns whether restricting this condition key to fixed values makes a statement non-public (S3 user guide, "The
+    /// meaning of public").
     pub(super) fn confines(&self) -> bool {
         matches!(
             self,

@@ -21,7 +21,7 @@ pub trait Context {
     fn values(&self, key: &ConditionKey) -> Values<'_>;
 }
 
-/// A context in which every key is missing.
+/// A request context in which every condition key is missing.
 pub struct NoContext;
 
 impl Context for NoContext {
@@ -30,7 +30,7 @@ impl Context for NoContext {
     }
 }
 
-/// One condition. A statement applies only if all its conditions hold.
+/// One condition of a policy statement. The statement applies only if all its conditions hold.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Condition {
     key: ConditionKey,
@@ -60,7 +60,7 @@ impl Condition {
         &self.key
     }
 
-    /// Returns all keys that evaluation needs, including those of policy variables.
+    /// Returns all condition keys that evaluating this condition needs, including those of policy variables.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &ConditionKey> {
         std::iter::once(&self.key).chain(self.test.patterns().flat_map(|pattern| pattern.keys()))
     }

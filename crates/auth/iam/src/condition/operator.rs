@@ -4,14 +4,14 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Operator {
     pub(crate) comparison: Comparison,
-    /// Whether the name contains `Not`.
+    /// Whether the operator is a negation, that is, its name contains `Not`.
     pub(super) negated: bool,
-    /// Whether the condition holds when the key is missing.
+    /// Whether the operator has the suffix `IfExists`, with which the condition holds when its key is missing.
     pub(super) if_exists: bool,
     pub(super) quantifier: Quantifier,
 }
 
-/// The comparison that is applied to each value.
+/// The comparison that a condition operator applies to each value of its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Comparison {
     Equals,
@@ -26,7 +26,7 @@ pub(crate) enum Comparison {
     Null,
 }
 
-/// The required relation of a number or date to the expected value.
+/// The relation that a numeric or date condition requires between the request's value and the expected value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
     Equal,
@@ -36,18 +36,18 @@ pub(crate) enum Order {
     GreaterOrEqual,
 }
 
-/// The set operator, which determines how many values of the key must satisfy the comparison.
+/// The set operator of a condition, which determines how many values of its key must satisfy the comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Quantifier {
-    /// No set operator: the key is treated as a whole.
+    /// The condition has no set operator, so the values of its key are treated as a whole.
     Whole,
-    /// `ForAllValues:`, which is true if the key has no values.
+    /// The set operator `ForAllValues:`, which is true if the condition key has no values.
     All,
-    /// `ForAnyValue:`, which is false if the key has no values.
+    /// The set operator `ForAnyValue:`, which is false if the condition key has no values.
     Any,
 }
 
-/// Every operator without its prefix and suffix, and whether it is a negation.
+/// Every condition operator without its set operator and `IfExists`, with its comparison and whether it is a negation.
 const OPERATORS: [(&str, Comparison, bool); 27] = [
     ("StringEquals", Comparison::Equals, false),
     ("StringNotEquals", Comparison::Equals, true),
@@ -79,7 +79,7 @@ const OPERATORS: [(&str, Comparison, bool); 27] = [
 ];
 
 impl Operator {
-    /// Parses a name such as `ForAnyValue:StringLikeIfExists`, ignoring case.
+    /// Parses the name of a condition operator, such as `ForAnyValue:StringLikeIfExists`, ignoring case.
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let (quantifier, rest) = match name.split_once(':') {
             None => (Quantifier::Whole, name),

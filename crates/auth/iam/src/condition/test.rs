@@ -8,7 +8,7 @@ use super::{ConditionKey, Context, Value, parse_date};
 use crate::network::Network;
 use crate::policy::{Pattern, Version};
 
-/// The expected values, of which at least one must match.
+/// The expected values of a policy condition, of which at least one must match the request.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Test {
     Equals(Vec<Pattern>),
@@ -20,12 +20,12 @@ pub(super) enum Test {
     Binary(Vec<Vec<u8>>),
     IpAddress(Vec<Network>),
     Arn(Vec<ArnPattern>),
-    /// Whether the key must be missing.
+    /// The `Null` operator, with whether the condition key must be missing.
     Null(bool),
 }
 
 impl Test {
-    /// Parses the expected values. Returns `None` if one of them does not have the operator's type.
+    /// Parses the expected values of a condition. Returns `None` if one of them does not have the operator's type.
     pub(super) fn compile(comparison: Comparison, expected: &[String], version: Version) -> Option<Self> {
         let each = expected.iter().map(String::as_str);
         let literal = |text: &str| version.literal(text);
@@ -80,7 +80,7 @@ impl Test {
         }
     }
 
-    /// Returns the patterns, which may contain policy variables.
+    /// Returns the patterns among the condition's expected values. They may contain policy variables.
     pub(super) fn patterns(&self) -> impl Iterator<Item = &Pattern> {
         let (texts, arns): (&[Pattern], &[ArnPattern]) = match self {
             Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) | Self::Like(patterns) => (patterns, &[]),
@@ -90,18 +90,18 @@ impl Test {
         texts.iter().chain(arns.iter().flat_map(|arn| &arn.sections))
     }
 
-    /// Returns whether the test accepts only fixed values of `key`, or only sufficiently small networks.
+    /// Returns whether the condition accepts only fixed values of `key`, or only sufficiently small networks.
     pub(super) fn is_narrow(&self, key: &ConditionKey) -> bool {
         let is_anonymous = |pattern: &Pattern| pattern.literal_head().eq_ignore_ascii_case("anonymous");
         match self {
-            // Every anonymous request has this user ID.
+            // Every anonymous request has the user ID `anonymous`, so a condition that accepts it is not narrow.
             Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) | Self::Like(patterns)
                 if *key == ConditionKey::UserId && patterns.iter().any(is_anonymous) =>
             {
                 false
             }
             Self::Equals(patterns) | Self::EqualsIgnoreCase(patterns) => patterns.iter().all(Pattern::is_fixed),
-            // A fixed role ID before the colon is sufficient. The session name may vary.
+            // A user ID pattern is narrow if the role ID before the colon is fixed. The session name may vary.
             Self::Like(patterns) if *key == ConditionKey::UserId => {
                 patterns.iter().all(|pattern| pattern.is_fixed() || pattern.literal_head().contains(':'))
             }

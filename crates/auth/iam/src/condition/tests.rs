@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::policy::Version;
 
-/// A request with the given values.
+/// A request context with the given values of condition keys.
 struct Given(BTreeMap<ConditionKey, Vec<Value<'static>>>);
 
 impl Context for Given {

@@ -25,9 +25,9 @@ pub enum Value<'a> {
 /// The values of a condition key in one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Values<'a> {
-    /// The request does not have the key.
+    /// The request does not have the condition key.
     Missing,
-    /// A single value, as most keys have.
+    /// A single value, as most condition keys have.
     One(Value<'a>),
     /// The values of a multivalued key. An empty list is treated as a missing key.
     Many(Vec<Value<'a>>),

@@ -14,16 +14,16 @@ pub enum Decision<'a> {
 /// The reason why a request is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Allowed<'a> {
-    /// The caller is the root user, and its account's own permission is sufficient.
+    /// The request is allowed because the caller is the root user, and its account's own permission is sufficient.
     Root,
-    /// An `Allow` statement applies.
+    /// The request is allowed because an `Allow` statement applies.
     Policy {
-        /// The type of the policy that contains the statement.
+        /// The type of the policy that contains the `Allow` statement.
         source: PolicySource,
         /// The statement's `Sid`, if it has one.
         sid: Option<&'a str>,
     },
-    /// A grant in an access control list.
+    /// The request is allowed by a grant in an access control list.
     Acl,
 }
 
@@ -32,7 +32,7 @@ pub enum Allowed<'a> {
 pub enum Denied<'a> {
     /// An explicit deny: a `Deny` statement applies.
     Explicitly {
-        /// The type of the policy that contains the statement.
+        /// The type of the policy that contains the `Deny` statement.
         source: PolicySource,
         /// The statement's `Sid`, if it has one.
         sid: Option<&'a str>,

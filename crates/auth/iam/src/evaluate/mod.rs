@@ -34,7 +34,7 @@ pub struct AccessRequest<'a> {
 /// The policies that apply to the caller's identity. The root user needs none.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct IdentityPolicies<'a> {
-    /// Policies of the user and its groups, or of the role.
+    /// The identity-based policies of the user and its groups, or of the role.
     pub granted: &'a [Arc<Policy>],
     /// The permissions boundary.
     pub boundary: Option<&'a Policy>,
@@ -124,7 +124,7 @@ pub fn may_exclude_objects(
     shared.chain(identity.boundary).chain(resource.policy).any(|policy| policy.may_exclude_objects(&query, bucket))
 }
 
-/// A context that adds the caller's condition keys to those of the request.
+/// A request context that adds the caller's condition keys to those of the request.
 struct WithPrincipal<'a> {
     principal: &'a Principal,
     context: &'a dyn Context,

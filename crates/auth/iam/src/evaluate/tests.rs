@@ -236,7 +236,7 @@ fn boundaries_and_sessions_only_take_away() {
         // The boundary and session policies do not limit a caller that the bucket policy matches directly.
         (user(&home), vec![], Some(puts()), None, by_name("user/ann"), Ok(())),
         (session(&home), vec![], None, Some(vec![puts()]), by_name("session"), Ok(())),
-        // They do limit a caller that is matched by a wildcard or by its role.
+        // The boundary and session policies do limit a caller that is matched by a wildcard or by its role.
         (user(&home), vec![], Some(puts()), None, by_name("*"), Err(PolicySource::Boundary)),
         (session(&home), vec![], None, Some(vec![puts()]), by_name("role/backup"), Err(PolicySource::Session)),
     ] {
@@ -363,7 +363,7 @@ fn the_public_access_block_takes_back_what_is_public() {
     let none = PublicAccessBlock::default();
     let ignore = PublicAccessBlock { ignore_public_acls: true, ..none };
     let restrict = PublicAccessBlock { restrict_public_buckets: true, ..none };
-    // The other two settings reject new ACLs and policies, and do not affect existing ones.
+    // `BlockPublicAcls` and `BlockPublicPolicy` reject new ACLs and policies, and do not affect existing ones.
     let refuse = PublicAccessBlock { block_public_acls: true, block_public_policy: true, ..none };
     let (everyone, other) = (named(&home, "*"), named(&abroad, "root"));
     for (case, expected) in [

@@ -4,31 +4,31 @@
 /// `MalformedPolicy`, and IAM as `MalformedPolicyDocument`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PolicyError {
-    /// The document is not valid text.
+    /// The policy document is not valid text.
     #[error("This policy contains invalid Json")]
     InvalidJson,
-    /// The document is not JSON, or has a duplicate field. The text gives the cause, the line and the column.
+    /// The policy document is not JSON, or has a duplicate field. The text gives the cause, the line and the column.
     #[error("This policy contains invalid Json: {0}")]
     JsonSyntax(String),
-    /// The document is not a JSON object.
+    /// The policy document is not a JSON object.
     #[error("Policies must be valid JSON and the first byte must be '{{'")]
     NotAnObject,
-    /// The document exceeds the size limit of its policy type.
+    /// The policy document exceeds the size limit of its policy type.
     #[error("Policy exceeds the maximum allowed document size.")]
     TooLong,
-    /// An element has the wrong JSON type.
+    /// An element of the policy has the wrong JSON type.
     #[error("Invalid policy syntax.")]
     Syntax,
     /// `Version` is not a known version of the policy language.
     #[error("The policy must contain a valid version string")]
     BadVersion,
-    /// The list of statements is empty.
+    /// The policy's list of statements is empty.
     #[error("Could not parse the policy: Statement is empty!")]
     NoStatement,
-    /// A required element is missing or empty.
+    /// A required element of the policy is missing or empty.
     #[error("Missing required field {0}")]
     MissingField(&'static str),
-    /// An element is unknown. Ignoring it would be unsafe, because it might be meant as a restriction.
+    /// An element of the policy is unknown. Ignoring it would be unsafe, because it might be meant as a restriction.
     #[error("Unknown field {0}")]
     UnknownField(String),
     /// An element is not allowed in this type of policy.
@@ -55,10 +55,10 @@ pub enum PolicyError {
     /// A resource in an identity-based policy is not an ARN.
     #[error("Resource {0} must be in ARN format or \"*\".")]
     NotAnArn(String),
-    /// No resource of the statement has the resource type of the action.
+    /// A statement has no resource of the type to which its action applies.
     #[error("Action does not apply to any resource(s) in statement")]
     ActionDoesNotApply,
-    /// A principal has an unknown format.
+    /// A principal in the policy has an unknown format.
     #[error("Invalid principal in policy")]
     BadPrincipal,
     /// An `Allow` statement uses `NotPrincipal`, which would grant access to everyone else.

@@ -11,7 +11,7 @@ use crate::{
     evaluate,
 };
 
-/// The actions and resources for which each policy is evaluated.
+/// The actions and resources for which each fuzzed policy is evaluated.
 const QUERIES: [(Action, Resource<'static>); 5] = [
     (Action::GetObject, Resource::S3("photos/team/ann/a.jpg")),
     (Action::PutObject, Resource::S3("photos/a")),
@@ -115,7 +115,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
     let with = |statements: Vec<Json>| {
         let mut document = document.clone();
         document["Statement"] = Json::Array(statements);
-        // The modified document may exceed the size limit.
+        // With the changed statements the policy may exceed its size limit, so a parse error is not a failure.
         home.parse(&document.to_string()).ok()
     };
     let reversed = with(statements.iter().rev().cloned().collect());
@@ -142,7 +142,8 @@ fn check(home: Home, policy: &Policy, text: &str) {
                 let less = allows(lenient).into_iter().zip(allowed).any(|(lenient, allowed)| allowed && !lenient);
                 assert!(!less, "without denials: {query:?} {text}");
             }
-            // An anonymous caller never has an identity-based policy.
+            // An anonymous caller never has an identity-based policy, so only the other policy types must count as
+            // public.
             let open = principal.is_anonymous() && !matches!(home, Home::Identity) && allowed[0];
             assert!(!open || policy.is_public(), "not public: {query:?} {text}");
             let of_object = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
@@ -151,7 +152,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
     }
 }
 
-/// Returns a statement that denies everything.
+/// Returns a policy statement that denies everything.
 fn denial(home: Home) -> Json {
     match home {
         Home::Bucket => json!({
@@ -163,7 +164,7 @@ fn denial(home: Home) -> Json {
     }
 }
 
-/// Splits `input` into a line with a pattern and a text, and matches them.
+/// Splits `input` into a line with a glob pattern and a text, and matches the text against the pattern.
 ///
 /// The result must equal that of a reference matcher, which uses dynamic programming.
 pub fn pattern(input: &[u8]) {

@@ -9,7 +9,7 @@ use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Json {
     Null,
-    /// A number or boolean.
+    /// A JSON number or boolean, kept as text.
     Bare(String),
     Text(String),
     List(Vec<Json>),

@@ -29,9 +29,9 @@ use resource::Resources;
 /// The version of the policy language that a document is written in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Version {
-    /// `2008-10-17`, the default. `${...}` is literal text.
+    /// Policy language version `2008-10-17`, the default. It treats `${...}` as literal text.
     Oldest,
-    /// `2012-10-17`, which supports policy variables.
+    /// Policy language version `2012-10-17`, which supports policy variables.
     Newest,
 }
 
@@ -70,14 +70,15 @@ pub(crate) enum Effect {
 pub(crate) struct Statement {
     sid: Option<String>,
     effect: Effect,
-    /// `None` in identity-based policies, whose principal is the identity that they are attached to.
+    /// The statement's principals. `None` in identity-based policies, whose principal is the identity that they are
+    /// attached to.
     principals: Option<Principals>,
     actions: ActionSet,
     resources: Resources,
     conditions: Vec<Condition>,
 }
 
-/// The request attributes that statements are matched against.
+/// The request attributes that policy statements are matched against.
 pub(crate) struct AccessQuery<'a> {
     pub(crate) principal: &'a Principal,
     pub(crate) action: Action,

@@ -9,15 +9,15 @@ use crate::condition::{Condition, ConditionKey, Operator};
 /// The size limit of a policy, which depends on where it is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyLimit {
-    /// A managed policy: 6,144 characters.
+    /// The size limit of a managed policy: 6,144 characters.
     Managed,
-    /// All inline policies of one user together: 2,048 characters.
+    /// The size limit of all inline policies of one user together: 2,048 characters.
     InUser,
-    /// All inline policies of one group together: 5,120 characters.
+    /// The size limit of all inline policies of one group together: 5,120 characters.
     InGroup,
-    /// All inline policies of one role together: 10,240 characters.
+    /// The size limit of all inline policies of one role together: 10,240 characters.
     InRole,
-    /// A session policy passed to STS: 2,048 characters.
+    /// The size limit of a session policy passed to STS: 2,048 characters.
     Session,
 }
 
@@ -28,7 +28,7 @@ const BUCKET_POLICY_SIZE_MAX: usize = 20 * 1024;
 const TRUST_POLICY_LENGTH_MAX: usize = 2048;
 
 impl PolicyLimit {
-    /// Returns the limit in characters, excluding whitespace.
+    /// Returns the policy size limit in characters, excluding whitespace.
     pub const fn length_max(self) -> usize {
         match self {
             Self::Managed => 6144,
@@ -128,7 +128,7 @@ impl<'a> Fields<'a> {
         self.get(name).map(|value| value.as_text().ok_or(PolicyError::Syntax)).transpose()
     }
 
-    /// Returns an element or its `Not` form. Exactly one of the two must be present.
+    /// Returns a policy element, such as `Action`, or its `Not` form. Exactly one of the two must be present.
     fn either(&self, name: &'static str, complement: &'static str) -> Result<Either<'a>, PolicyError> {
         match (self.get(name), self.get(complement)) {
             (Some(value), None) => Ok(Either::Only(value)),
@@ -139,13 +139,13 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The value of an element such as `Action`, or of its `Not` form.
+/// The value of a policy element such as `Action`, or of its `Not` form.
 enum Either<'a> {
     Only(&'a Json),
     AllBut(&'a Json),
 }
 
-/// Parses the statements of one document.
+/// Parses the statements of one policy document.
 struct Reader<'a> {
     owner: Owner<'a>,
     version: Version,

@@ -12,11 +12,11 @@ use crate::condition::{ConditionKey, Context};
 /// found in linear time. Other segments take time proportional to their length times that of the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Pattern {
-    /// Never empty. A pattern without `*` has exactly one segment.
+    /// The parts of the pattern between its `*` wildcards. Never empty: a pattern without `*` has exactly one segment.
     segments: Vec<Segment>,
 }
 
-/// The tokens between two `*` wildcards.
+/// The tokens of a pattern between two `*` wildcards.
 type Segment = Vec<Token>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ struct Variable {
     default: Option<Box<str>>,
 }
 
-/// Selects the special syntax that is recognized in a pattern.
+/// Selects the special syntax (wildcards, policy variables) that is recognized in a pattern.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Syntax {
     wildcards: bool,
@@ -108,7 +108,7 @@ impl Pattern {
         }
     }
 
-    /// Appends a `*`. Consecutive stars are merged.
+    /// Appends a `*` wildcard to the pattern. Consecutive stars are merged.
     fn push_star(&mut self) {
         let repeated = self.segments.len() > 1 && self.segments.last().is_some_and(Vec::is_empty);
         if !repeated {
@@ -127,7 +127,7 @@ impl Pattern {
         self.segments.len() == 1 && self.segments[0].iter().all(is_text)
     }
 
-    /// Returns the literal text before the first wildcard or variable.
+    /// Returns the pattern's literal text before its first wildcard or variable.
     pub(crate) fn literal_head(&self) -> &str {
         match self.segments[0].first() {
             Some(Token::Text(text)) => text,
@@ -155,7 +155,7 @@ impl Pattern {
         })
     }
 
-    /// Returns whether `text` matches, with the values of variables taken from `context`.
+    /// Returns whether `text` matches the pattern, with the values of policy variables taken from `context`.
     pub(crate) fn matches(&self, text: &str, context: &dyn Context) -> bool {
         let (first, others) = self.segments.split_first().expect("a pattern always has a segment");
         let Some(text) = strip_start(text, first, context) else { return false };
@@ -188,7 +188,7 @@ impl Pattern {
     }
 }
 
-/// Parses the default value of a variable, which is enclosed in single quotes.
+/// Parses the default value of a policy variable, which is enclosed in single quotes.
 fn quoted(text: &str) -> Option<Box<str>> {
     text.trim().strip_prefix('\'')?.strip_suffix('\'').map(Into::into)
 }
@@ -313,7 +313,7 @@ mod tests {
         assert_eq!(rest("*"), None);
     }
 
-    /// A reference matcher that uses dynamic programming over all pairs of prefixes.
+    /// A reference glob matcher that uses dynamic programming over all pairs of prefixes.
     fn oracle(pattern: &[char], text: &[char]) -> bool {
         let mut row = vec![false; text.len() + 1];
         row[0] = true;

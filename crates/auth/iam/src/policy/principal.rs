@@ -8,18 +8,18 @@ use crate::principal::Principal;
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Entry {
     Everyone,
-    /// An account, identified by its account ID.
+    /// A principal entry that names an account by its account ID.
     Account(Box<str>),
-    /// An account, identified by its canonical user ID.
+    /// A principal entry that names an account by its canonical user ID.
     Canonical(Box<str>),
-    /// A user, role or session.
+    /// A principal entry that names a user, role or session by its ARN.
     Arn(Box<str>),
     Service(Box<str>),
     /// An identity provider.
     Federated(Box<str>),
 }
 
-/// How directly a statement matches a caller, in ascending order.
+/// How directly the principals of a policy statement match a caller, from least to most direct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Naming {
     /// The statement does not match the caller.
@@ -32,7 +32,7 @@ pub(crate) enum Naming {
     Direct,
 }
 
-/// The principals of a statement.
+/// The principals of a policy statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Principals {
     /// `Principal`.

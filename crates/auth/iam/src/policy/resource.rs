@@ -1,4 +1,4 @@
-//! The resources of a statement.
+//! The `Resource` and `NotResource` elements of a policy statement.
 
 use super::{Pattern, PolicyError, Version};
 use crate::condition::Context;
@@ -6,17 +6,17 @@ use crate::condition::Context;
 /// The prefix of every bucket and object ARN.
 const S3_PREFIX: &str = "arn:aws:s3:::";
 
-/// The resource of a request.
+/// The resource that a request accesses, as policies identify it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource<'a> {
     /// A bucket (`bucket`), an object (`bucket/key`), or all buckets of the account (`*`).
     S3(&'a str),
-    /// Any other resource, identified by its full ARN.
+    /// A resource outside S3, identified by its full ARN.
     Arn(&'a str),
 }
 
 impl Resource<'_> {
-    /// Returns the full ARN.
+    /// Returns the full ARN of the resource.
     pub fn arn(&self) -> String {
         match self {
             Self::S3(name) => format!("{S3_PREFIX}{name}"),
@@ -36,7 +36,7 @@ pub(super) enum Resources {
     Own,
 }
 
-/// One entry of `Resource`.
+/// One entry of a statement's `Resource` element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ResourcePattern {
     Any,
@@ -126,14 +126,14 @@ impl ResourcePattern {
         }
         let coverage = Coverage {
             bucket: key_part.is_none(),
-            // A `*` in the bucket part also matches the slash and the object key.
+            // A `*` in the bucket part of an ARN also matches the slash and the object key, so it covers objects.
             objects: key_part.is_some() || bucket_part.contains('*'),
         };
         Ok((Self::S3(version.glob(name)), coverage))
     }
 }
 
-/// The resource types that a statement covers.
+/// The resource types (buckets, objects) that a policy statement covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Coverage {
     pub(super) bucket: bool,

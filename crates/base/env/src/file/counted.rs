@@ -45,7 +45,7 @@ impl CountedFiles {
         Self { inner, counts: Arc::new(FileCounts::default()) }
     }
 
-    /// Returns the live counters.
+    /// Returns the counters of syncs and written bytes, which continue to be updated.
     pub fn counts(&self) -> Arc<FileCounts> {
         self.counts.clone()
     }

@@ -17,7 +17,7 @@ use crate::buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
 /// Maximum bytes per write call. A staging buffer of this size fits in a core's cache together with its source.
 const WRITE_SIZE_MAX: usize = 1024 * 1024;
 
-/// Writes up to this size, in bytes, use a small staging buffer.
+/// Direct writes up to this size, in bytes, use a small staging buffer.
 const WRITE_SIZE_SMALL: usize = 64 * 1024;
 
 pub(super) struct DirectFile {
@@ -37,7 +37,8 @@ impl DirectFile {
         }
     }
 
-    /// Reads the aligned range that covers `size` bytes at `offset`. Returns the buffer and their position in it.
+    /// Reads the aligned range that covers `size` bytes at `offset`. Returns the buffer and the position of the
+    /// requested bytes in it.
     fn read_around(&self, offset: u64, size: usize) -> io::Result<(Buffer, usize)> {
         let start = offset / DIRECT_ALIGNMENT as u64 * DIRECT_ALIGNMENT as u64;
         let skipped = usize::try_from(offset - start).expect("less than the alignment");

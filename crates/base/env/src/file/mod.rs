@@ -26,14 +26,14 @@ use crate::buffer::DIRECT_ALIGNMENT;
 pub enum OpenMode {
     /// The file exists; open it for reading.
     Read,
-    /// Like `Read`, with direct I/O if the file system supports it.
+    /// Opens an existing file for reading, with direct I/O if the file system supports it.
     ReadDirect,
     /// The file exists; open it for reading and writing.
     ReadWrite,
     /// The file must not exist; create it for reading and writing.
     CreateNew,
-    /// Like `CreateNew`, with direct I/O if the file system supports it. The offset and size of each write must be
-    /// multiples of [`DIRECT_ALIGNMENT`].
+    /// Creates a file that must not exist, with direct I/O if the file system supports it. The offset and size of each
+    /// write must be multiples of [`DIRECT_ALIGNMENT`].
     CreateNewDirect,
     /// Open for reading and writing, creating an empty file when there is none.
     CreateOrOpen,
@@ -91,7 +91,7 @@ pub trait Files: Send + Sync + 'static {
         }
         self.create_directories(path)?;
         parents.into_iter().rev().try_for_each(|directory| match self.sync_directory(directory) {
-            // A directory that this process cannot read existed before, and so did the entry in it.
+            // An unreadable parent directory needs no sync: this call did not create it or its entry.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
             synced => synced,
         })
