@@ -8,9 +8,9 @@ use cluster::HealthStatus;
 use http::StatusCode;
 use store::Store;
 
-/// The path prefixes of the routes. `/-/health/…` cannot collide with a bucket, whose name is at least three characters
-/// long. `/minio/health/…` serves load balancers that were configured for MinIO. It hides the keys below `health/` in a
-/// bucket named `minio`.
+/// The path prefixes of the health checks. `/-/health/…` cannot collide with a bucket, whose name is at least three
+/// characters long. `/minio/health/…` serves load balancers that were configured for MinIO. It hides the keys below
+/// `health/` in a bucket named `minio`.
 const PREFIXES: [&str; 2] = ["/-/health", "/minio/health"];
 
 /// Returns the routes that report whether the process is alive and which requests it can serve. They need no signature,
@@ -74,7 +74,7 @@ fn cluster(store: &Store, query: &str) -> Response {
     health_response(if is_served(&without) { StatusCode::OK } else { StatusCode::PRECONDITION_FAILED }, without)
 }
 
-/// Builds a response whose body describes the requests that cannot be served, if any.
+/// Builds a health check response whose body describes the requests that cannot be served, if any.
 fn health_response(status: StatusCode, health_status: HealthStatus) -> Response {
     (status, health_status.shortfall.map_or(String::new(), |shortfall| shortfall + "\n")).into_response()
 }

@@ -29,7 +29,8 @@ impl Refused {
     }
 }
 
-/// The response also carries the error as an extension, for middleware that renders it in another format.
+/// Converts an admin error into a response. The response also carries the error as an extension, for middleware that
+/// renders it in another format.
 impl IntoResponse for Refused {
     fn into_response(self) -> Response {
         let mut response = (self.status, Json(&self.refusal)).into_response();
@@ -75,7 +76,7 @@ impl From<store::Error> for Refused {
     }
 }
 
-/// Maps errors in terms of accounts, which are the only identities that operators change here.
+/// Converts identity errors into errors about accounts, which are the only identities that operators change here.
 impl From<identity::Error> for Refused {
     fn from(error: identity::Error) -> Self {
         use identity::Error;

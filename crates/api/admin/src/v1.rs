@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::api::{AdminState, ApiResult, Sent, accounts, buckets, cluster, disks, nodes, work};
 use crate::refused::Refused;
 
-/// The path segment for a limit that is not set.
+/// The URL path segment that stands for a quota limit that is not set.
 const UNBOUNDED: &str = "none";
 
 /// Returns the routes below `/admin/v1`. The caller must add authorization.

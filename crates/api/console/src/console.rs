@@ -31,7 +31,7 @@ pub struct Config {
     pub s3: Router,
     /// The router for the admin API.
     pub admin: Router,
-    /// The region to sign for.
+    /// The region for which the console signs its API requests.
     pub region: String,
     /// The S3 listen address.
     pub s3_address: SocketAddr,
@@ -53,7 +53,7 @@ pub struct Browser {
     pub extensions: Extensions,
 }
 
-/// The console of one node.
+/// The web console of one node.
 pub struct Console {
     pub(crate) env: Env,
     pub(crate) config: Config,
@@ -62,7 +62,7 @@ pub struct Console {
 }
 
 impl Console {
-    /// Creates a console without sessions.
+    /// Creates a web console with no login sessions yet.
     pub fn new(env: Env, config: Config) -> Self {
         Self { env, config, sessions: Sessions::default(), grants: Grants::default() }
     }

@@ -17,7 +17,7 @@ pub(crate) type Result<T> = std::result::Result<T, Failure>;
 /// An error from an API or from the console itself.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    /// The HTTP status. 401 requests a login, and 428 requests a confirmation.
+    /// The HTTP status of the error. 401 asks the user to log in, and 428 asks for a confirmation.
     pub(crate) status: StatusCode,
     /// The API's error code. Empty for the console's own errors.
     pub(crate) code: String,
@@ -37,7 +37,7 @@ impl Failure {
         Self::new(StatusCode::BAD_GATEWAY, "The server's response cannot be read.")
     }
 
-    /// Returns whether the credentials are valid but lack the permission.
+    /// Returns whether the error means that the credentials are valid but lack the permission.
     pub(crate) fn is_denied(&self) -> bool {
         self.code == "AccessDenied"
     }

@@ -15,7 +15,7 @@ const HEADERS: [(&str, &str); 6] = [
          form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
     ),
     ("x-content-type-options", "nosniff"),
-    // With `no-referrer` forms would be sent with `Origin: null`.
+    // The referrer policy is not `no-referrer`, because browsers would then send forms with `Origin: null`.
     ("referrer-policy", "same-origin"),
     ("cross-origin-opener-policy", "same-origin"),
     ("cross-origin-resource-policy", "same-origin"),
@@ -71,7 +71,8 @@ impl Cookie {
         format!("{prefix}stonecrop-{}{}", self.0, request.host_and_port().1)
     }
 
-    /// Returns the cookie's value. Duplicates are all ignored, because one of them was injected from another port.
+    /// Returns the cookie's value. If the cookie occurs more than once, all values are ignored, because one of them was
+    /// injected from another port.
     pub(crate) fn read(self, request: &PageRequest) -> Option<&str> {
         let name = self.name(request) + "=";
         let pairs =

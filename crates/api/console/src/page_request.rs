@@ -18,7 +18,8 @@ pub(crate) struct PageRequest {
     pub(crate) console: Arc<Console>,
     pub(crate) browser: Browser,
     pub(crate) head: Parts,
-    /// Identifies the subject of a page. Names are not in the path, because browsers would resolve `..` there.
+    /// The query parameters, which name the subject of a page. Names are not in the path, because browsers would
+    /// resolve `..` there.
     pub(crate) query: Query,
     pub(crate) form: Query,
     pub(crate) session: Option<Arc<Session>>,
@@ -29,7 +30,7 @@ impl PageRequest {
         Self { console, browser, head, query: Query::default(), form: Query::default(), session: None }
     }
 
-    /// Returns the path under `/console/`.
+    /// Returns the part of the request path after `/console/`.
     pub(crate) fn page(&self) -> &str {
         self.head.uri.path().strip_prefix("/console/").unwrap_or_default()
     }
@@ -55,7 +56,7 @@ impl PageRequest {
         format!("{scheme}://{}", self.header("host").trim_end_matches(usual))
     }
 
-    /// Returns the S3 URL for the user's other programs.
+    /// Returns the S3 URL that the user should configure in S3 clients.
     pub(crate) fn s3_url(&self) -> String {
         let Config { public_url, s3_address, has_tls, .. } = &self.console.config;
         let (host, port) = (self.host_and_port().0, s3_address.port());
@@ -123,7 +124,8 @@ impl PageRequest {
         if self.form.has("confirmed") { Ok(()) } else { Err(Failure::new(StatusCode::PRECONDITION_REQUIRED, question)) }
     }
 
-    /// Redirects to `to`. The script gets a 204 and navigates itself, because `fetch` would follow a 303.
+    /// Redirects the browser to `to`. The console's script gets a 204 and navigates itself, because `fetch` would
+    /// follow a 303.
     pub(crate) fn redirect(&self, to: &str) -> Response {
         let status = if self.is_scripted() { StatusCode::NO_CONTENT } else { StatusCode::SEE_OTHER };
         (status, [(LOCATION, to)]).into_response()

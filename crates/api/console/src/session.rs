@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 const IDLE_MAX: Duration = Duration::from_secs(30 * 60);
 const AGE_MAX: Duration = Duration::from_secs(8 * 3600);
-/// Maximum number of sessions. The per-user limit keeps one user from evicting the sessions of all others.
+/// Maximum number of console sessions. The per-user limit keeps one user from evicting the sessions of all others.
 const COUNT_MAX: usize = 4096;
 const COUNT_OF_USER_MAX: usize = 32;
 
@@ -29,7 +29,8 @@ pub(crate) struct Session {
     pub(crate) notice: Mutex<Option<String>>,
 }
 
-/// The sessions, keyed by the hash of their cookie so that lookup timing reveals nothing about it. Times are monotonic.
+/// The login sessions, keyed by the hash of their cookie so that lookup timing reveals nothing about it. Times are
+/// monotonic.
 #[derive(Default)]
 pub(crate) struct Sessions(Mutex<BTreeMap<[u8; 32], Entry>>);
 

@@ -11,7 +11,7 @@ use crate::{
     session, user, web_identity,
 };
 
-/// Declares each action's name, handler, required permission and target resource.
+/// Declares the name, handler, required permission and target resource of each IAM and STS action.
 macro_rules! calls {
     ($($namespace:ident { $($name:literal => $module:ident :: $function:ident, $action:ident on $subject:ident;)* })*) => {
         /// Authorizes and runs the action `name`, and returns the XML response.
@@ -29,7 +29,8 @@ macro_rules! calls {
             }
         }
 
-        /// Returns `name` as a static string for logs and metrics, or `None` if the action is unknown.
+        /// Returns the action `name` as a static string for logs and metrics, or `None` if it is no known IAM or STS
+        /// action.
         pub fn known_name(name: &str) -> Option<&'static str> {
             match name {
                 $($($name => Some($name),)*)*
@@ -37,7 +38,7 @@ macro_rules! calls {
             }
         }
 
-        /// Every action name with its required permission.
+        /// The name of every IAM and STS action, with its required permission.
         #[cfg(test)]
         const ALL: &[(&str, Action)] = &[$($(($name, Action::$action),)*)*];
     };

@@ -59,7 +59,7 @@ impl IamApi {
         Self { logins, ..self }
     }
 
-    /// Executes `request` and returns the XML response.
+    /// Executes an IAM or STS request and returns the XML response.
     ///
     /// # Errors
     ///

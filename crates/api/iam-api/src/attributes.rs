@@ -21,7 +21,7 @@ pub(crate) struct Attributes {
 }
 
 impl Attributes {
-    /// Reads the attributes from the parameters of an AssumeRole request.
+    /// Reads the session tags and the source identity from the parameters of an AssumeRole request.
     ///
     /// # Errors
     ///
@@ -78,7 +78,8 @@ impl Attributes {
             .map_or(Ok(()), |identity| super::session::check_name("SourceIdentity", identity))
     }
 
-    /// Returns the actions that the trust policy must allow: `action`, and those required to set these attributes.
+    /// Returns the actions that the trust policy must allow: `action`, and those required to set the session's tags and
+    /// source identity.
     pub(crate) fn actions(&self, action: Action) -> Vec<Action> {
         let added =
             [(!self.tags.is_empty(), Action::TagSession), (self.source_identity.is_some(), Action::SetSourceIdentity)];
@@ -87,7 +88,7 @@ impl Attributes {
     }
 }
 
-/// A condition context for trust policies, which adds the attributes of the requested session.
+/// A condition context for trust policies, which adds the tags and the source identity of the requested session.
 pub(crate) struct SessionContext<'a, C> {
     pub(crate) call: C,
     pub(crate) attributes: &'a Attributes,

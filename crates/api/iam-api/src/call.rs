@@ -1,4 +1,4 @@
-//! [`Call`]: a request with its identified caller, and the authorization of that request.
+//! [`Call`]: an IAM or STS request with its identified caller, and the authorization of that request.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use crate::IamApi;
 use crate::error::{CallError, Result};
 use crate::parameters::Parameters;
 
-/// A request with its identified caller.
+/// An IAM or STS request with its identified caller.
 pub(crate) struct Call<'a> {
     pub(crate) api: &'a IamApi,
     pub(crate) parameters: Parameters,
@@ -60,17 +60,18 @@ impl Caller {
 /// The target of an action, which determines the resource ARN used for authorization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Subject {
-    /// No specific resource (`*`).
+    /// The action targets no specific resource (`*`).
     Everything,
-    /// The caller itself. No permission is required.
+    /// The action targets the caller itself. No permission is required.
     Oneself,
-    /// A role in any account. The handler authorizes the request with the role's trust policy.
+    /// The action targets a role in any account. The handler authorizes the request with the role's trust policy.
     RoleToTake,
-    /// The user to be created. `User` is the existing user in `UserName`, or by default the caller.
+    /// The action targets a user to be created. The variant `User` targets the existing user in `UserName`, or by
+    /// default the caller.
     NewUser,
     User,
     UsersBelow,
-    /// The user that owns the key in `AccessKeyId`.
+    /// The action targets the user that owns the key in `AccessKeyId`.
     KeyHolder,
     NewGroup,
     Group,
@@ -96,7 +97,7 @@ impl Call<'_> {
         self.caller.account.account_id().to_owned()
     }
 
-    /// Returns the user in `UserName`, or by default the caller.
+    /// Returns the user that the parameter `UserName` names, or by default the caller.
     ///
     /// # Errors
     ///
@@ -110,7 +111,7 @@ impl Call<'_> {
         Ok(KeyHolder { account: self.account(), user: named.or(own) })
     }
 
-    /// Returns the name in `UserName`, or by default the caller's. Returns `None` for the root user.
+    /// Returns the user name in the parameter `UserName`, or by default the caller's. Returns `None` for the root user.
     pub(crate) fn user_name(&self) -> Result<Option<String>> {
         Ok(self.key_holder()?.user)
     }
@@ -126,7 +127,8 @@ impl Call<'_> {
         }
         let temporary = self.known.as_ref().is_some_and(|known| known.is_temporary() && !known.is_external());
         if temporary && !self.caller.principal.is_assumed_role() {
-            // AWS denies this too, unless the session was authenticated with MFA.
+            // AWS also denies IAM actions to a user's temporary credentials, unless the session was authenticated with
+            // MFA.
             return Err(CallError::denied("Temporary credentials of a user cannot read or modify IAM identities."));
         }
         let (resource, tags) = self.resource(subject).await?;

@@ -11,7 +11,7 @@ use crate::call::Call;
 use crate::error::{CallError, Result};
 use crate::session::{check_duration, token_size_min, write_credential};
 
-/// The default and the maximum session duration, as in MinIO.
+/// The default and the maximum duration of a session from a client certificate, as in MinIO.
 const SECONDS: u32 = 3600;
 const SECONDS_MAX: u32 = 7 * 86_400;
 
@@ -20,7 +20,7 @@ const SECONDS_MAX: u32 = 7 * 86_400;
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let missing = || CallError::denied("The client did not present a certificate that this server can verify.");
     let certificate = call.client_certificate.as_ref().ok_or_else(missing)?;
-    // A resumed TLS session can outlive the certificate.
+    // Check the certificate's expiry again, because a resumed TLS session can outlive the certificate.
     if certificate.expires <= call.api.env.clock.now() {
         return Err(CallError::denied("The client certificate has expired."));
     }

@@ -15,14 +15,15 @@ use crate::error::{CallError, Result};
 use crate::session::{check_duration, token_size_min, write_credential};
 use crate::web_identity::check_claims;
 
-/// The default and the maximum session duration. The provider is not consulted again during a session.
+/// The default and the maximum duration of an OIDC or LDAP session. The provider is not consulted again during a
+/// session.
 const SECONDS: u32 = 3600;
 const SECONDS_MAX: u32 = 12 * 3600;
 
 /// The external services that authenticate users who have no stored identity.
 #[derive(Clone, Default)]
 pub struct Logins {
-    /// An OpenID Connect provider.
+    /// The OpenID Connect provider whose users may get sessions without a role.
     pub oidc: Option<Arc<RelyingParty>>,
     /// An LDAP directory.
     pub ldap: Option<Arc<ldap::Directory>>,
@@ -35,7 +36,8 @@ pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document:
     provider.verify(&token).await?;
     let audience = check_claims(call, slice::from_ref(client_id), &token.claims)?;
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
-    // Only a single string is split at commas. A group name in a list may itself contain a comma.
+    // The policy claim is split at commas only if it is a single string. A group name in a list may itself contain a
+    // comma.
     let names = match token.claims.text(policy_claim) {
         Some(text) => text.split(',').map(str::trim).collect(),
         None => token.claims.texts(policy_claim),
@@ -62,8 +64,8 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
     begin(call, format!("ldap:{}", user.dn), user.groups, lacking, document).await
 }
 
-/// Starts a session and writes its credentials. If none of the policies exists, denies the request with the message
-/// `lacking`.
+/// Starts a session for an OIDC or LDAP user and writes its credentials. If none of the user's policies exists, denies
+/// the request with the message `lacking`.
 async fn begin(
     call: &Call<'_>,
     name: String,

@@ -1,4 +1,4 @@
-//! Parsing of request parameters.
+//! Parsing of the parameters of IAM and STS requests.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use s3_wire::uri::Query;
 
 use crate::error::{CallError, Result};
 
-/// The default and the maximum number of entries per page.
+/// The default and the maximum number of entries per page of an IAM listing.
 const PAGE_SIZE: usize = 100;
 const PAGE_SIZE_MAX: usize = 1000;
 
@@ -27,7 +27,7 @@ impl Parameters {
         Self(all)
     }
 
-    /// Returns the name of the action.
+    /// Returns the name of the requested IAM or STS action.
     ///
     /// # Errors
     ///
@@ -57,7 +57,7 @@ impl Parameters {
         self.optional(name).map(str::to_owned)
     }
 
-    /// Returns a parameter for which an empty value is meaningful.
+    /// Returns a request parameter even if it is empty, for parameters whose empty value is meaningful.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         self.0.get(name).cloned()
     }
@@ -96,7 +96,7 @@ impl Parameters {
         self.optional("Path").unwrap_or("/").to_owned()
     }
 
-    /// Returns the elements of a list: `NAME.member.1` and so on.
+    /// Returns the elements of a list parameter: `NAME.member.1` and so on.
     pub(crate) fn list(&self, name: &str) -> Vec<String> {
         let element = |number: usize| self.0.get(&format!("{name}.member.{number}"));
         (1..=ELEMENTS_MAX).map_while(element).cloned().collect()

@@ -11,7 +11,7 @@ use crate::call::Call;
 use crate::error::{CallError, Result};
 use crate::response::write_time;
 
-/// The minimum session duration.
+/// The minimum duration of an STS session.
 const SECONDS_MIN: u32 = 900;
 
 /// The default duration of a role session, and the maximum for a chained role session.
@@ -67,7 +67,8 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     if call.caller.principal.is_root() {
         return Err(CallError::denied("Roles may not be assumed by root accounts."));
     }
-    // The role session could outlive the certificate, token or login that authenticated the caller.
+    // Federated users may not assume roles: the role session could outlive the certificate, token or login that
+    // authenticated the caller.
     if call.caller.principal.is_federated_user() {
         return Err(CallError::denied(
             "Roles may not be assumed by sessions from certificate, OIDC claim or LDAP logins.",
@@ -141,7 +142,8 @@ pub(crate) async fn find_role(call: &Call<'_>, action: Action, arn: &str) -> Res
 fn check_trust(call: &Call<'_>, action: Action, account: &str, role: &Role, attributes: &Attributes) -> Result<()> {
     let trust = Policy::of_role(&role.trust).map_err(identity::Error::from)?;
     let own = &call.caller.account;
-    // For another account, its account ID replaces its canonical ID. It only has to differ from the caller's.
+    // If the role belongs to another account, the account ID stands in for the owner's canonical ID. It only has to
+    // differ from the caller's.
     let owner = if own.account_id() == account { own.canonical_id() } else { account };
     let context = SessionContext { call: call.context(&role.tags), attributes };
     let principal = &call.caller.principal;

@@ -15,7 +15,7 @@ use crate::error::{CallError, Result};
 use crate::external;
 use crate::session::{check_duration, find_role, session_name, token_size_min, write_credential, write_role_user};
 
-/// The default session duration.
+/// The default duration of a session from AssumeRoleWithWebIdentity.
 const SECONDS: u32 = 3600;
 
 /// The claim that holds session tags (IAM user guide, "Passing session tags using AssumeRoleWithWebIdentity").
@@ -148,7 +148,7 @@ fn check_trust(
 struct ClaimsContext<'a> {
     call: CallContext<'a>,
     claims: &'a Claims,
-    /// The issuer without its scheme.
+    /// The URL of the token's issuer, without its scheme.
     address: &'a str,
 }
 

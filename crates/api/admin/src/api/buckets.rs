@@ -39,7 +39,7 @@ async fn add_usage(store: &Store, page: Vec<Bucket>) -> store::Result<Vec<(Bucke
     for bucket in page {
         match store.buckets().usage(&bucket).await {
             Ok(usage) => found.push((bucket, usage)),
-            // The bucket was deleted concurrently.
+            // The bucket was deleted after it was listed, so it is left out.
             Err(Error::NoSuchBucket) => {}
             Err(error) => return Err(error),
         }

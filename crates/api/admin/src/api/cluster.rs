@@ -17,7 +17,7 @@ const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overview> {
     let mut overview = state.cluster.overview().await?;
     let metadata = async {
-        // Without a quorum, these queries would only time out.
+        // Skip the queries for the repair status and the warnings: without a quorum, they would only time out.
         if !state.cluster.health().can_commit {
             return (None, Vec::new());
         }

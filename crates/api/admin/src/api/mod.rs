@@ -46,7 +46,7 @@ pub struct AdminState {
     pub cluster: Arc<Cluster>,
     /// Buckets.
     pub store: Store,
-    /// The migration sources, used to start shadows.
+    /// The migration sources, which the admin API needs to make a bucket a shadow bucket.
     pub migration_sources: Arc<shadow::MigrationSources>,
     /// Notification targets.
     pub notifier: Arc<notify::Notifier>,
@@ -54,11 +54,11 @@ pub struct AdminState {
     pub maintenance: Maintenance,
     /// Accounts.
     pub directory: Arc<Directory>,
-    /// The trace of client requests.
+    /// The reader of the live trace of client requests.
     pub trace: trace::TraceReader,
-    /// The requests of the last hour, and the growth of the used space.
+    /// The request statistics of the last hour, and the growth of the used space.
     pub history: Arc<crate::History>,
-    /// Returns the certificates that are presented to clients.
+    /// Returns the TLS certificates that this node presents to clients.
     pub certificates: Arc<dyn Fn() -> Vec<admin_wire::activity::Certificate> + Send + Sync>,
     /// Returns whether a bucket is public.
     pub is_public: buckets::PublicReader,
@@ -70,7 +70,7 @@ pub struct AdminState {
     pub s3_address: SocketAddr,
 }
 
-/// The result of a handler.
+/// The result of an admin API handler: a JSON body or an error.
 pub(crate) type ApiResult<T> = Result<Json<T>, Refused>;
 
 /// The header of the OpenAPI document. The rest is generated from the routes.
@@ -88,7 +88,7 @@ pub(crate) type ApiResult<T> = Result<Json<T>, Refused>;
 )]
 struct Document;
 
-/// Returns the routes together with their OpenAPI document.
+/// Returns the routes of the admin API together with their OpenAPI document.
 fn documented() -> OpenApiRouter<AdminState> {
     OpenApiRouter::with_openapi(Document::openapi())
         .routes(routes!(cluster::overview))
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn every_route_is_in_the_document_and_the_other_way_round() {
         let (router, document) = documented().merge(open_routes()).split_for_parts();
-        // A router exposes its paths only through `Debug`.
+        // Read the paths from the router's `Debug` output, because a router exposes them in no other way.
         let router = format!("{router:?}");
         let routed: BTreeSet<&str> = router.split('"').filter(|text| text.starts_with("/admin/")).collect();
         let documented: BTreeSet<&str> = document.paths.paths.keys().map(String::as_str).collect();

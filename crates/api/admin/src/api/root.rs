@@ -13,8 +13,8 @@ use iam::SecretKey;
 use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
-/// Replaces the first root secret with the second on all nodes. An error gives the reason why the rotation was not
-/// committed.
+/// A callback that replaces the root secret (first argument) with a new one (second argument) on all nodes. An error
+/// gives the reason why the rotation was not committed.
 pub type RootRotator = Arc<dyn Fn(SecretKey, SecretKey) -> BoxFuture<'static, Result<Rotation, String>> + Send + Sync>;
 
 /// Replaces the root secret on all nodes, without a restart.

@@ -95,7 +95,7 @@ pub(crate) async fn abandon_shadow(State(state): State<AdminState>, Path(name): 
 }
 
 fn source(NewShadow { from, region, access_key, secret_key, pace }: NewShadow) -> Result<Source, Refused> {
-    // The error does not repeat the URL, which may contain a secret.
+    // The error message does not repeat the URL of the migration source, which may contain a secret.
     let parts =
         from.trim_end_matches('/').rsplit_once('/').filter(|(start, _)| start.contains("://") && !from.contains('@'));
     let (endpoint, bucket) =

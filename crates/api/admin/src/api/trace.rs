@@ -30,7 +30,7 @@ pub struct TraceQuery {
     pub slower: u64,
 }
 
-/// Returns the completed requests that match a query.
+/// A callback that returns the completed client requests that match a trace query.
 pub type TraceReader = Arc<dyn Fn(TraceQuery) -> BoxFuture<'static, Trace> + Send + Sync>;
 
 /// Returns the requests that this node has served since the previous call.

@@ -20,7 +20,7 @@ pub(crate) async fn heal_status(State(state): State<AdminState>) -> ApiResult<He
     Ok(Json(report::heal(state.maintenance.heal_report().await?)))
 }
 
-/// The cursor of a listing.
+/// The pagination cursor in the query of a listing request.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Continuation {

@@ -5,16 +5,16 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// An integer that only increases. Without labels it is exported from startup, so that its first increase is
+    /// An integer metric that only increases. Without labels it is exported from startup, so that its first increase is
     /// visible. With labels, each series is exported from its first use.
     Counter,
     /// A counter with a fraction. It is recorded as a gauge, and `routes` exports it as a counter.
     FractionalCounter,
-    /// A value that can increase and decrease.
+    /// A metric whose value can increase and decrease.
     Gauge,
-    /// Durations in histogram buckets, which can be aggregated across nodes.
+    /// A metric that counts durations in histogram buckets, which can be aggregated across nodes.
     Histogram,
-    /// Durations as quantiles of one node.
+    /// A metric that reports durations as quantiles of one node.
     Summary,
 }
 

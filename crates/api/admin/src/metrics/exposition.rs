@@ -1,6 +1,6 @@
 //! A parser for the Prometheus text format, used to export this process's metrics under other names as well.
 
-/// One line of the format: a metric name, its labels and its value.
+/// One line of the Prometheus text format: a metric name, its labels and its value.
 #[derive(Debug, PartialEq)]
 pub(super) struct Sample<'a> {
     pub(super) name: &'a str,
@@ -24,7 +24,7 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// Returns the samples in `text`.
+/// Parses the metric samples in `text`, which is in the Prometheus text format.
 pub(super) fn samples(text: &str) -> impl Iterator<Item = Sample<'_>> {
     text.lines().filter(|line| !line.starts_with('#')).filter_map(Sample::parse)
 }

@@ -1,4 +1,4 @@
-//! The current state, as gauges with Stonecrop's metric names.
+//! The current state of the node and the cluster, as gauges with Stonecrop's metric names.
 
 use cluster::Losses;
 

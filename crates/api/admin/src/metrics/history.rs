@@ -16,13 +16,13 @@ use super::exposition::samples;
 const MINUTES: usize = 60;
 /// The interval between samples of the used space. It is long because each sample queries all nodes.
 const SPACE_PERIOD: Duration = Duration::from_secs(600);
-/// The number of samples in one week.
+/// The number of samples of the used space in one week.
 const SPACE_SAMPLES: usize = 7 * 24 * 6 + 1;
 
 /// Past values of the request counters and the used space.
 pub struct History {
     metrics: Metrics,
-    /// The counters at the start of each minute.
+    /// The values of the request counters at the start of each minute.
     counts: Mutex<VecDeque<Counts>>,
     /// The samples of the capacity, each with its monotonic time.
     space: Mutex<VecDeque<(Duration, Capacity)>>,
@@ -39,7 +39,7 @@ impl History {
     pub async fn record(&self, clock: &dyn Clock, cluster: &Cluster) {
         loop {
             let is_due = self.space.lock().back().is_none_or(|(at, _)| *at + SPACE_PERIOD <= clock.monotonic());
-            // Data on disks that do not respond would appear to have been deleted.
+            // Sample the used space only while all disks respond. Data on the others would appear to have been deleted.
             if is_due && cluster.health_status().missing.is_empty() {
                 let found = cluster.capacity().await;
                 let capacity = Capacity { used: found.used, available: found.available };
@@ -118,7 +118,8 @@ impl Counts {
     }
 }
 
-/// Interpolates within the bucket, as `histogram_quantile` of Prometheus does.
+/// Estimates the 99th percentile of the latency. It interpolates within the histogram bucket, as `histogram_quantile`
+/// of Prometheus does.
 fn p99(within: &[(u64, u64)]) -> Option<f64> {
     let rank = 0.99 * within.last().filter(|(_, all)| 0 < *all)?.1 as f64;
     let index = within.iter().position(|(_, count)| rank <= *count as f64)?;

@@ -42,7 +42,8 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Installs the global recorder. Values recorded earlier are lost, except those in `files`.
+    /// Installs the global metrics recorder. Values recorded earlier are lost, except the file system counters in
+    /// `files`.
     ///
     /// # Panics
     ///
@@ -56,13 +57,13 @@ impl Metrics {
         Self { open, named, files, sums: Arc::default() }
     }
 
-    /// Aggregates the samples recorded since the last call. Call it periodically, because every sample uses memory
-    /// until then.
+    /// Aggregates the metric samples recorded since the last call. Call it periodically, because every sample uses
+    /// memory until then.
     pub fn sum_up(&self) {
         self.open.run_upkeep();
         self.named.run_upkeep();
         if self.sums.fetch_add(1, Ordering::Relaxed).is_multiple_of(SUMS_BETWEEN_REMOVALS) {
-            // Idle metrics are removed only during rendering.
+            // Render and discard the result, because the metrics of idle buckets are removed only during rendering.
             drop(self.named.render());
         }
     }
@@ -90,7 +91,7 @@ mod tests {
 
     use super::*;
 
-    /// This is a single test, because a process has only one recorder.
+    /// All checks of the metrics recorder are in this one test, because a process has only one recorder.
     #[test]
     fn what_is_counted_is_described_and_names_of_buckets_are_apart() {
         let files = CountedFiles::new(Arc::new(SimFiles::new(1)));

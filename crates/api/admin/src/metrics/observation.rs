@@ -16,7 +16,8 @@ use crate::api::{AdminState, buckets};
 /// The cache lifetime of [`Holdings`]. A refresh queries other nodes and sums the usage of every bucket.
 const HOLDINGS_AGE_MAX: Duration = Duration::from_secs(15);
 
-/// The time that a scrape waits for a refresh. Stale values are better than no response.
+/// The time that a metrics scrape waits for a refresh of the cached cluster usage. Stale values are better than no
+/// response.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of the node and the cluster at one point in time.
@@ -52,7 +53,7 @@ pub(super) struct Holdings {
     pub(super) buckets: Vec<(Bucket, Usage)>,
     unreadable: UnreadableObjects,
     warnings: Vec<String>,
-    /// The time of collection, on the monotonic clock.
+    /// The time at which the cached cluster usage was collected, on the monotonic clock.
     pub(super) at: Duration,
 }
 
@@ -72,13 +73,13 @@ impl Holdings {
     }
 }
 
-/// Samples the current state, and caches the parts that are expensive to collect.
+/// Samples the state of the node and the cluster for metrics, and caches the parts that are expensive to collect.
 #[derive(Clone)]
 pub(super) struct Observer {
     env: Env,
     state: AdminState,
     latest: Arc<watch::Sender<Option<Arc<Holdings>>>>,
-    /// Whether a refresh is in progress.
+    /// Whether a refresh of the cached cluster usage is in progress.
     is_counting: Arc<AtomicBool>,
 }
 
@@ -91,7 +92,7 @@ impl Observer {
         self.env.clock.as_ref()
     }
 
-    /// Samples the current state.
+    /// Samples the current state of the node and the cluster.
     pub(super) async fn look(&self) -> Observation {
         let AdminState { cluster, maintenance, .. } = &self.state;
         let (holdings, disks) = tokio::join!(self.holdings(), self.disks());

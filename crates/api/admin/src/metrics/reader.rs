@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::local::Local;
 
-/// The issuer claim, as in MinIO's tokens.
+/// The issuer claim of metrics tokens, as in MinIO's tokens.
 const ISSUER: &str = "prometheus";
 
-/// The maximum accepted token size, in bytes.
+/// The maximum accepted size of a metrics token, in bytes.
 const TOKEN_SIZE_MAX: usize = 4096;
 
 #[derive(Serialize, Deserialize)]
@@ -32,12 +32,12 @@ struct Header {
 struct Claims {
     sub: String,
     iss: String,
-    /// The expiry time, in seconds since the Unix epoch.
+    /// The expiry time of the metrics token, in seconds since the Unix epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     exp: Option<f64>,
 }
 
-/// Creates a token that is valid until the root secret is changed.
+/// Creates a bearer token for scraping metrics. It is valid until the root secret is changed.
 pub(crate) fn metrics_token(root: &Credential) -> String {
     let encode = |part: Vec<u8>| URL_SAFE_NO_PAD.encode(part);
     let json = "headers and claims are plain values, which always encode";
@@ -53,13 +53,13 @@ fn key(root: &Credential) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA512, root.secret_key.expose().as_bytes())
 }
 
-/// Returns whether `token` is a valid token of `root` at `now`, in seconds since the Unix epoch.
+/// Returns whether `token` is a valid metrics token of the credential `root` at `now`, in seconds since the Unix epoch.
 fn is_valid(token: &str, root: &Credential, now: f64) -> bool {
     let parts = || {
         let (signed, signature) = token.rsplit_once('.').filter(|_| token.len() <= TOKEN_SIZE_MAX)?;
         let (header, claims) = signed.split_once('.')?;
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
-        // The signature is verified before any content is parsed.
+        // The token's signature is verified before any of its content is parsed.
         hmac::verify(&key(root), signed.as_bytes(), &decode(signature)?).ok()?;
         let header: Header = serde_json::from_slice(&decode(header)?).ok()?;
         let claims: Claims = serde_json::from_slice(&decode(claims)?).ok()?;
@@ -75,7 +75,7 @@ fn is_valid(token: &str, root: &Credential, now: f64) -> bool {
 #[derive(Clone)]
 pub(super) struct Readers {
     pub(super) directory: Arc<Directory>,
-    /// Recognizes local clients, which need no token. With `None`, every client needs a token.
+    /// Recognizes local clients, which need no metrics token. With `None`, every client needs a token.
     pub(super) local: Option<Local>,
 }
 
@@ -112,7 +112,7 @@ mod tests {
             let signature = hmac::sign(&key(&own), signed.as_bytes());
             format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature.as_ref()))
         };
-        // This is the format that `mc admin prometheus generate` produces.
+        // These token claims have the format that `mc admin prometheus generate` produces.
         let claims = r#"{"exp":4849000000,"sub":"minioadmin","iss":"prometheus"}"#;
         let header = r#"{"alg":"HS512","typ":"JWT"}"#;
         assert!(is_valid(&signed(header, claims), &own, 1.7e9));

@@ -1,4 +1,4 @@
-//! Renders `docs/reference/metrics.md` from the catalogue, and compares it.
+//! Renders `docs/reference/metrics.md` from the metrics catalogue, and compares the result with that file.
 //!
 //! `tests/tidy` compares the page with the calls that record the metrics, and `tests/blackbox/test_metrics.py` compares
 //! it with the output of a server.

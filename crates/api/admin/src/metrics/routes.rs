@@ -19,7 +19,7 @@ use crate::api::{AdminState, open_routes};
 use crate::health_routes;
 use crate::local::{Local, local_routes};
 
-/// The shared state of the endpoints.
+/// The shared state of the metrics endpoints.
 #[derive(Clone)]
 struct Pages {
     metrics: Metrics,
@@ -61,7 +61,7 @@ fn minio_buckets() -> Router<Arc<Pages>> {
     Router::new().route("/minio/v2/metrics/bucket", get(minio_bucket))
 }
 
-/// Rejects requests that are not authorized to see bucket names.
+/// Rejects metrics requests that are not authorized to see bucket names.
 async fn guard(State(pages): State<Arc<Pages>>, request: Request, next: Next) -> Response {
     #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
     let now = pages.observer.clock().now().0 as f64 / 1000.0;

@@ -21,9 +21,10 @@ use tower::ServiceExt;
 use super::{Api, Parameters, Xml};
 use crate::failure::{Failure, Result};
 
-/// The host in signed requests. It is an IP address, so it is never taken for a bucket or website domain.
+/// The host in the console's signed API requests. It is an IP address, so it is never taken for a bucket or website
+/// domain.
 const SERVER: &str = "http://127.0.0.1";
-/// Maximum size of a buffered response body, in bytes.
+/// Maximum size of an API response body that the console buffers, in bytes.
 const RESPONSE_SIZE_MAX: usize = 16 << 20;
 
 /// A builder for one API request.
@@ -43,7 +44,7 @@ impl<'a> Call<'a> {
         Self { api, router, head, path, body: Bytes::new(), stream: None, cover: Cover::Body }
     }
 
-    /// Adds a parameter without a value.
+    /// Adds a query parameter without a value.
     pub(crate) fn flag(mut self, name: &str) -> Self {
         self.path.push(if self.path.contains('?') { '&' } else { '?' });
         self.path.push_str(name);
@@ -60,7 +61,7 @@ impl<'a> Call<'a> {
         Self { head: self.head.header(name, value), ..self }
     }
 
-    /// Forwards the named headers, if the browser sent them.
+    /// Copies the named headers from the browser's request to the API request, if the browser sent them.
     pub(crate) fn forward(self, names: &[&str]) -> Self {
         let request = self.api.request;
         let sent = names.iter().filter(|name| !request.header(name).is_empty());

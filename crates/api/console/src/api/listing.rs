@@ -14,7 +14,7 @@ pub(crate) enum Kind {
     DeleteMarker,
 }
 
-/// One entry of a listing.
+/// One entry of a bucket listing: an object, a version or a folder.
 pub(crate) struct Entry {
     pub(crate) kind: Kind,
     pub(crate) key: String,
@@ -28,7 +28,7 @@ pub(crate) struct Entry {
 /// One page of a listing of the requested bucket.
 #[derive(Default)]
 pub(crate) struct Listing {
-    /// Sorted by key, including folders. The versions of a key are sorted newest first.
+    /// The listed entries, including folders, sorted by key. The versions of a key are sorted newest first.
     pub(crate) entries: Vec<Entry>,
     pub(crate) has_more: bool,
 }

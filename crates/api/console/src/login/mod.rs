@@ -19,7 +19,7 @@ use crate::session::Session;
 use crate::view::{Page, url};
 
 const SESSION: Cookie = Cookie("session");
-/// The CSRF token of the login form, which has no session yet.
+/// The cookie with the CSRF token of the login form, which has no session yet.
 const FORM: Cookie = Cookie("login");
 /// Maximum size of the redirect target after a login, in bytes. It must fit into a cookie.
 const NEXT_SIZE_MAX: usize = 2000;
@@ -74,7 +74,7 @@ pub(crate) async fn submit(request: &PageRequest) -> Result<Response> {
         return begin(request, keys, Some(name), request.parameter("next")).await;
     }
     let wrong = || Failure::new(StatusCode::FORBIDDEN, "The access key or the secret key is wrong.");
-    // The signer panics on characters that are invalid in a header.
+    // Validate the access key first, because the request signer panics on characters that are invalid in a header.
     iam::AccessKey::parse(name).map_err(|_| wrong())?;
     let keys = Keys { access_key: name.to_owned(), secret_key: secret.to_owned(), session_token: None };
     let begun = begin(request, keys, None, request.parameter("next")).await;

@@ -9,7 +9,7 @@ use crate::failure::{Failure, Result};
 use crate::guard::Cookie;
 use crate::page_request::PageRequest;
 
-/// Holds the PKCE verifier and the redirect target, separated by a dot.
+/// The cookie of a pending OIDC login. It holds the PKCE verifier and the redirect target, separated by a dot.
 const ATTEMPT: Cookie = Cookie("oidc");
 
 pub(crate) async fn begin(request: &PageRequest) -> Result<Response> {

@@ -16,7 +16,8 @@ use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::view::{Page, form, url};
 
-/// How long an uncollected grant is kept. `COUNT_MAX` limits the number of such grants.
+/// How long the credentials granted to `stonecrop login` are kept until the terminal collects them. `COUNT_MAX` limits
+/// the number of such grants.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 const COUNT_MAX: usize = 256;
 
@@ -27,10 +28,11 @@ pub struct TerminalLogin {
 }
 
 impl TerminalLogin {
-    /// The path to poll. It returns 204 until the user approves, and then returns a [`Grant`] once.
+    /// The path that `stonecrop login` polls. It returns 204 until the user approves, and then returns a [`Grant`]
+    /// once.
     pub const GRANT_PATH: &str = "/console/terminal/grant";
 
-    /// Returns the path and query that the user opens.
+    /// Returns the path and query that the user opens in a browser to approve the terminal's login.
     pub fn path(&self) -> String {
         url("terminal", &[("request", &self.request())])
     }
@@ -54,7 +56,7 @@ fn code(login: &str) -> String {
 pub struct Grant {
     /// The S3 URL.
     pub endpoint: String,
-    /// The region to sign for.
+    /// The region for which the terminal must sign its requests.
     pub region: String,
     /// The temporary access key.
     pub access_key: String,
@@ -64,7 +66,7 @@ pub struct Grant {
     pub session_token: String,
 }
 
-/// Uncollected grants, each with its request id and its monotonic expiry time.
+/// The credentials that terminals have not collected yet, each with its request id and its monotonic expiry time.
 #[derive(Default)]
 pub(crate) struct Grants(Mutex<VecDeque<(String, Duration, Grant)>>);
 
@@ -86,7 +88,7 @@ pub(crate) async fn allow(request: &PageRequest) -> Result<Response> {
         return Err(Failure::invalid("The code does not match the code shown in the terminal."));
     }
     let keys = match request.session()?.keys.clone() {
-        // This call only checks that the credentials have not expired.
+        // Temporary credentials are passed on unchanged. GetCallerIdentity only checks that they have not expired.
         own if own.session_token.is_some() => request.api().iam("GetCallerIdentity", &[]).await.map(|_| own)?,
         _ => super::temporary(request, "GetSessionToken", &[("DurationSeconds", "3600")]).await?,
     };

@@ -44,7 +44,8 @@ pub(super) async fn create(request: &PageRequest) -> Result<Response> {
     };
     let key = key.await;
     if key.is_err() {
-        // Roll back, so that a retry can reuse the name. The original error is reported even if the rollback fails.
+        // Delete the half-created user, so that a retry can reuse the name. The original error is reported even if this
+        // rollback fails.
         drop(api.iam("DeleteUserPolicy", &[user, ("PolicyName", POLICY)]).await);
         drop(api.iam("DeleteUser", &[user]).await);
     }
@@ -56,7 +57,7 @@ pub(super) fn pair(response: &Element) -> [&str; 2] {
     [response.at("*/AccessKey/AccessKeyId"), response.at("*/AccessKey/SecretAccessKey")]
 }
 
-/// Renders the page that shows a new key once. `bucket` may be empty.
+/// Renders the page that shows a new access key and its secret once. `bucket` may be empty.
 pub(super) fn reveal(request: &PageRequest, key: [&str; 2], bucket: &str, next: &str) -> Response {
     Page::new(request, "New access key").tools(html! { a.button href=(next) { "Done" } }).render(html! {
         p.notice.fair { "Copy the secret key now. It cannot be shown again." }

@@ -101,7 +101,7 @@ pages! {
     "accounts" => accounts::list { "create" => accounts::create, "delete" => accounts::delete }
 }
 
-/// Handles a GET request.
+/// Handles a GET request for a console page that requires a login.
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     request.session()?;
     page(request).ok_or_else(|| missing("page"))?.await

@@ -22,7 +22,7 @@ pub(crate) fn url(page: &str, parameters: Parameters<'_>) -> String {
     url
 }
 
-/// The meaning of a status colour. A label always conveys the same information.
+/// The meaning of a status colour. Colour is never the only signal: a label conveys the same information.
 #[derive(Clone, Copy)]
 pub(crate) enum Tone {
     Good,

@@ -5,19 +5,19 @@ use maud::{Markup, html};
 use super::url;
 use crate::page_request::PageRequest;
 
-/// Maximum size of the rows of a page, in bytes. This keeps a page under 100 KiB, including the longest keys, the
-/// layout and the assets.
+/// Maximum size of the table rows of a console page, in bytes. This keeps a page under 100 KiB, including the longest
+/// keys, the layout and the assets.
 pub(crate) const ROWS_SIZE_MAX: usize = 44 << 10;
 
-/// A column with its heading.
+/// A table column with its heading.
 #[derive(Clone, Copy)]
 pub(crate) enum Column {
     Text(&'static str),
-    /// Aligned to the right; its cells have the class `number`.
+    /// A table column that is aligned to the right. Its cells have the class `number`.
     Number(&'static str),
-    /// Hidden on small screens; its cells have the class `extra`.
+    /// A table column that is hidden on small screens. Its cells have the class `extra`.
     Extra(&'static str),
-    /// Buttons or checkboxes. The heading is visible only to screen readers.
+    /// A table column of buttons or checkboxes. The heading is visible only to screen readers.
     Controls(&'static str),
 }
 

@@ -10,7 +10,7 @@ pub(crate) fn name(text: &str) -> Markup {
     html! { bdi { (printable(text)) } }
 }
 
-/// Renders like [`name`], truncated to about `size_max` bytes.
+/// Renders a user-supplied name like [`name`], truncated to about `size_max` bytes.
 pub(crate) fn short(text: &str, size_max: usize) -> Markup {
     html! { bdi { (cut(text, size_max)) } }
 }

@@ -22,7 +22,8 @@ pub(super) fn more_actions(request: &Request) -> Vec<Action> {
         return Vec::new();
     }
     let named = HEADER_ACTIONS.iter().filter(|(name, _)| request.headers.contains_key(*name));
-    // Another account will own the new object and may set its ACL. The bucket's account needs `s3:PutObjectAcl`.
+    // A caller from another account will own the new object and may set its ACL. A caller from the bucket's account
+    // needs `s3:PutObjectAcl`.
     let own = request.caller.account.canonical_id() != request.access().bucket.owner;
     let shares = acl::is_requested(&request.headers) && !own;
     named.map(|(_, action)| *action).chain(shares.then_some(Action::PutObjectAcl)).collect()

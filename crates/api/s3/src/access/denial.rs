@@ -15,7 +15,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// The actions that the effects of a restore or a merge are equivalent to.
+/// The S3 actions that are equivalent to the changes that a restore or a merge makes.
 const CHANGING: [Action; 4] =
     [Action::PutObject, Action::PutObjectTagging, Action::DeleteObject, Action::DeleteObjectVersion];
 
@@ -35,11 +35,13 @@ const SETTING_ANNOTATIONS: &[Action] = &[
 ];
 const SETTING_ENCRYPTION: &[Action] = &[Action::UpdateObjectEncryption];
 
-/// The condition context of a request, as if it were the S3 operation that `effect` is equivalent to.
+/// The condition context of a restore or merge request, as if it were the S3 operation that is equivalent to the change
+/// `effect`.
 struct EffectContext<'a> {
     request: &'a ConditionContext<'a>,
     effect: &'a EffectKind,
-    /// The canned ACL. A copied object is private to the bucket owner, which a PUT can express in several ways.
+    /// The canned ACL that policy conditions see. An object that a restore or a merge copies is private to the bucket
+    /// owner, which a PUT can express in several ways.
     acl: Option<&'static str>,
 }
 
@@ -69,7 +71,7 @@ pub(super) fn decide_listing(
     one.or(other)
 }
 
-/// Refuses the effects of a restore or a merge if a policy explicitly denies any of them.
+/// Refuses the changes that a restore or a merge would make if a policy explicitly denies any of them.
 ///
 /// # Errors
 ///
@@ -106,7 +108,8 @@ pub(crate) fn may_deny_attributes(frontend: &Frontend, request: &Request, effect
     })
 }
 
-/// Returns whether [`check_effects`] or [`may_deny_attributes`] may reject any effect in the bucket of `request`.
+/// Returns whether [`check_effects`] or [`may_deny_attributes`] may reject any change that a restore or a merge makes
+/// in the bucket of `request`.
 pub(crate) fn may_deny_effects(frontend: &Frontend, request: &Request) -> bool {
     let all = [&CHANGING[..], SETTING_ACL, SETTING_TAGS, SETTING_ANNOTATIONS, SETTING_ENCRYPTION];
     blocks_effective_acls(request) || all.into_iter().any(|actions| may_deny(frontend, request, actions))
@@ -197,7 +200,8 @@ fn refuse_denied(request: &Request, action: Action, key: Option<&str>, context: 
     Err(Error::with_message(ErrorCode::AccessDenied, message))
 }
 
-/// Returns whether the value of `key` depends on the written object. The caller's headers must not supply such a value.
+/// Returns whether the value of the condition key `key` depends on the written object. The caller's headers must not
+/// supply such a value.
 fn describes_object(key: &ConditionKey) -> bool {
     use ConditionKey as Key;
     match key {
@@ -229,7 +233,8 @@ impl Context for EffectContext<'_> {
             (Key::RequestObjectTag(name), _) => object.tags.get(&**name).map(String::as_str),
             (Key::Acl, _) => self.acl,
             (Key::StorageClass, _) => object.storage_class.as_deref().or(Some("STANDARD")),
-            // Each key is copied on the condition that it has not changed since the plan.
+            // Policies see a conditional write, because a restore or a merge copies each key only if it has not changed
+            // since it was planned.
             (Key::IfMatch, _) => object.replaces.as_deref(),
             (Key::IfNoneMatch, _) => object.replaces.is_none().then_some("*"),
             (Key::ServerSideEncryption, Some(Method::S3)) => Some(S3_NAME),

@@ -64,7 +64,7 @@ impl BucketAccess {
 /// The source of a request's permission, for the access log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GrantedBy {
-    /// Only an ACL allowed the request.
+    /// The request was allowed by an ACL alone, not by a policy.
     AclAlone,
     Other,
 }
@@ -74,7 +74,7 @@ enum GrantedBy {
 struct ResourceContext<'a> {
     access: Option<&'a BucketAccess>,
     object: Option<&'a ObjectFacts>,
-    /// The value of `s3:prefix`, if an action on the bucket is needed for one key.
+    /// The value of the condition key `s3:prefix`, if a bucket action such as listing is checked for a single key.
     prefix: Option<&'a str>,
 }
 
@@ -106,7 +106,7 @@ pub(crate) enum CopiedAttribute {
 }
 
 impl CopiedAttribute {
-    /// Returns the actions to read the attribute, to read it from a version, and to write it.
+    /// Returns the IAM actions that read the copied attribute, read it from a version, and write it.
     fn actions(self) -> (Action, Action, Action) {
         match self {
             Self::Annotations => {
@@ -222,7 +222,7 @@ impl Frontend {
     pub(crate) async fn authorize_upload(&self, request: &mut Request) -> Result<()> {
         let source = match self.store.uploads().part_source(request.found(), &upload_id(request)).await {
             Ok(source) => Some(source),
-            // The operation itself reports a missing upload to authorized callers.
+            // Ignore a missing upload during authorization. The operation itself reports it to authorized callers.
             Err(store::Error::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
@@ -243,7 +243,8 @@ impl Frontend {
     /// Checks all actions that the operation and the headers of `request` need.
     fn check_all(&self, request: &Request, resource_context: ResourceContext<'_>, action: Action) -> Result<()> {
         if request.operation == Operation::DeleteObjects {
-            // Without a bucket policy, anonymous access does not depend on the key, so the body need not be read.
+            // Authorize an anonymous DeleteObjects before its body is read if the bucket has no policy, because access
+            // then does not depend on the keys.
             let is_settled = request.caller.principal.is_anonymous() && request.access().settings.policy.is_none();
             let any_key = resource_name(request.bucket(), Some("*"));
             return if is_settled { self.check(request, resource_context, action, &any_key) } else { Ok(()) };
@@ -347,7 +348,8 @@ impl Frontend {
             let at_home =
                 resource_context.access.is_none_or(|access| principal.canonical_id() == Some(&access.bucket.owner));
             match principal.caller_arn().filter(|_| at_home) {
-                // Other accounts must not learn how the bucket is protected.
+                // Only callers in the bucket owner's account get the reason for a denial. Others must not learn how the
+                // bucket is protected.
                 Some(arn) => {
                     let (action, resource) = (action.name(), Resource::S3(resource).arn());
                     let message = format!(
@@ -360,7 +362,7 @@ impl Frontend {
         })
     }
 
-    /// Evaluates the policies. The error is a human-readable reason for the denial.
+    /// Evaluates the policies that apply to a request. The error is a human-readable reason for the denial.
     fn decide(
         &self,
         request: &Request,
@@ -386,7 +388,8 @@ impl Frontend {
         let in_snapshot =
             access.map(|access| &access.bucket).filter(|bucket| bucket.snapshot_of.is_some() || bucket.is_deleted());
         if let Some(deleted) = in_snapshot.filter(|bucket| bucket.is_deleted() && action != Action::ForkBucket) {
-            // The policy of a deleted bucket no longer exists, so its denials cannot be enforced.
+            // Access to a deleted bucket also needs the permission to fork it. Its policy no longer exists, so its
+            // denials cannot be enforced.
             self.decide(request, resource_context, Action::ForkBucket, &deleted.name)?;
         }
         let in_bucket = in_snapshot.map(|bucket| (snapshot::action(action), snapshot::resource(bucket, resource)));

@@ -1,4 +1,4 @@
-//! [`ObjectFacts`]: the ACL and the tags of an object, which are read only if a decision can depend on them.
+//! [`ObjectFacts`]: the ACL and the tags of an object, which are read only if authorization can depend on them.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(super) struct ObjectFacts {
     /// The object's ACL, or `None` if it is private to the bucket owner.
     pub(super) acl: Option<Acl>,
     pub(super) tags: BTreeMap<String, String>,
-    /// For an object in a snapshot: its state in the live bucket, if that can change the decision.
+    /// For an object in a snapshot: its state in the live bucket, if that can change the authorization decision.
     pub(super) today: Option<Today>,
 }
 
@@ -54,7 +54,7 @@ impl Frontend {
         }
         let acl = match self.store.uploads().list_parts(&bucket, &upload_id(request), 0, 1).await {
             Ok(page) => page.upload.acl.as_deref().map(bucket_config::acl::of_object).transpose()?,
-            // The operation itself reports a missing upload to authorized callers.
+            // Ignore a missing upload during authorization. The operation itself reports it to authorized callers.
             Err(store::Error::NoSuchUpload) => None,
             Err(error) => return Err(error.into()),
         };
@@ -71,7 +71,8 @@ impl Frontend {
         version: Option<VersionName>,
     ) -> Result<Option<ObjectFacts>> {
         let BucketAccess { bucket, settings } = access;
-        // A bucket that was never configured has never admitted another account, so its owner owns all objects.
+        // A bucket that was never configured has never admitted another account, so its owner owns all objects and
+        // needs no object ACL.
         let untouched = bucket.configured == Hlc::ZERO && request.caller.account.canonical_id() == bucket.owner;
         let by_tags = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
         let own = request.caller.policies();
@@ -87,7 +88,7 @@ impl Frontend {
         }
         // Objects copied from a migration source have no ACL, so the source is queried only if tags are needed.
         let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
-        // The operation itself reports a missing object.
+        // Ignore a missing object during authorization. The operation itself reports it.
         let Some(object) = self.object_if_present(bucket, key, version).await? else { return Ok(None) };
         let today = if tags_count { self.today(bucket, key, &object).await? } else { None };
         let acl = object.acl.filter(|_| bucket.snapshot_of.is_none());

@@ -7,7 +7,8 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// Two keys that have nothing in common. A pattern that matches both is taken to match all keys.
+/// Two object keys that have nothing in common. A policy's resource pattern that matches both is taken to match all
+/// keys.
 pub(super) const UNLIKE_KEYS: [&str; 2] = ["*", "any/other key"];
 
 impl Frontend {

@@ -9,7 +9,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// Actions on current objects, and the same actions on versions.
+/// Pairs of an IAM action on current objects and the corresponding action on versions.
 const OF_VERSIONS: [(Action, Action); 6] = [
     (Action::GetObject, Action::GetObjectVersion),
     (Action::GetObjectAcl, Action::GetObjectVersionAcl),
@@ -21,9 +21,9 @@ const OF_VERSIONS: [(Action, Action); 6] = [
 
 /// The current state of a snapshot's version in the live bucket.
 pub(super) enum Today {
-    /// The version has different tags.
+    /// The snapshot's version still exists in the live bucket, but with different tags.
     Retagged(Box<ObjectFacts>),
-    /// The version was removed or overwritten, so its last tags are unknown.
+    /// The snapshot's version was removed or overwritten in the live bucket, so its last tags are unknown.
     Gone,
 }
 

@@ -7,9 +7,10 @@ use http::StatusCode;
 /// The measurements of a finished request.
 pub(super) struct Measured<'a> {
     pub(super) operation: &'static str,
-    /// `None` if there was no response.
+    /// The HTTP status, or `None` if there was no response.
     pub(super) status: Option<StatusCode>,
-    /// The bucket, only if it exists. Otherwise anyone could create labels by requesting arbitrary names.
+    /// The bucket name for the metrics label, only if the bucket exists. Otherwise anyone could create labels by
+    /// requesting arbitrary names.
     pub(super) bucket: Option<&'a str>,
     pub(super) received: u64,
     pub(super) sent: u64,
@@ -19,12 +20,12 @@ pub(super) struct Measured<'a> {
     pub(super) turn_around: Option<Duration>,
 }
 
-/// Records the start of a request.
+/// Records the start of a request in the metrics.
 pub(super) fn begin() {
     metrics::gauge!("stonecrop_s3_requests_in_progress").increment(1.0);
 }
 
-/// Records a finished request.
+/// Records a finished request in the metrics.
 pub(super) fn end(measured: &Measured<'_>) {
     let Measured { operation, status, bucket, received, sent, elapsed, turn_around } = *measured;
     let status = status.map_or_else(|| "none".to_owned(), |status| status.as_u16().to_string());

@@ -22,7 +22,7 @@ pub(super) struct LogEntry<'a> {
     version: Option<&'a str>,
     status: Option<u16>,
     error_code: Option<&'a str>,
-    /// The totals, which appear only in the request's main line.
+    /// The sizes and durations of the whole request, which appear only in its main log line.
     totals: Option<RequestTotals>,
 }
 
@@ -35,7 +35,7 @@ struct RequestTotals {
 }
 
 impl<'a> LogEntry<'a> {
-    /// Returns the entry for the request itself.
+    /// Returns the access log entry for the request itself.
     pub(super) fn request(log: &'a AccessLog, operation: Option<Operation>) -> Self {
         Self {
             operation: operation_name(log, operation),
@@ -52,7 +52,7 @@ impl<'a> LogEntry<'a> {
         }
     }
 
-    /// Returns the entry for the source of a copy.
+    /// Returns the access log entry for the source of a copy.
     pub(super) fn source(log: &'a AccessLog, operation: Option<Operation>, source: &'a LoggedObject) -> Self {
         let is_part = operation == Some(Operation::UploadPartCopy);
         Self {
@@ -65,7 +65,7 @@ impl<'a> LogEntry<'a> {
         }
     }
 
-    /// Returns the entry for one object of a DeleteObjects request.
+    /// Returns the access log entry for one object of a DeleteObjects request.
     pub(super) fn deletion(deleted: &'a LoggedObject) -> Self {
         Self {
             operation: Cow::Borrowed("BATCH.DELETE.OBJECT"),
@@ -78,7 +78,7 @@ impl<'a> LogEntry<'a> {
     }
 }
 
-/// Returns the operation field, such as `REST.GET.OBJECT`.
+/// Returns the operation field of an access log line, such as `REST.GET.OBJECT`.
 fn operation_name(log: &AccessLog, operation: Option<Operation>) -> Cow<'static, str> {
     let by_target = match log.target {
         Some(Target::Object { .. }) => "OBJECT",
@@ -131,7 +131,7 @@ pub(super) fn write(
     line.text(Some(host_id));
     let signature = log.head.signature;
     line.text(signature.map(|(version, _)| version));
-    // Behind a proxy, the client's TLS parameters are unknown.
+    // The TLS fields stay empty behind a proxy, where the client's TLS parameters are unknown.
     line.text(remote.tls.and_then(TlsSession::suite).as_deref());
     line.text(signature.map(|(_, place)| place));
     line.text(log.head.header("host").and_then(|host| host.to_str().ok()));
@@ -163,7 +163,7 @@ fn without_signature(url: &str) -> String {
 struct Fields(String);
 
 impl Fields {
-    /// Adds a field that needs neither quotes nor escapes.
+    /// Adds a log field that needs neither quotes nor escapes.
     fn add(&mut self, field: impl Display) {
         let space = if self.0.is_empty() { "" } else { " " };
         write!(self.0, "{space}{field}").expect("writing to a string cannot fail");

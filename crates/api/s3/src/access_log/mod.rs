@@ -56,7 +56,7 @@ pub(crate) struct AccessLog {
     is_website: bool,
     context: Arc<RequestContext>,
     error_code: Option<&'static str>,
-    /// `None` until there is a response.
+    /// The HTTP status, or `None` until there is a response.
     status: Option<StatusCode>,
     version: Option<String>,
     object_size: Option<u64>,
@@ -76,7 +76,7 @@ struct RequestHead {
     uri: http::Uri,
     version: http::Version,
     headers: HeaderMap,
-    /// The claimed signature version and its location.
+    /// The signature version that the request claims, and the location of the signature (header or query).
     signature: Option<(&'static str, &'static str)>,
 }
 
@@ -116,7 +116,7 @@ fn signature(head: &Parts) -> Option<(&'static str, &'static str)> {
 }
 
 impl AccessLog {
-    /// Starts the record of a request.
+    /// Starts the log record of a request.
     pub(crate) fn new(frontend: &Frontend, request_id: &str, head: &Parts, remote: Remote) -> Self {
         counters::begin();
         let clock = frontend.env.clock.clone();
@@ -145,7 +145,7 @@ impl AccessLog {
         }
     }
 
-    /// Records the addressed resource.
+    /// Records the bucket or object that the request addresses, for the log.
     pub(crate) fn set_target(&mut self, target: Option<&Target>) {
         self.target = target.cloned();
     }
@@ -201,12 +201,12 @@ impl AccessLog {
         self.error_code = Some(error.code().as_str());
     }
 
-    /// Returns the counter of received bytes.
+    /// Returns the counter of the bytes received in the request body.
     pub(crate) fn received(&self) -> Arc<Received> {
         self.received.clone()
     }
 
-    /// Attaches the record to the response body, so that it is written when the body is dropped.
+    /// Attaches the log record to the response body, so that it is written when the body is dropped.
     pub(crate) fn attach(mut self, response: Response) -> Response {
         self.status = Some(response.status());
         let (head, body) = response.into_parts();
@@ -362,7 +362,8 @@ impl http_body::Body for LoggedBody {
         match &frame {
             Poll::Ready(Some(Ok(frame))) => this.log.sent += frame.data_ref().map_or(0, Bytes::len) as u64,
             Poll::Ready(Some(Err(error))) => {
-                // The headers are already sent, so the client sees the error only as a closed connection.
+                // The response headers are already sent, so the client sees an error in the body only as a closed
+                // connection.
                 tracing::warn!(request_id = this.log.head.id, %error, "response aborted after the headers were sent");
                 this.log.error_code = Some(ErrorCode::InternalError.as_str());
             }

@@ -18,7 +18,7 @@ use crate::settings::Settings;
 pub(crate) struct LoggedBucket {
     pub(crate) id: BucketId,
     pub(crate) name: String,
-    /// The canonical ID of the owner.
+    /// The canonical ID of the bucket's owner.
     pub(crate) owner: String,
     /// The logging configuration, which includes the target bucket.
     pub(crate) logging: Arc<Logging>,
@@ -32,10 +32,10 @@ impl LoggedBucket {
     }
 }
 
-/// The details of a request.
+/// The details that handlers record about a request, for logging and for finishing the response.
 #[derive(Debug, Default)]
 pub(super) struct RequestDetails {
-    /// The operation. It is set just before authorization.
+    /// The S3 operation of the request. It is set just before authorization.
     pub(super) operation: Option<Operation>,
     /// The settings of the addressed bucket, if it was found.
     pub(super) settings: Option<Arc<Settings>>,
@@ -45,7 +45,7 @@ pub(super) struct RequestDetails {
     pub(super) source: Option<(LoggedBucket, LoggedObject)>,
     /// The entries of a DeleteObjects request.
     pub(super) deletions: Vec<LoggedObject>,
-    /// Whether observers exist, so that deletions are recorded even without access logging.
+    /// Whether request observers exist, so that the keys of a DeleteObjects are recorded even without access logging.
     pub(super) is_observed: bool,
     /// Whether an ACL was required to authorize the request.
     pub(super) is_granted_by_acl: bool,
@@ -122,7 +122,7 @@ impl RequestContext {
         details.operation.is_none() && details.settings.is_none()
     }
 
-    /// Takes all recorded details.
+    /// Takes all details that handlers have recorded about the request.
     pub(super) fn take(&self) -> RequestDetails {
         std::mem::take(&mut self.0.lock())
     }

@@ -3,20 +3,20 @@
 /// The algorithm that computes the signature from the string to sign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Algorithm {
-    /// HMAC-SHA256, with a key that is derived for one day, region and service.
+    /// Signing with HMAC-SHA256, with a key that is derived for one day, region and service.
     Hmac,
-    /// ECDSA on P-256 (Version 4A), with one key for all days, regions and services. The string to sign contains the
-    /// day and the service. A separate header or query parameter lists the regions.
+    /// Signing with ECDSA on P-256 (Version 4A), with one key for all days, regions and services. The string to sign
+    /// contains the day and the service. A separate header or query parameter lists the regions.
     Ecdsa,
 }
 
 impl Algorithm {
-    /// Parses the name of an algorithm.
+    /// Parses the name of a signing algorithm.
     pub(super) fn parse(name: &str) -> Option<Self> {
         [Self::Hmac, Self::Ecdsa].into_iter().find(|algorithm| algorithm.name() == name)
     }
 
-    /// Returns the name that is used in requests and in the string to sign.
+    /// Returns the algorithm's name, as it is used in requests and in the string to sign.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Hmac => "AWS4-HMAC-SHA256",

@@ -60,7 +60,7 @@ impl CanonicalRequest {
         &self.0
     }
 
-    /// Returns the string to sign.
+    /// Returns the Signature Version 4 string to sign for this canonical request.
     pub(super) fn string_to_sign(&self, signed_at: UnixMillis, scope: &Scope) -> String {
         let digest = hex::encode(Sha256::digest(&self.0));
         let signed_at = timestamp::iso_8601_basic(signed_at);
@@ -89,7 +89,7 @@ fn canonical_query(query: &Query) -> String {
     let mut text = String::new();
     for (name, value) in &pairs {
         let separator = if text.is_empty() { "" } else { "&" };
-        // Writing to a string cannot fail.
+        // The result is ignored, because writing to a string cannot fail.
         let _ = write!(text, "{separator}{name}={value}");
     }
     text
@@ -99,7 +99,7 @@ fn canonical_query(query: &Query) -> String {
 fn push_values(text: &mut Vec<u8>, name: &str, head: &Parts) {
     let mut values = head.headers.get_all(name).iter().map(|value| value.as_bytes()).peekable();
     if name == HOST.as_str() && values.peek().is_none() {
-        // An absolute request target contains the host instead.
+        // Without a `Host` header, take the host from the absolute request target.
         text.extend_from_slice(head.uri.authority().map_or("", |authority| authority.as_str()).as_bytes());
         return;
     }

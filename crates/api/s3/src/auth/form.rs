@@ -9,7 +9,7 @@ use crate::error::{Error, ErrorCode, Result};
 
 /// The unverified signature of a form's policy, and the claimed signer.
 pub(crate) enum FormClaim<'a> {
-    /// HMAC-SHA256, with a key that is derived for one day, region and service.
+    /// A form signature of Version 4: HMAC-SHA256, with a key that is derived for one day, region and service.
     Version4 {
         /// `X-Amz-Algorithm`.
         algorithm: &'a str,
@@ -20,7 +20,8 @@ pub(crate) enum FormClaim<'a> {
         /// `X-Amz-Signature`, hexadecimal.
         signature: &'a str,
     },
-    /// HMAC-SHA1, keyed with the secret key itself. It is accepted only if the server enables Version 2.
+    /// A form signature of Version 2: HMAC-SHA1, keyed with the secret key itself. It is accepted only if the server
+    /// enables Version 2.
     Version2 {
         /// `AWSAccessKeyId`.
         access_key: &'a str,

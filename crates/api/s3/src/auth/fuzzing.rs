@@ -22,7 +22,7 @@ use super::signing_key::SigningKeys;
 use super::{Authenticator, ChunkSigner, SECURITY_TOKEN, Service, payload, presigned};
 use crate::config::{Config, Version2};
 
-/// 2013-05-24T00:00:00Z, the day of the documentation's examples.
+/// 2013-05-24T00:00:00Z, the day of the signature examples in the AWS documentation.
 pub(crate) const NOW: UnixMillis = UnixMillis(1_369_353_600_000);
 pub(crate) const SIGNED_AT: &str = "20130524T000000Z";
 pub(crate) const SCOPE: &str = "20130524/us-east-1/s3/aws4_request";
@@ -49,7 +49,7 @@ pub(crate) fn sha256(bytes: &[u8]) -> String {
     hex::encode(Sha256::digest(bytes))
 }
 
-/// Signs as the documentation describes it, independently of the code under test.
+/// Signs `text` as the AWS documentation describes it, independently of the code under test.
 pub(crate) fn sign(text: &str) -> String {
     let day = hmac(format!("AWS4{SECRET_KEY}").as_bytes(), b"20130524");
     let key = hmac(&hmac(&hmac(&day, b"us-east-1"), b"s3"), b"aws4_request");
@@ -99,7 +99,7 @@ pub fn signature(input: &[u8]) {
         .map(|version_2_signatures| Config { version_2_signatures, ..Config::default() });
     let [plain, lenient] = [plain, lenient].map(|config| Authenticator::new(&config, Arc::new(ManualClock::new(NOW))));
     for authenticator in [&plain, &lenient] {
-        // Any signature in the input itself must not cause a panic.
+        // Verify the unchanged input too: a signature that it happens to contain must not cause a panic.
         let _ = is_permitted(&head, authenticator);
     }
     check_canonical(&head, &query);

@@ -71,7 +71,7 @@ struct Version4 {
     scope: Scope,
     /// Names of the headers that the signature covers, in lower case and sorted.
     signed_headers: Vec<String>,
-    /// The signature as it was sent.
+    /// The signature of the request, as the client sent it.
     signature: String,
     /// When the request was signed.
     signed_at: UnixMillis,
@@ -79,7 +79,7 @@ struct Version4 {
 }
 
 impl Claim<'_> {
-    /// Returns the claimed access key.
+    /// Returns the access key that the request claims to be signed with.
     pub(crate) fn access_key(&self) -> &str {
         match &self.signature {
             ClaimedSignature::Version4(claim) => &claim.scope.access_key,
@@ -112,9 +112,9 @@ impl Claim<'_> {
 /// The part of the request that contains the signature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Location {
-    /// In the `Authorization` header.
+    /// The signature is in the `Authorization` header.
     Header,
-    /// In the query (a presigned URL). The signature is valid for `expires` after the signing time.
+    /// The signature is in the query (a presigned URL). It is valid for `expires` after the signing time.
     Query { expires: Duration },
 }
 
@@ -122,7 +122,7 @@ enum Location {
 pub(crate) struct Authenticated {
     /// The verified signature, or `None` for an anonymous request.
     pub(crate) signature: Option<Signature>,
-    /// How the body is protected.
+    /// How the signature protects the request body.
     pub(crate) payload: Payload,
 }
 
@@ -130,7 +130,7 @@ pub(crate) struct Authenticated {
 pub(crate) struct Signature {
     /// The identity that signed the request.
     pub(crate) known: Arc<Known>,
-    /// Whether it came in a query that it covers as a whole.
+    /// Whether the signature came in the query of a presigned URL, and covers that whole query.
     pub(crate) presigned: bool,
     /// The kind of signature, as policies see it.
     pub(crate) proof: Proof,
@@ -199,7 +199,7 @@ impl Authenticator {
         Ok(Some(Claim { signature: ClaimedSignature::Version4(claim), token }))
     }
 
-    /// Verifies the claim of a request against `known`, the identity that owns the claimed access key.
+    /// Verifies the signature of a request against `known`, the identity that owns the claimed access key.
     ///
     /// # Errors
     ///
@@ -223,7 +223,7 @@ impl Authenticator {
         Ok(Authenticated { signature: Some(Signature::version_4(known, presigned, claim.signed_at)), payload })
     }
 
-    /// Verifies the claim of a request whose body has already been read and has the hash `body_hash`.
+    /// Verifies the signature of a request whose body has already been read and has the hash `body_hash`.
     ///
     /// # Errors
     ///
@@ -280,7 +280,8 @@ impl Authenticator {
                 .detail("AWSAccessKeyId", claim.access_key)
                 .detail("StringToSign", String::from_utf8_lossy(&text)));
         }
-        // The query is not covered as a whole: nothing in it may count as a header.
+        // A Version 2 signature does not cover the whole query, so `presigned` is false: no query parameter may count
+        // as a header.
         let place =
             if head.headers.contains_key(http::header::AUTHORIZATION) { "REST-HEADER" } else { "REST-QUERY-STRING" };
         let signature = Signature { known, presigned: false, proof: Proof::Version2(place) };
@@ -324,7 +325,7 @@ impl Authenticator {
     }
 }
 
-/// Parses a Version 4 claim. Returns `None` for an anonymous request.
+/// Parses the unverified Version 4 signature of a request. Returns `None` for an anonymous request.
 fn read_claim(head: &Parts, query: &Query) -> Result<Option<Version4>> {
     let header = authorization::header(head)?;
     let presigned = presigned::is_presigned(query);

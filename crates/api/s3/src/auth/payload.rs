@@ -20,7 +20,7 @@ const SIGNED_CHUNKS: [(Algorithm, &str); 2] = [
     (Algorithm::Hmac, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"),
     (Algorithm::Ecdsa, "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD"),
 ];
-/// The suffix of these values when trailers follow the chunks.
+/// The suffix of a streaming `x-amz-content-sha256` value when trailers follow the chunks.
 const TRAILER: &str = "-TRAILER";
 const UNSIGNED_CHUNKS_TRAILER: &str = "STREAMING-UNSIGNED-PAYLOAD-TRAILER";
 
@@ -127,7 +127,7 @@ pub(crate) struct ChunkSigner {
 }
 
 impl ChunkSigner {
-    /// Starts the chain with the signature of the request's head.
+    /// Starts the chain of chunk signatures with the signature of the request's head.
     pub(super) fn new(key: SigningKey, signed_at: UnixMillis, scope: &Scope, seed: String) -> Self {
         let signed_at = timestamp::iso_8601_basic(signed_at);
         Self { algorithm: scope.algorithm, key, signed_at, scope: scope.to_signed_text(), previous: seed }

@@ -53,7 +53,7 @@ pub(super) fn claim(query: &Query) -> Result<Version4> {
     Ok(Version4 { scope, signed_headers, signature: signature.to_owned(), signed_at, location })
 }
 
-/// Returns the six required parameters, each of which must occur exactly once.
+/// Returns the six required query parameters of a presigned URL, each of which must occur exactly once.
 fn parameters(query: &Query) -> Result<[&str; 6]> {
     let names = [
         "X-Amz-Algorithm",

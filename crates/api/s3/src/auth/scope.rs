@@ -4,7 +4,7 @@ use crate::auth::Location;
 use crate::auth::algorithm::Algorithm;
 use crate::error::{Error, ErrorCode, Result};
 
-/// The last component of every scope.
+/// The last component of every credential scope.
 const TERMINATOR: &str = "aws4_request";
 
 /// The region that AWS uses for its global services.
@@ -43,7 +43,7 @@ pub(super) struct Scope {
     pub(super) algorithm: Algorithm,
     pub(super) access_key: String,
     pub(super) date: String,
-    /// The region. In Version 4A, a comma-separated set of region patterns.
+    /// The region of the credential scope. In Version 4A, a comma-separated set of region patterns.
     pub(super) region: String,
     pub(super) service: String,
     terminator: String,
@@ -69,14 +69,14 @@ impl Scope {
     /// Returns whether the signature is valid in `region`.
     fn holds_in(&self, region: &str) -> bool {
         match self.algorithm {
-            // Clients without a configured region sign with an empty one.
+            // Accept an empty region, with which clients sign if they have no region configured.
             Algorithm::Hmac => self.region == region || self.region.is_empty(),
             Algorithm::Ecdsa => self.region.split(',').any(|pattern| matches(pattern.trim(), region)),
         }
     }
 
-    /// Checks the region, service and terminator. The service must be one of `services`. If `region` is `None`, any
-    /// region is accepted.
+    /// Checks the region, service and terminator of the credential scope. The service must be one of `services`. If
+    /// `region` is `None`, any region is accepted.
     pub(super) fn check_names(&self, region: Option<&str>, services: &[Service], location: Location) -> Result<()> {
         let Self { service, terminator, .. } = self;
         // IAM and STS also accept the region of AWS's global services.

@@ -16,8 +16,8 @@ use crate::auth::algorithm::Algorithm;
 use crate::auth::scope::Scope;
 use crate::auth::verifying_key::VerifyingKey;
 
-/// The capacity of the cache. It exceeds the number of keys that one credential uses in a week. The keys of the oldest
-/// day are evicted first.
+/// The capacity of the signing key cache. It exceeds the number of keys that one credential uses in a week. The keys of
+/// the oldest day are evicted first.
 const CACHED_MAX: usize = 256;
 
 /// A key that verifies the signatures of one access key.
@@ -58,7 +58,7 @@ impl SigningKeys {
     /// Returns the signing key of `credential` for `scope`.
     pub(super) fn derive(&self, credential: &Credential, scope: &Scope) -> SigningKey {
         let Scope { algorithm, access_key, date, region, service, .. } = scope;
-        // The date comes first, so that eviction of the first entry removes the oldest day.
+        // The date comes first in the cache key, so that eviction of the first entry removes the oldest day.
         let cache_key = match algorithm {
             Algorithm::Hmac => (date.clone(), *algorithm, access_key.clone(), region.clone(), service.clone()),
             Algorithm::Ecdsa => (date.clone(), *algorithm, access_key.clone(), String::new(), String::new()),
@@ -82,7 +82,7 @@ impl SigningKeys {
 }
 
 fn derive(secret: &SecretKey, scope: &Scope) -> SigningKey {
-    // The library takes a timestamp but uses only its date.
+    // Midnight is precise enough: the signing library takes a timestamp but uses only its date.
     let midnight = timestamp::parse_iso_8601_basic(&format!("{}T000000Z", scope.date)).unwrap_or_default();
     let midnight = UNIX_EPOCH + Duration::from_millis(midnight.0);
     let derived = generate_signing_key(secret.expose(), midnight, &scope.region, &scope.service);

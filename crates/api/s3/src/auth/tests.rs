@@ -1,4 +1,5 @@
-//! Tests with the examples of the S3 documentation, with an independent signer, and of every failure case.
+//! Tests of signature verification: with the examples of the S3 documentation, with an independent signer, and of every
+//! failure case.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -67,7 +68,7 @@ fn authorization(signed_headers: &str, signature: &str) -> String {
     )
 }
 
-/// The documentation's "GET Object" example.
+/// The "GET Object" signature example of the S3 documentation.
 fn example_get(authorization: &str) -> Parts {
     head(
         "GET",
@@ -318,7 +319,7 @@ fn dates_hashes_and_tokens_are_checked_before_the_signature() {
     assert_eq!(refusal(0, &head("GET", &uri, &EXAMPLE_HOST)).0, "InvalidToken");
 }
 
-/// Signs with the SDK's own signer, then verifies.
+/// Signs a request with the AWS SDK's own signer, then verifies the signature.
 fn verify_signed(method: &str, uri: &str, headers: &[(&str, &str)], location: SignatureLocation) -> Result<()> {
     let identity = Credentials::new(ACCESS_KEY, SECRET_KEY, None, None, "test").into();
     let mut settings = SigningSettings::default();

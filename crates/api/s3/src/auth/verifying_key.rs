@@ -5,7 +5,7 @@ use iam::SecretKey;
 use p256::elliptic_curve::sec1::ToSec1Point;
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 
-/// The public key, as an uncompressed point.
+/// A P-256 public key for Signature Version 4A, as an uncompressed point.
 pub(crate) struct VerifyingKey([u8; 65]);
 
 impl VerifyingKey {

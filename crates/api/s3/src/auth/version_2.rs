@@ -23,7 +23,7 @@ use super::{SECURITY_TOKEN, SKEW_MAX, authorization, payload};
 use crate::error::{Error, ErrorCode, Result};
 use crate::target::Target;
 
-/// The query parameters that the signature covers, in signing order.
+/// The query parameters that a Version 2 signature covers, in signing order.
 const COVERED: [&str; 33] = [
     "accelerate",
     "acl",
@@ -60,7 +60,8 @@ const COVERED: [&str; 33] = [
     "website",
 ];
 
-/// The parameters that may be unsigned. They only select a part of a listing, or belong to the signature itself.
+/// The query parameters that a Version 2 signature need not cover. They only select a part of a listing, or belong to
+/// the signature itself.
 const HARMLESS: [&str; 20] = [
     "AWSAccessKeyId",
     "Expires",
@@ -84,7 +85,8 @@ const HARMLESS: [&str; 20] = [
     "x-id",
 ];
 
-/// The parameters of a GET or HEAD of one object. The signature covers all of them that affect the response.
+/// The query parameters of a GET or HEAD of one object. A Version 2 signature covers all of them that affect the
+/// response.
 const READS: [&str; 13] = [
     "AWSAccessKeyId",
     "Expires",
@@ -181,7 +183,7 @@ impl Claim<'_> {
             .any(|path| verify(secret, &self.text(head, query, path), self.signature))
     }
 
-    /// Returns the string to sign.
+    /// Returns the string to sign of Signature Version 2.
     pub(super) fn string_to_sign(&self, head: &Parts, query: &Query, bucket: Option<&str>) -> Vec<u8> {
         self.text(head, query, &resource(head, bucket))
     }
@@ -206,7 +208,7 @@ impl Claim<'_> {
     }
 }
 
-/// Returns the path in path style, with the client's own escaping.
+/// Returns the request path in path style (`/bucket/key`), with the client's own escaping.
 fn resource(head: &Parts, bucket: Option<&str>) -> String {
     let path = head.uri.path();
     bucket.map_or_else(|| path.to_owned(), |bucket| format!("/{bucket}{path}"))
@@ -286,7 +288,7 @@ mod tests {
 
     use super::*;
 
-    /// 2007-03-27T19:36:42Z, when the first example of the developer guide was signed.
+    /// 2007-03-27T19:36:42Z, when the first Version 2 example of the S3 developer guide was signed.
     const NOW: UnixMillis = UnixMillis(1_175_024_202_000);
 
     fn secret() -> SecretKey {

@@ -14,16 +14,18 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{ErrorCode, Result};
 
-/// The number of bytes that each body may buffer without a reservation. The connection limit bounds the total.
+/// The number of bytes that each request body may buffer without reserving memory from the budget. The connection limit
+/// bounds the total.
 const FREE_SIZE: usize = 16 * 1024;
 
-/// The minimum rate in bytes per second. A slower body is rejected if other requests are waiting for memory.
+/// The minimum rate at which a buffered body must arrive, in bytes per second. A slower body is rejected if other
+/// requests are waiting for memory.
 const PACE_MIN: u64 = 64 * 1024;
 
 /// The memory budget that all buffered bodies share.
 pub(crate) struct BufferedBodies {
     free: Arc<Semaphore>,
-    /// A single permit whose holder may exceed the budget.
+    /// A single permit that lets one request at a time exceed the memory budget for buffered bodies.
     beyond: Arc<Semaphore>,
     waiting: AtomicUsize,
     timeout: Duration,
@@ -40,18 +42,18 @@ pub(crate) struct BufferedBody<'a> {
 }
 
 impl BufferedBodies {
-    /// Creates a budget of `size_max` bytes. `timeout` applies to each reservation.
+    /// Creates a memory budget of `size_max` bytes for buffered bodies. `timeout` applies to each reservation.
     pub(crate) fn new(size_max: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
         let free = Arc::new(Semaphore::new(size_max.min(Semaphore::MAX_PERMITS)));
         Self { free, beyond: Arc::new(Semaphore::new(1)), waiting: AtomicUsize::new(0), timeout, clock }
     }
 
-    /// Creates an empty body.
+    /// Creates an empty buffer for one request body.
     pub(super) fn begin(&self) -> BufferedBody<'_> {
         BufferedBody { bytes: Vec::new(), home: self, begun: self.clock.monotonic(), memory: None, beyond: None }
     }
 
-    /// Waits for `size` bytes of the budget, or for the permit to exceed it.
+    /// Waits for `size` bytes of the memory budget, or for the permit to exceed it.
     async fn reserve(&self, size: usize) -> Result<Reserved> {
         let size = u32::try_from(size).unwrap_or(u32::MAX);
         if let Ok(memory) = self.free.clone().try_acquire_many_owned(size) {
@@ -72,7 +74,7 @@ enum Reserved {
     Beyond(OwnedSemaphorePermit),
 }
 
-/// A guard that counts a waiting request until it is dropped.
+/// A guard that counts a request as waiting for memory until it is dropped.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {
@@ -89,7 +91,7 @@ impl Drop for Waiting<'_> {
 }
 
 impl BufferedBody<'_> {
-    /// Appends a received chunk.
+    /// Appends a received chunk to the buffered body.
     ///
     /// # Errors
     ///

@@ -14,10 +14,10 @@ use crate::auth::ChunkSigner;
 /// The maximum length of a chunk header or trailer line. AWS writes 85 bytes before a chunk.
 const LINE_SIZE_MAX: usize = 1024;
 
-/// The maximum number of trailers. AWS uses only a checksum and a signature.
+/// The maximum number of trailers of an `aws-chunked` body. AWS uses only a checksum and a signature.
 const TRAILERS_MAX: usize = 8;
 
-/// Name of the trailer that signs the others.
+/// Name of the trailer that carries the signature of the other trailers.
 const TRAILER_SIGNATURE: &str = "x-amz-trailer-signature";
 
 /// Trailers as pairs of a lower-case name and a value.
@@ -38,17 +38,17 @@ pub(crate) struct ChunkDecoder {
 }
 
 enum State {
-    /// Reading a chunk header.
+    /// The decoder is reading a chunk header.
     Header,
-    /// Reading the data of a chunk.
+    /// The decoder is reading the data of a chunk.
     Data { remaining_size: u64, signed: Option<SignedChunk> },
-    /// Reading the line ending after the data of a chunk.
+    /// The decoder is reading the line ending after the data of a chunk.
     DataEnd { signed: Option<SignedChunk> },
-    /// Reading the trailers after the last chunk.
+    /// The decoder is reading the trailers after the last chunk.
     Trailers,
-    /// After an empty line that precedes the trailer signature, as minio-go sends it.
+    /// The decoder expects the trailer signature after an empty line, as minio-go sends it.
     TrailerSignature,
-    /// After the end of the body.
+    /// The decoder has reached the end of the body.
     Complete,
 }
 
@@ -59,7 +59,7 @@ struct SignedChunk {
 }
 
 impl ChunkDecoder {
-    /// Creates a decoder for a body of `decoded_size` bytes.
+    /// Creates an `aws-chunked` decoder for a body that has `decoded_size` bytes after decoding.
     pub(crate) fn new(signer: Option<ChunkSigner>, trailers_allowed: bool, decoded_size: u64) -> Self {
         Self {
             state: State::Header,
@@ -112,7 +112,8 @@ impl ChunkDecoder {
                         self.read_trailer(&line)?;
                     }
                 }
-                // minio-go ends unsigned trailers with two empty lines.
+                // Tolerate extra line endings after the body, because minio-go ends unsigned trailers with two empty
+                // lines.
                 State::Complete if self.trailers_allowed && self.spare_size > 0 && b"\r\n".contains(&input[0]) => {
                     self.spare_size -= 1;
                     input.advance(1);

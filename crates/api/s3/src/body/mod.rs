@@ -46,7 +46,8 @@ pub(crate) struct RequestBody {
 
 enum Decoding {
     Plain,
-    /// Uses `ring`, which unlike `sha2` has SIMD code for processors without the SHA extension.
+    /// The body is checked against its signed SHA-256. The hasher is from `ring`, which unlike `sha2` has SIMD code for
+    /// processors without the SHA extension.
     Sha256 {
         hasher: Digest,
         expected: [u8; 32],
@@ -56,13 +57,13 @@ enum Decoding {
 
 /// The framing and protection of a request body.
 pub(crate) struct BodyFraming {
-    /// The protection that the signature declares.
+    /// The protection of the body that the request's signature declares.
     pub(crate) payload: Payload,
     /// `Content-Length`.
     pub(crate) content_length: Option<u64>,
-    /// The algorithm that `x-amz-trailer` announces.
+    /// The checksum algorithm that `x-amz-trailer` announces.
     pub(crate) checksum_trailer: Option<ChecksumAlgorithm>,
-    /// The timeout for receiving the next few kilobytes.
+    /// The timeout for receiving the next few kilobytes of the request body.
     pub(crate) timeout: Duration,
 }
 
@@ -147,7 +148,7 @@ impl RequestBody {
         Ok(whole)
     }
 
-    /// Decodes pending bytes. Returns `None` if more input is needed.
+    /// Decodes the body bytes that were received but not yet decoded. Returns `None` if more input is needed.
     fn decode_pending(&mut self) -> Result<Option<Bytes>, BodyError> {
         let data = match &mut self.decoding {
             Decoding::Plain => Some(std::mem::take(&mut self.pending)),
@@ -180,7 +181,7 @@ impl RequestBody {
             }
             Decoding::Chunked(decoder) => self.trailers = decoder.finish()?,
         }
-        // An unannounced trailer would never be verified.
+        // Reject a trailer that `x-amz-trailer` did not announce, because it would never be verified.
         let announced = self.checksum_trailer.map(checksum::header_name);
         if self.trailers.iter().any(|(name, _)| Some(name.as_str()) != announced) {
             return Err(BodyError::Malformed("a trailer does not match the x-amz-trailer header"));

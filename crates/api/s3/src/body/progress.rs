@@ -10,8 +10,8 @@ use env::Clock;
 use http_body::Body as _;
 use store::BodyError;
 
-/// The minimum number of bytes that a client must send per timeout period. With 30 seconds, this is slower than any
-/// modem. It prevents a trickle of bytes from holding a connection indefinitely.
+/// The minimum number of bytes that a client must send per timeout period. With a timeout of 30 seconds, this is slower
+/// than any modem. It prevents a trickle of bytes from holding a connection indefinitely.
 const PROGRESS_SIZE_MIN: usize = 4096;
 
 /// The raw body of a request, with a timeout for every few kilobytes.
@@ -21,13 +21,14 @@ pub(super) struct ProgressBody {
     body: axum::body::Body,
     clock: Arc<dyn Clock>,
     timeout: Duration,
-    /// The running timeout. `None` until the server has to wait, and again after the client makes enough progress.
+    /// The timer of the progress timeout. `None` until the server has to wait, and again after the client makes enough
+    /// progress.
     timer: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
     received_since: usize,
 }
 
 impl ProgressBody {
-    /// Wraps `body`. `timeout` applies to every few kilobytes.
+    /// Wraps `body`, so that each few kilobytes of it must arrive within `timeout`.
     pub(super) fn new(body: axum::body::Body, clock: Arc<dyn Clock>, timeout: Duration) -> Self {
         Self { body, clock, timeout, timer: None, received_since: 0 }
     }
@@ -37,7 +38,7 @@ impl ProgressBody {
         loop {
             match Pin::new(&mut self.body).poll_frame(context) {
                 Poll::Ready(Some(Ok(frame))) => {
-                    // Trailers of HTTP itself are not part of the S3 protocol.
+                    // Skip the trailers of HTTP itself, which are not part of the S3 protocol.
                     let Ok(data) = frame.into_data() else { continue };
                     self.received_since += data.len();
                     if PROGRESS_SIZE_MIN <= self.received_since {

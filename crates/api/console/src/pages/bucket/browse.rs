@@ -54,7 +54,7 @@ fn shows_deleted(request: &PageRequest) -> bool {
     !request.parameter("deleted").is_empty()
 }
 
-/// Returns the rows of this page, and its last key if more pages follow.
+/// Returns the table rows of one page of a folder listing, and the page's last key if more pages follow.
 async fn rows(request: &PageRequest) -> Result<(Vec<Markup>, Option<String>)> {
     let (folder, after) = (request.parameter("prefix"), request.parameter("after"));
     let prefix = format!("{folder}{}", request.parameter("search"));
@@ -64,7 +64,7 @@ async fn rows(request: &PageRequest) -> Result<(Vec<Markup>, Option<String>)> {
         false => Listing::keys(request, &page("marker")).await?,
     };
     let last = entries.last().filter(|_| has_more).map(|entry| entry.key.clone());
-    // An empty object with the folder's own name is only a placeholder.
+    // Hide an empty object with the folder's own name, which is only a placeholder for the folder.
     entries.retain(|entry| entry.is_latest && (entry.key != folder || 0 < entry.size));
     let size_max = ROWS_SIZE_MAX.saturating_sub(16 * prefix.len());
     let rows = fitting(entries.iter().enumerate().map(|(index, entry)| row(request, index, entry)), size_max);
@@ -80,7 +80,7 @@ fn row(request: &PageRequest, index: usize, Entry { kind, key, size: bytes, modi
         _ => (Icon::FILE, "object", url("object", &[bucket, ("key", key)])),
     };
     html! {
-        // The key is percent-encoded, because browsers normalize line breaks in form values.
+        // The object key in the form is percent-encoded, because browsers normalize line breaks in form values.
         td {
             @if super::snapshot_of(request).is_none() {
                 input type="checkbox" name=(field) value=(encode(key)) aria-labelledby={ "k" (index) };

@@ -19,7 +19,7 @@ struct Document {
     title: &'static str,
     root: &'static str,
     about: &'static str,
-    /// Example content of the root element.
+    /// An example of the bucket setting's XML: the content of its root element.
     example: &'static str,
 }
 
@@ -78,7 +78,7 @@ impl Document {
             .ok_or_else(|| missing("setting"))
     }
 
-    /// Returns the XML document, or `None` if it is not set.
+    /// Returns the XML document of the bucket setting, or `None` if it is not set.
     async fn read(&self, request: &PageRequest) -> Result<Option<String>> {
         let text = optional(request.bucket(Method::GET, self.subresource)?.text().await)?;
         Ok(text.filter(|text| !Element::parse(text.as_bytes(), self.root).is_ok_and(|root| root.is_empty())))
@@ -90,7 +90,7 @@ impl Document {
     }
 }
 
-/// Renders a link to each rule list, with its state.
+/// Renders a link to each bucket setting that is a list of rules, with its state.
 pub(super) async fn list(request: &PageRequest) -> Result<Markup> {
     let bucket = ("bucket", request.required("bucket")?);
     Ok(html! {

@@ -104,7 +104,8 @@ pub(crate) fn creator(request: &PageRequest) -> Markup {
 
 pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
     let bucket = request.required("bucket")?;
-    // CreateBucket may succeed for an existing bucket of the same owner, whose versioning would then be changed.
+    // Check first whether the bucket exists. CreateBucket may succeed for an existing bucket of the same owner, whose
+    // versioning would then be changed.
     if request.api().bucket(Method::HEAD, bucket).run().await.is_ok() {
         return Err(Failure::invalid("A bucket with this name already exists."));
     }

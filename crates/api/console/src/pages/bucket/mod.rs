@@ -15,7 +15,7 @@ use crate::page_request::PageRequest;
 use crate::view::text::short;
 use crate::view::{Page, Tone, url};
 
-/// The label of each tab, and the pages that belong to it.
+/// The label of each tab of a bucket, and the pages that belong to it.
 const TABS: [(&str, &[&str]); 4] = [
     ("Objects", &["objects", "object"]),
     ("Snapshots", &["time", "changes"]),

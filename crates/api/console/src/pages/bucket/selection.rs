@@ -13,9 +13,9 @@ use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::object::versions;
 
-/// Number of keys that are changed concurrently, so that they share commits.
+/// Number of keys that a bulk deletion or undeletion changes concurrently, so that they share commits.
 const BATCH_SIZE: usize = 64;
-/// Time limit of a bulk change. Partial progress is reported before a proxy would time out.
+/// Time limit of a bulk deletion or undeletion. Partial progress is reported before a proxy would time out.
 const TIME_MAX: Duration = Duration::from_secs(25);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Changes one page of keys under `folder`. Returns the last key of the page if more pages follow.
+    /// Deletes or undeletes one page of keys under `folder`. Returns the last key of the page if more pages follow.
     async fn change_page(&mut self, folder: &str, after: &str) -> Result<Option<String>> {
         let (page, kind) = match self.change {
             Change::Delete => {
@@ -112,7 +112,7 @@ impl Run<'_> {
         Ok(last)
     }
 
-    /// Sends one request per key, because the XML of DeleteObjects cannot represent every key.
+    /// Deletes or undeletes `keys` with one request each, because the XML of DeleteObjects cannot represent every key.
     async fn change_keys(&mut self, keys: &[String]) -> Result<()> {
         for batch in keys.chunks(BATCH_SIZE) {
             let outcomes = join_all(batch.iter().map(|key| self.change_key(key))).await;

@@ -16,14 +16,14 @@ use crate::pages::object::lock::MODES;
 use crate::pages::{missing, tags};
 use crate::view::{self, form, hint};
 
-/// A setting with a fixed set of values.
+/// A bucket setting with a fixed set of values.
 pub(crate) struct Choice {
     title: &'static str,
     label: &'static str,
     subresource: &'static str,
-    /// The element path from the document root to the value.
+    /// The path of XML elements from the document root to the setting's value.
     path: &'static [&'static str],
-    /// The values and their labels. The first is the default.
+    /// The possible values of the setting, with their labels. The first is the default.
     options: Parameters<'static>,
 }
 
@@ -106,7 +106,7 @@ impl Choice {
     }
 }
 
-/// Reads a setting. Returns an empty element if it is not set.
+/// Reads a bucket setting. Returns an empty XML element if it is not set.
 pub(super) async fn read(request: &PageRequest, subresource: &str, root: &str) -> Result<Element> {
     Ok(optional(request.bucket(Method::GET, subresource)?.xml(root).await)?.unwrap_or_default())
 }
@@ -150,7 +150,7 @@ async fn quota(request: &PageRequest) -> Result<Markup> {
     let call = request.api().admin(Method::GET, &["buckets", request.required("bucket")?, "quota"]);
     let BucketQuota { quota, usage, .. } = call.json().await?;
     let (bytes, objects) = (size(usage.bytes), count(usage.objects, "object"));
-    // Use the largest unit that needs no rounding.
+    // Show the quota in the largest unit that needs no rounding.
     let unit = quota.bytes.map_or(3, |bytes| (bytes.trailing_zeros() / 10).min(4));
     let text = |limit: Option<u64>| limit.map(|limit| limit.to_string()).unwrap_or_default();
     Ok(html! {

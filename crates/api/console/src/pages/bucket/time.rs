@@ -65,7 +65,8 @@ pub(super) fn dates(snapshot: &Snapshot) -> Markup {
     }
 }
 
-/// Returns the warning that precedes the question before the snapshot `name` is deleted. Most snapshots have none.
+/// Returns the warning to show in the confirmation prompt for deleting the snapshot `name`. Only pinned snapshots have
+/// one.
 pub(super) fn deletion_warning(name: &str) -> &'static str {
     if !SnapshotPin::is_name(name) {
         return "";

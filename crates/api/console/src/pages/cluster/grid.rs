@@ -10,7 +10,7 @@ use crate::view::hint;
 use crate::view::table::{ROWS_SIZE_MAX, fitting};
 use crate::view::text::{short, span};
 
-/// Renders the grid. If not all nodes fit on the overview page, unhealthy nodes come first.
+/// Renders the grid of nodes and disks. If not all nodes fit on the overview page, unhealthy nodes come first.
 pub(crate) fn draw(cluster: &Overview) -> Markup {
     let mut nodes: Vec<&Node> = cluster.nodes.iter().collect();
     let fit = |nodes: &[&Node]| fitting(nodes.iter().map(|node| row(cluster, node)), ROWS_SIZE_MAX);
@@ -77,7 +77,8 @@ pub(super) fn work(cluster: &Overview) -> Markup {
     }
 }
 
-/// Renders one progress line, or `None` if no work remains. The bar shows the share of slots that are not pending.
+/// Renders the progress line of repair or rebalancing, or `None` if no work remains. The bar shows the share of
+/// placement slots whose data is in place.
 fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<Markup> {
     let is_idle = waiting == 0 && !progress.paused && progress.left.is_some_and(|left| left.shards == 0);
     (!is_idle).then(|| {
@@ -91,7 +92,7 @@ fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<
     })
 }
 
-/// Describes the remaining work, its rate and the estimated time.
+/// Describes the remaining repair or rebalancing work, its rate and the estimated time.
 pub(super) fn summary(Progress { paused, left, rate, seconds_left }: &Progress) -> String {
     let mut parts = vec![match left {
         None => "remaining work not yet known".to_owned(),

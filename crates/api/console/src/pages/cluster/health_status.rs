@@ -26,7 +26,7 @@ pub(crate) fn banner(request: &PageRequest, cluster: &Overview) -> Markup {
                 @for clause in rest.split("; ").flat_map(|finding| finding.split_inclusive(". ")) {
                     p { (short(clause.trim_end(), 1000)) }
                 }
-                // The status sentence already includes the first warning.
+                // Skip the first warning, which the health status sentence already includes.
                 @for warning in verdict.warnings.iter().skip(1) { p { (short(warning, 1000)) } }
             }
             (next_step(request, cluster, &verdict.state))
@@ -44,7 +44,7 @@ pub(crate) fn is_available(cluster: &Overview) -> bool {
 fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) -> Markup {
     let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
     let disk_in = |states: &[DiskState]| cluster.disks.iter().find(|disk| states.contains(&disk.state));
-    // Adding a disk does not resolve a warning.
+    // Do not recommend a new disk if the cluster has only warnings: adding a disk does not resolve a warning.
     let has_only_warnings =
         *state == VerdictState::Degraded && cluster.verdict.as_ref().is_some_and(|verdict| verdict.missing.is_empty());
     let is_repairing = 0 < cluster.slots_rebuilding || cluster.heal.left.is_some_and(|left| 0 < left.shards);
@@ -65,7 +65,7 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
         link("Remove the unused disk", &disk::link(&unused.id))
     } else if cluster.profile.ends_with("+0") {
-        // Further disks would add no parity.
+        // Do not recommend a new disk for a store without parity: further disks would add no parity.
         link("View disks", "/console/nodes")
     } else if (*state != VerdictState::Healthy && !has_only_warnings) || cluster.disks.iter().any(|disk| disk.full) {
         link("Add a disk", &nodes::link(cluster.answered_by))

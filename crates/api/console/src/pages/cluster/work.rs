@@ -14,7 +14,7 @@ use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{short, time_tag};
 use crate::view::{Page, Tone, card, form, hint};
 
-/// The admin API path of each command, and the notice shown when it succeeds.
+/// The admin API path of each command that controls background work, and the notice shown when it succeeds.
 const COMMANDS: [(&str, &str); 6] = [
     ("heal/start", "All nodes are checking for missing shards and repairing them."),
     ("heal/stop", "Repair is stopped until you resume it."),

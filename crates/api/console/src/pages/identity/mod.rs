@@ -20,7 +20,7 @@ use crate::view::{Icon, Page, form, url};
 /// A kind of identity that can hold policies: user or group.
 #[derive(Clone, Copy)]
 struct Holder {
-    /// The kind as spelled in IAM action names.
+    /// The kind of identity (user or group), as spelled in IAM action names.
     kind: &'static str,
     /// The IAM parameter for the identity's name.
     parameter: &'static str,
@@ -87,7 +87,8 @@ impl Holder {
         }
     }
 
-    /// Calls the action `remove` for each `field` that the action `list` returns, until none remain.
+    /// Removes an identity's dependent resources: calls the IAM action `remove` for each `field` that the action `list`
+    /// returns, until none remain.
     async fn clear(self, request: &PageRequest, [list, field, remove]: [&str; 3]) -> Result<()> {
         loop {
             let listed = self.call(request, list, &[]).await?;

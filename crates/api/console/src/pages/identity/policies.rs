@@ -145,7 +145,7 @@ pub(crate) async fn save(request: &PageRequest) -> Result<Response> {
     request.done("The policy was saved.")
 }
 
-/// Returns the ids of the non-default versions, oldest first.
+/// Returns the ids of a managed policy's non-default versions, oldest first.
 async fn old_versions(request: &PageRequest, arn: &str) -> Result<Vec<String>> {
     let listed = request.api().iam("ListPolicyVersions", &[("PolicyArn", arn)]).await?;
     let old = listed.all("*/*/member").into_iter().filter(|version| version.at("IsDefaultVersion") != "true");

@@ -14,7 +14,7 @@ use crate::page_request::PageRequest;
 const PASSED_ON: [&str; 5] = ["content-length", "content-range", "accept-ranges", "etag", "last-modified"];
 
 pub(crate) async fn send(request: &PageRequest) -> Result<Response> {
-    // A resumed download must not continue with a different object.
+    // Send `If-Range` as `If-Match`, because a resumed download must not continue with a different object.
     let call = match request.header("if-range") {
         "" => request.object(Method::GET)?,
         etag => request.object(Method::GET)?.header("if-match", etag),

@@ -14,7 +14,7 @@ use crate::pages::bucket;
 use crate::view::{self, form, hint};
 
 const PREFIX: &str = "x-amz-meta-";
-/// Headers that a copy never inherits from its source.
+/// Headers that CopyObject never inherits from the source object.
 const OF_EVERY_COPY: [&str; 6] = [
     "x-amz-storage-class",
     "x-amz-server-side-encryption",
@@ -23,7 +23,7 @@ const OF_EVERY_COPY: [&str; 6] = [
     "x-amz-server-side-encryption-bucket-key-enabled",
     "x-amz-website-redirect-location",
 ];
-/// Additional headers that a copy loses when its metadata is replaced.
+/// Standard headers that CopyObject drops when it replaces the object's metadata.
 const STANDARD: [&str; 5] = ["cache-control", "content-disposition", "content-encoding", "content-language", "expires"];
 
 pub(super) fn editor(request: &PageRequest, head: &Head) -> Markup {

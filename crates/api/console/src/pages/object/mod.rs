@@ -20,7 +20,7 @@ use crate::page_request::PageRequest;
 use crate::view::text::{date, short};
 use crate::view::{card, form, hint, snippet, url};
 
-/// Headers that are displayed if the object has them.
+/// The headers that the page of an object displays, if the object has them.
 const DETAILS: [(&str, &str); 6] = [
     ("Type", "content-type"),
     ("Encoding", "content-encoding"),

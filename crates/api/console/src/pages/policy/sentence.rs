@@ -81,7 +81,7 @@ fn join(phrases: &[String], conjunction: &str) -> String {
     }
 }
 
-/// Describes the field `name`, or its `Not` form preceded by the words `except`.
+/// Describes the field `name` of a policy statement in English. Its `Not` form is preceded by the words in `except`.
 fn part(statement: &Value, name: &str, phrase: fn(&str) -> String, [except, conjunction]: [&str; 2]) -> String {
     match &statement[format!("Not{name}")] {
         Value::Null => join(&phrases(&statement[name], phrase), conjunction),

@@ -39,7 +39,7 @@ pub(crate) fn read(bucket: &str) -> String {
 /// or deleting versions.
 pub(crate) fn read_write(bucket: &str) -> String {
     let tags = ["s3:GetObjectTagging", "s3:PutObjectTagging"];
-    // rclone and others send this ACL with every upload.
+    // Allow setting the `private` ACL, which rclone and other clients send with every upload.
     let mut private = allow(&["s3:PutObjectAcl"], bucket);
     private["Condition"] = json!({ "StringEquals": { "s3:x-amz-acl": "private" } });
     document(&[allow(&[&READS[..], &WRITES, &tags].concat(), bucket), private])
