@@ -17,7 +17,7 @@ pub(crate) struct Caller {
     pub(crate) principal: Principal,
     /// The access key that signed the request. `None` for an anonymous request.
     pub(crate) access_key: Option<AccessKey>,
-    /// The location of the signature.
+    /// How the request was signed: the location of its signature.
     pub(crate) proof: Proof,
     /// The signer's credential and policies.
     known: Option<Arc<Known>>,
@@ -28,13 +28,13 @@ pub(crate) struct Caller {
 pub(crate) enum Proof {
     /// The request is anonymous.
     None,
-    /// In the `Authorization` header.
+    /// The signature is in the `Authorization` header.
     Header,
-    /// In the query (a presigned URL), with the signing time.
+    /// The signature is in the query (a presigned URL). The value is the signing time.
     Query(UnixMillis),
-    /// In a POST form.
+    /// The signature is in a POST form.
     Form,
-    /// By Signature Version 2, which has no signing time. The value is that of `s3:authType`.
+    /// The request has a Version 2 signature, which has no signing time. The value is that of `s3:authType`.
     Version2(&'static str),
 }
 

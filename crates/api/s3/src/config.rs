@@ -9,7 +9,7 @@ use iam::Network;
 pub struct Config {
     /// The region of buckets that were created without a location constraint.
     pub region: String,
-    /// Whether clients may also sign for other regions, and create buckets in them.
+    /// Whether clients may also sign for regions other than the configured one, and create buckets in them.
     pub any_region: bool,
     /// The base domains for virtual-hosted-style requests (`bucket.domain`), in lower case and without a port.
     pub domains: Vec<String>,
@@ -64,7 +64,8 @@ impl Config {
 pub enum Version2 {
     /// No requests.
     Refused,
-    /// Only GET and HEAD of one object, which the signature covers completely. Older clients presign URLs this way.
+    /// Signature Version 2 is accepted only for GET and HEAD of one object, which it covers completely. Older clients
+    /// presign URLs this way.
     Reads,
     /// All requests.
     Accepted,

@@ -29,13 +29,13 @@ pub(crate) struct StallGuard {
     waiting: Waiting,
 }
 
-/// The state of a blocked write.
+/// Whether a write to the client's socket is blocked, and whether its timeout has expired.
 enum Waiting {
     /// No write is blocked.
     Not,
     /// A write is blocked, and its timeout is running.
     Briefly(Pin<Box<dyn Future<Output = ()> + Send>>),
-    /// The timeout has expired, and the connection holds a permit to pause indefinitely.
+    /// The timeout of a blocked write has expired, and the connection holds a permit to pause indefinitely.
     Paused { _until_it_goes_on: OwnedSemaphorePermit },
 }
 
@@ -145,10 +145,11 @@ impl Body for TrackedBody {
 /// How long the rest of a refused body is read before the connection is closed.
 const LINGER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// How long the client may send nothing during that time, and how long the reading may delay a shutdown.
+/// How long the client may send nothing while the rest of a refused body is read, and how long that reading may delay a
+/// shutdown.
 const LINGER_IDLE_MAX: Duration = Duration::from_secs(5);
 
-/// Most bytes of a refused body that are read.
+/// The maximum number of bytes of a refused request body that are read before the connection is closed.
 const LINGER_SIZE_MAX: usize = 64 * 1024 * 1024;
 
 /// Closes a connection after draining the rest of the request body (a lingering close). Closing a socket with unread

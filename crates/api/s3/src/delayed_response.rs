@@ -22,7 +22,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::{Frontend, hide_missing};
 use crate::response::{self, Response};
 
-/// The maximum interval during which the client receives nothing.
+/// The maximum interval during which the client of a slow operation receives nothing.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 /// A response extension that holds the pending result of an early response, until it is turned into the body.
@@ -46,10 +46,10 @@ impl Frontend {
         let (sender, mut outcome) = oneshot::channel();
         let task = async move {
             let response = work.await.map_err(|error| hide_missing(error, may_list));
-            // The client may have disconnected.
+            // A failure to hand over the response is ignored, because the client may have disconnected.
             drop(sender.send(response));
         };
-        // Shutdown does not wait for this task. Work that is not committed by then has no effect.
+        // Shutdown does not wait for the task of a detached request. Work that is not committed by then has no effect.
         drop(self.env.spawn.task("long request", Box::pin(task.in_current_span())));
         tokio::select! {
             response = &mut outcome => ended(response),
@@ -64,7 +64,8 @@ impl Frontend {
 }
 
 impl DelayedResponse {
-    /// Returns a body that sends spaces and then the result. `refuse` converts an error into a response.
+    /// Returns a response body that sends spaces as a keep-alive and then the result. `refuse` converts an error into a
+    /// response.
     pub(crate) fn into_body(
         self,
         clock: Arc<dyn Clock>,
@@ -87,7 +88,7 @@ impl DelayedResponse {
     }
 }
 
-/// Returns the result of the work, or `InternalError` if its task ended without one, as after a panic.
+/// Returns the result of a detached operation, or `InternalError` if its task ended without one, as after a panic.
 fn ended(response: Result<Result<Response>, oneshot::error::RecvError>) -> Result<Response> {
     response.unwrap_or_else(|_| Err(ErrorCode::InternalError.into()))
 }

@@ -244,7 +244,7 @@ impl From<replication_wire::message::Malformed> for Error {
 }
 
 impl From<identity::Error> for Error {
-    /// Converts the error of a lookup. S3 operations do not modify identities.
+    /// Converts the error of an identity lookup. No other errors occur, because S3 operations do not modify identities.
     fn from(error: identity::Error) -> Self {
         match error {
             identity::Error::Meta(meta::Error::UpgradeUnfinished) => Self::upgrade_unfinished(),

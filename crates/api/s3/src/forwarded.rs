@@ -10,7 +10,7 @@ use crate::error::{Error, ErrorCode, Result};
 /// The client of a proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Client {
-    /// A client with this address.
+    /// A client whose IP address the proxy reports.
     At(IpAddr),
     /// A client whose address the proxy does not know or does not disclose.
     Hidden,
@@ -53,7 +53,8 @@ impl Forwarded {
 fn outermost(hops: Vec<Forwarded>, is_trusted: &impl Fn(IpAddr) -> bool) -> Forwarded {
     let mut said = Forwarded::default();
     for hop in hops.into_iter().rev() {
-        // An entry without a client hides the client. An entry without a host passed the host on unchanged.
+        // If a proxy's entry names no client, the client counts as hidden. If it names no host, the proxy passed the
+        // host on unchanged.
         let hidden = said.client.map(|_| Client::Hidden);
         said = Forwarded { client: hop.client.or(hidden), is_secure: hop.is_secure, host: hop.host.or(said.host) };
         if !matches!(said.client, Some(Client::At(address)) if is_trusted(address)) {
@@ -63,7 +64,8 @@ fn outermost(hops: Vec<Forwarded>, is_trusted: &impl Fn(IpAddr) -> bool) -> Forw
     said
 }
 
-/// Reduces the values in `said` to one, or fails if they disagree. `join` merges two values if they agree.
+/// Reduces the values that several proxy headers report (`said`) to one, or fails if they disagree. `join` merges two
+/// values if they agree.
 fn agree<T>(
     said: impl Iterator<Item = T>,
     join: impl Fn(T, T) -> Option<T>,

@@ -115,7 +115,7 @@ impl Frontend {
         Self { observers, ..self }
     }
 
-    /// Also issues sessions to the users of `logins`.
+    /// Makes STS also issue sessions to the OIDC and LDAP users of `logins`.
     #[must_use]
     pub fn with_logins(self, logins: iam_api::Logins) -> Self {
         Self { iam_api: self.iam_api.with_logins(logins), ..self }
@@ -461,7 +461,8 @@ pub(crate) fn content_length(headers: &http::HeaderMap) -> Result<Option<u64>> {
 /// to every presigned upload.
 fn hoist(query: &Query, headers: &mut http::HeaderMap) {
     for (name, value) in query.pairs() {
-        // The parameters of the signature itself are spelled `X-Amz-...`, so they do not match.
+        // The query parameters of the signature itself are not copied to the headers, because they are spelled
+        // `X-Amz-...`.
         let meant = name.starts_with("x-amz-") && !checksum::is_of_nothing(name, value);
         if !meant || headers.contains_key(name.as_str()) {
             continue;

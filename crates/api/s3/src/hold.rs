@@ -1,4 +1,4 @@
-//! Holds requests that arrive while the node is starting.
+//! Makes requests that arrive while the node is starting wait until it can serve them.
 
 use std::time::Duration;
 

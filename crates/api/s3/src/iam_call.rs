@@ -24,7 +24,7 @@ use crate::remote::Remote;
 use crate::response::{self, Response};
 use crate::target::Target;
 
-/// The maximum size of the form, in bytes.
+/// The maximum size of the form body of an IAM or STS request, in bytes.
 const FORM_SIZE_MAX: usize = 256 * 1024;
 
 /// Returns whether a request to the service root is an IAM or STS request.
@@ -100,7 +100,7 @@ impl Frontend {
         drop(body);
         let caller = Caller::of(signature.as_ref());
         log.set_operation(iam_api::known_name(parameters.action()?).unwrap_or("UnknownAction"), &caller);
-        // Behind a proxy, the certificate identifies the proxy and not the client.
+        // Ignore the TLS client certificate behind a proxy, where it identifies the proxy and not the client.
         let client_certificate = remote.tls.and_then(|_| head.extensions.get().cloned());
         let request = iam_api::Request {
             parameters,

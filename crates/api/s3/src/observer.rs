@@ -16,33 +16,34 @@ use crate::trace::TracedRequest;
 /// The placeholder for a value that may be a secret.
 const REDACTED: &str = "*REDACTED*";
 
-/// Limits on the data that a client can get recorded: the number of names, and the size of one name or value.
+/// Limits on the request headers and query parameters that observers record: their number, and the size of one name or
+/// value.
 const NAMES_MAX: usize = 64;
 const TEXT_SIZE_MAX: usize = 4096;
 
-/// The headers whose values are kept. `referer` is excluded, because it may be a presigned URL.
+/// The request headers whose values observers see unredacted. `referer` is excluded, because it may be a presigned URL.
 const HEADERS: &str = "content-encoding content-length content-type host if-match if-modified-since if-none-match \
     if-unmodified-since origin range traceparent tracestate user-agent x-amz-acl x-amz-bypass-governance-retention \
     x-amz-copy-source x-amz-copy-source-range x-amz-date x-amz-decoded-content-length x-amz-object-lock-legal-hold \
     x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-rename-source x-amz-server-side-encryption \
     x-amz-server-side-encryption-customer-algorithm x-amz-storage-class x-forwarded-for";
 
-/// The parameters whose values are kept: first those of S3, then those of IAM and STS.
+/// The request parameters whose values observers see unredacted: first those of S3, then those of IAM and STS.
 const PARAMETERS: &str = "delimiter encoding-type key-marker list-type marker max-keys partNumber prefix start-after \
     uploadId versionId x-id X-Amz-Algorithm X-Amz-Date X-Amz-Expires \
     AccessKeyId Action DurationSeconds GroupName NewGroupName NewUserName OpenIDConnectProviderArn PolicyArn PolicyName \
     RoleArn RoleName RoleSessionName Status UserName Version VersionId";
 
-/// Receives every finished request.
+/// An observer that receives every finished request, such as the audit log.
 pub trait Observer: Send + Sync {
-    /// Called on the thread that served the request, so it must not block.
+    /// Receives one finished request. It is called on the thread that served the request, so it must not block.
     fn observe(&self, request: &ObservedRequest);
 }
 
 /// A finished request.
 #[derive(Clone, Debug)]
 pub struct ObservedRequest {
-    /// The operation and its result.
+    /// The request's operation and its result.
     pub summary: TracedRequest,
     /// The redacted request head.
     pub head: RedactedHead,
@@ -54,13 +55,13 @@ pub struct ObservedRequest {
     pub responded_after: Option<Duration>,
     /// The client's address.
     pub address: Option<IpAddr>,
-    /// `http` or `https`, as the client sees it.
+    /// The URL scheme, `http` or `https`, as the client sees it.
     pub scheme: &'static str,
     /// The caller's ARN, or the canonical id of an account's root user.
     pub requester: Option<String>,
     /// The version ID that was requested or returned.
     pub version: Option<String>,
-    /// The objects of DeleteObjects.
+    /// The objects that a DeleteObjects request names.
     pub deletions: Vec<LoggedObject>,
 }
 
@@ -78,11 +79,11 @@ pub struct LoggedObject {
 /// The head of a request without signatures, tokens and keys.
 #[derive(Clone, Debug)]
 pub struct RedactedHead {
-    /// The path, escaped as it was sent.
+    /// The request path, escaped as it was sent.
     pub path: String,
     /// The query parameters, and the form parameters of an IAM or STS request.
     pub parameters: BTreeMap<String, String>,
-    /// The headers, by lower-case name.
+    /// The request headers, by lower-case name.
     pub headers: BTreeMap<String, String>,
 }
 

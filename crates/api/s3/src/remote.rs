@@ -70,7 +70,7 @@ pub struct Remote {
 }
 
 impl Remote {
-    /// Returns the peer itself as the client.
+    /// Returns the connection's peer as the client of the request, for a connection without a proxy.
     pub(crate) fn direct(peer: Option<Peer>) -> Self {
         let tls = peer.and_then(|peer| peer.tls);
         // Convert the IPv4-mapped addresses of a dual-stack socket.
@@ -127,7 +127,7 @@ fn restore_host(head: &mut Parts, host: String) -> Result<()> {
     let host = same_host(sent, host.clone()).unwrap_or(host);
     let invalid = || Error::with_message(ErrorCode::InvalidRequest, "The host forwarded by the proxy is not valid");
     head.headers.insert(HOST, HeaderValue::try_from(host).map_err(|_| invalid())?);
-    // The host of an absolute request target would take precedence over the header.
+    // Remove the host from an absolute request target, where it would take precedence over the restored `Host` header.
     let path = head.uri.path_and_query().cloned();
     head.uri = path.map_or(Uri::from_static("/"), Uri::from);
     Ok(())

@@ -40,7 +40,7 @@ pub(crate) struct Request {
     pub(crate) query: Query,
     /// The request headers.
     pub(crate) headers: HeaderMap,
-    /// The body. It is verified against the signature only once it has been read completely.
+    /// The request body. It is verified against the signature only once it has been read completely.
     pub(crate) body: RequestBody,
     /// The caller's identity.
     pub(crate) caller: Caller,

@@ -16,13 +16,13 @@ use crate::target::Target;
 /// The response of an operation.
 pub(crate) type Response = http::Response<Body>;
 
-/// The version that was read, written or deleted.
+/// The response header with the ID of the version that was read, written or deleted.
 pub(crate) const VERSION_ID: HeaderName = HeaderName::from_static("x-amz-version-id");
 
-/// Whether that version is a delete marker.
+/// The response header that tells whether the version that was read or deleted is a delete marker.
 pub(crate) const DELETE_MARKER: HeaderName = HeaderName::from_static("x-amz-delete-marker");
 
-/// The version that a copy has read.
+/// The response header with the ID of the source version that a copy has read.
 const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-source-version-id");
 
 /// A quoted multipart ETag has at most 40 bytes: 32 digits, `-10000` and two quotes.
@@ -72,7 +72,7 @@ pub(crate) fn set_etag(headers: &mut HeaderMap, etag: &Etag) {
 
 /// Formats an ETag with quotes, for headers and XML bodies.
 pub(crate) fn quoted(etag: &Etag) -> String {
-    // `format!` would grow the string three times for each entry of a listing.
+    // Allocate the quoted ETag once. `format!` would grow the string three times for each entry of a listing.
     let mut text = String::with_capacity(QUOTED_ETAG_BYTES);
     write!(text, "\"{etag}\"").expect("writing to a string cannot fail");
     text
@@ -101,7 +101,7 @@ pub(crate) fn set_version(headers: &mut HeaderMap, version: Option<VersionName>)
 
 /// Sets the version ID of a written object, and records its size for the access log.
 pub(crate) fn set_written(response: &mut Response, result: &PutResult) {
-    // S3 omits the header for the null version.
+    // S3 omits `x-amz-version-id` when a write creates the null version.
     set_version(response.headers_mut(), result.version.filter(|version| *version != VersionName::Null));
     response.extensions_mut().insert(ObjectSize(result.size));
 }
@@ -136,9 +136,9 @@ pub(crate) fn write_checksum(document: &mut Writer, result: &PutResult) {
 
 /// The request that an error response belongs to.
 pub(crate) struct ErrorContext<'a> {
-    /// The method. The response to a HEAD has no body.
+    /// The HTTP method of the request. The response to a HEAD has no body.
     pub(crate) method: &'a Method,
-    /// The path as it was sent.
+    /// The request path as it was sent.
     pub(crate) path: &'a str,
     /// The addressed resource, if it could be parsed.
     pub(crate) target: Option<&'a Target>,

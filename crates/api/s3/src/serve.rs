@@ -87,20 +87,21 @@ async fn accept(
     let pauses = Arc::new(Semaphore::new(limits.pauses_max));
     let server = Arc::new(Server { env: env.clone(), acceptor, router, limits, pauses, shutdown: shutdown.clone() });
     loop {
-        // At the limit, new connections wait in the kernel's listen queue.
+        // At the connection limit, new connections wait in the kernel's listen queue.
         let permit = tokio::select! {
             permit = connections.clone().acquire_owned() => permit.expect("the semaphore is never closed"),
             () = shutdown.cancelled() => break,
         };
         let (stream, remote) = tokio::select! {
             biased;
-            // A connection that is accepted after the shutdown is closed without a response. It must stay in the queue
-            // for the server that takes over the socket.
+            // Check for shutdown first. A connection accepted after it would be closed without a response, but must
+            // stay in the listen queue for the server that takes over the socket.
             () = shutdown.cancelled() => break,
             accepted = listener.accept() => match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    // The client has disconnected, or file descriptors are exhausted. Neither stops the server.
+                    // Accepting fails if the client has disconnected, or if file descriptors are exhausted. Neither
+                    // stops the server.
                     tracing::warn!(%error, "cannot accept a connection");
                     env.clock.sleep(ACCEPT_BACKOFF).await;
                     continue;
@@ -112,7 +113,7 @@ async fn accept(
             server.run(stream, remote).await;
             drop(permit);
         };
-        // The connection owns a permit, and shutting down waits for all permits.
+        // The connection's task needs no handle: it owns a permit, and shutting down waits for all permits.
         drop(env.spawn.task("s3 connection", Box::pin(connection)));
     }
     drop(listener);
@@ -146,7 +147,7 @@ struct Server {
     acceptor: Option<TlsAcceptor>,
     router: Router,
     limits: Limits,
-    /// One permit for each client that may stop reading indefinitely.
+    /// One permit for each client that may stop reading its response indefinitely.
     pauses: Arc<Semaphore>,
     shutdown: CancellationToken,
 }
@@ -190,8 +191,9 @@ impl Server {
             let (reply, unread) = (router.clone().oneshot(request), noted.clone());
             Box::pin(async move {
                 let mut response = reply.await?;
-                // After a rejection, a client that waited for `100 Continue` sends no body, but other clients do. The
-                // start of the next request is therefore unknown (RFC 9110 §10.1.1).
+                // Close the connection if the request body is unread. After a rejection, a client that waited for `100
+                // Continue` sends no body, but other clients do. The start of the next request is therefore unknown
+                // (RFC 9110 §10.1.1).
                 if unread.load(Ordering::Relaxed) || gets_no_continue {
                     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                 }
@@ -219,8 +221,8 @@ impl Server {
         match connection.into_parts().io.into_inner() {
             io if unread.load(Ordering::Relaxed) => linger(io, &*self.env.clock, &self.shutdown).await,
             Either::Left(_) => {}
-            // Without a TLS `close_notify`, the client may treat the response as truncated. It may already have
-            // disconnected.
+            // Send a TLS `close_notify`, without which the client may treat the response as truncated. An error is
+            // ignored, because the client may already have disconnected.
             Either::Right(mut stream) => drop(stream.shutdown().await),
         }
     }

@@ -20,7 +20,7 @@ use crate::observer::{ObservedRequest, RedactedHead};
 use crate::remote::Remote;
 use crate::trace::TracedRequest;
 
-/// The maximum size of a signed body, in bytes.
+/// The maximum size of a signed request body on the routes of other services, such as the admin API, in bytes.
 const BODY_SIZE_MAX: usize = 16 * 1024;
 
 /// Requires requests to `routes` to be signed by the root user, like S3 requests (SigV4, service `s3`). Only the
@@ -89,7 +89,8 @@ impl Signer {
     }
 }
 
-/// Notifies the observers on drop, so that a request is also reported if its client disconnects.
+/// A guard that reports an admin request to the observers on drop, so that it is also reported if its client
+/// disconnects.
 struct AdminRecord {
     frontend: Arc<Frontend>,
     head: Parts,

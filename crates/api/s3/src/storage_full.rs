@@ -6,20 +6,20 @@ use crate::error::{Error, ErrorCode};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// The maximum number of snapshots in the message.
+/// The maximum number of snapshots that a `StorageFull` message names.
 const NAMED_MAX: usize = 5;
 
-/// The snapshots that may be disclosed to the caller.
+/// The snapshots that a `StorageFull` error may disclose to the caller.
 pub(crate) enum SnapshotVisibility {
-    /// The snapshots of the account with this canonical ID.
+    /// The caller may see the snapshots of the account with this canonical ID.
     Account(String),
-    /// The snapshots of one bucket.
+    /// The caller may see the snapshots of one bucket.
     Bucket(store::bucket::BucketId),
     Nothing,
 }
 
 impl SnapshotVisibility {
-    /// Determines the visible snapshots for an authorized request.
+    /// Determines which snapshots a `StorageFull` error may disclose to the caller of an authorized request.
     pub(crate) fn of(request: &Request) -> Self {
         let account = request.caller.account.canonical_id();
         match &request.access {

@@ -23,15 +23,15 @@ pub(crate) const KEY_SIZE_MAX: usize = 1024;
 pub(crate) enum Target {
     /// All buckets.
     Service,
-    /// The bucket of this name.
+    /// The request addresses the bucket of this name.
     Bucket(String),
-    /// The tags of the bucket of this name, addressed through S3 Control.
+    /// The request addresses the tags of the bucket of this name, through S3 Control.
     Tags(String),
     /// An object.
     Object {
         /// The name of the bucket.
         bucket: String,
-        /// The key. It is arbitrary text and is never interpreted as a path.
+        /// The object key. It is arbitrary text and is never interpreted as a path.
         key: String,
     },
 }
@@ -101,7 +101,7 @@ pub(crate) fn snapshot_name(name: &str) -> Option<(&str, &str)> {
     let (bucket, name) = name.rsplit_once(SNAPSHOT_SEPARATOR)?;
     let has_length = (1..=SNAPSHOT_NAME_SIZE_MAX).contains(&name.len());
     let has_letters = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-    // SDKs treat some names with two consecutive dashes as special kinds of buckets.
+    // Forbid two consecutive dashes in a snapshot name, because SDKs treat some such names as special kinds of buckets.
     let has_dashes_within = !name.starts_with('-') && !name.ends_with('-') && !name.contains("--");
     (names_bucket(bucket) && has_length && has_letters && has_dashes_within).then_some((bucket, name))
 }

@@ -19,7 +19,7 @@ pub(crate) type Wire = Either<StallGuard, TlsStream<StallGuard>>;
 /// The first byte of a TLS handshake (RFC 8446 §5.1). No HTTP request starts with it.
 const HANDSHAKE: u8 = 22;
 
-/// The response body for a client that uses plain HTTP. SDKs display the message.
+/// The response body for a client that uses plain HTTP on the TLS port. SDKs display the message.
 const HTTPS_ONLY: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>InvalidRequest</Code>\
     <Message>This server accepts only HTTPS: use an endpoint URL that starts with https://</Message></Error>";
 
@@ -49,7 +49,8 @@ pub(crate) async fn greet(
         (_, [HANDSHAKE]) => {
             let mut stream = acceptor.accept(guard(stream)).await?;
             if stream.get_ref().1.alpn_protocol() == Some(b"acme-tls/1") {
-                // An ACME validator only inspects the certificate and sends no request (RFC 8737 §3).
+                // Close the connection, because an ACME validator only inspects the certificate and sends no request
+                // (RFC 8737 §3).
                 stream.shutdown().await?;
                 return Err(io::Error::other("the connection was an ACME validation"));
             }

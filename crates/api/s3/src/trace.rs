@@ -8,16 +8,16 @@ use std::time::Duration;
 use env::{Clock, UnixMillis};
 use parking_lot::Mutex;
 
-/// The capacity of the buffer. It holds one second of requests under full load.
+/// The capacity of the trace buffer. It holds one second of requests under full load.
 const REQUESTS_MAX: usize = 10_000;
 
-/// The maximum number of requests in one page.
+/// The maximum number of requests in one page of the trace.
 const PAGE_SIZE: usize = 1000;
 
 /// The time for which requests are recorded after each read of the trace.
 const WATCH: Duration = Duration::from_secs(30);
 
-/// The timeout of a read that waits for the first matching request, and its polling interval.
+/// The timeout of a trace read that waits for the first matching request, and its polling interval.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PERIOD: Duration = Duration::from_millis(100);
 
@@ -55,9 +55,9 @@ pub struct TracedRequest {
 /// A page of traced requests, in the order in which they ended.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TracePage {
-    /// The sequence number at which the next read continues.
+    /// The sequence number at which the next read of the trace continues.
     pub next: u64,
-    /// The number of requests that were evicted before they could be read.
+    /// The number of requests that were evicted from the trace buffer before they could be read.
     pub missed: u64,
     /// The matching requests.
     pub requests: Vec<Arc<TracedRequest>>,
@@ -73,7 +73,7 @@ struct Remembered {
 /// A buffer of recent requests. While no client is watching, it costs one comparison per request.
 pub struct RequestTrace {
     clock: Arc<dyn Clock>,
-    /// The time at which recording stops, in microseconds on the monotonic clock.
+    /// The time at which the tracing of requests stops, in microseconds on the monotonic clock.
     watched_until: AtomicU64,
     remembered: Mutex<Remembered>,
 }
@@ -83,7 +83,7 @@ impl RequestTrace {
         Self { clock, watched_until: AtomicU64::new(0), remembered: Mutex::default() }
     }
 
-    /// Records a request if a client is watching.
+    /// Records a request if a client is watching the trace.
     pub(crate) fn add(&self, request: impl FnOnce() -> TracedRequest) {
         if micros(self.clock.monotonic()) < self.watched_until.load(Ordering::Relaxed) {
             let request = Arc::new(request());
@@ -120,7 +120,7 @@ impl Remembered {
 
     /// Appends the matching requests from `page.next` on to `page`, and advances its position.
     fn fill_page(&self, page: &mut TracePage, wanted: &impl Fn(&TracedRequest) -> bool) {
-        // A position from before a server restart may be out of range, so it is clamped.
+        // A trace position from before a server restart may be out of range, so it is clamped.
         let from = page.next.clamp(self.first, self.end());
         page.missed += self.first.saturating_sub(page.next);
         page.next = from;

@@ -55,7 +55,7 @@ impl Server {
 
 async fn read_to_end(stream: &mut TcpStream) -> String {
     let mut bytes = Vec::new();
-    // A reset connection has ended as well.
+    // A read error is ignored, because a connection that was reset has also ended.
     let _ = stream.read_to_end(&mut bytes).await;
     String::from_utf8(bytes).unwrap()
 }
@@ -212,7 +212,7 @@ async fn a_client_that_takes_no_bytes_is_dropped_when_too_many_pause() {
     let server = Server::start(&env_without_delays(), large(1 << 30), limits).await;
     let mut stream = server.connect().await;
     stream.write_all(GET).await.unwrap();
-    // The server ends the connection by itself, and then, shutting down, does not wait for this client.
+    // The server drops the stalled client by itself, so that its shutdown does not wait for that client.
     let mut received = Vec::new();
     let ended = stream.read_to_end(&mut received).await;
     assert!(ended.is_err() || received.len() < 1 << 30);
@@ -258,7 +258,8 @@ async fn shutting_down_waits_for_requests_and_not_for_idle_connections() {
 async fn a_server_that_shuts_down_leaves_queued_connections_to_its_successor() {
     let (env, shutdown) = (Env::real(), CancellationToken::new());
     shutdown.cancel();
-    // A server that chose randomly between the connection and the shutdown would accept one connection in four.
+    // Repeat the test, because a server that chose randomly between a queued connection and the shutdown would accept
+    // only one connection in four.
     for _ in 0..64 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap().into_std().unwrap();
         let first = TcpListener::from_std(listener.try_clone().unwrap()).unwrap();

@@ -17,15 +17,15 @@ use crate::destination::{Destination, SHUTDOWN_TIME_MAX, pause, reason};
 use crate::event::{self, Origin};
 use crate::queue::Queue;
 
-/// Interval between writes to the queue. A crash may lose the events of this interval.
+/// Interval between writes to the on-disk audit queue. A crash may lose the events of this interval.
 const WRITE_PERIOD: Duration = Duration::from_millis(200);
 
 /// Settings of the audit log.
 #[derive(Clone, Debug)]
 pub struct AuditConfig {
-    /// The webhook that receives the events.
+    /// The webhook that receives the audit events.
     pub webhook: Destination,
-    /// Maximum size of the on-disk queue, in bytes.
+    /// Maximum size of the on-disk queue of audit events, in bytes.
     pub queue_size_max: u64,
 }
 
@@ -48,7 +48,7 @@ impl Observer for Audit {
 }
 
 impl Audit {
-    /// Opens the queue in the node's storage `directories`.
+    /// Opens the audit log and its on-disk queue in the node's storage `directories`.
     pub async fn open(
         env: &Env,
         client: Client,
@@ -59,14 +59,14 @@ impl Audit {
         let AuditConfig { webhook, queue_size_max } = config;
         let files = env.files.clone();
         let queue = env.blocking(move || Queue::open(files, &directories, queue_size_max)).await;
-        // Register the counter at zero, so that monitoring detects its first increase.
+        // Register the counter of dropped audit events at zero, so that monitoring detects its first increase.
         count("dropped", 0);
         let queue = Arc::new(Mutex::new(queue));
         Self { env: env.clone(), client, origin, webhook, buffer: Buffer::default(), queue }
     }
 
-    /// Queues and delivers events until `stop` is cancelled. Events still undelivered after a short grace period stay
-    /// queued for the next start.
+    /// Queues and delivers audit events until `stop` is cancelled. Events still undelivered after a short grace period
+    /// stay queued for the next start.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         let (written, wakeups) = mpsc::channel(1);
         let writing = async {
@@ -93,13 +93,14 @@ impl Audit {
                     }
                 }
                 is_dropping = appended.is_err();
-                // One pending wakeup is enough.
+                // Wake the delivery task. A full channel is harmless, because one pending wakeup is enough.
                 let _ = written.try_send(());
             }
         }
     }
 
-    /// Delivers queued batches. Returns once the writer has ended and the queue is empty.
+    /// Delivers queued batches of audit events. Returns once the task that writes the queue has ended and the queue is
+    /// empty.
     async fn deliver(&self, mut wakeups: mpsc::Receiver<()>) {
         loop {
             while let Some(events) = self.with_queue(Queue::oldest).await {

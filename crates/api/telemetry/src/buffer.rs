@@ -2,13 +2,14 @@
 
 use parking_lot::Mutex;
 
-/// Capacity in bytes, about 10,000 records.
+/// Capacity of the in-memory buffer in bytes, about 10,000 audit events or spans.
 const SIZE_MAX: usize = 8 << 20;
 
-/// Maximum batch size in bytes, unless a single record is larger. Proxies often reject bodies over 1 MiB.
+/// Maximum size of a batch of audit events or spans in bytes, unless a single one is larger. Proxies often reject
+/// bodies over 1 MiB.
 pub(crate) const BATCH_SIZE_MAX: usize = 512 << 10;
 
-/// Records in arrival order.
+/// A bounded buffer of encoded audit events or spans, in arrival order.
 #[derive(Default)]
 pub(crate) struct Buffer(Mutex<Records>);
 
@@ -19,7 +20,7 @@ struct Records {
 }
 
 impl Buffer {
-    /// Adds a record; returns whether there was space for it.
+    /// Adds an encoded audit event or span to the buffer. Returns whether there was space for it.
     pub(crate) fn push(&self, record: String) -> bool {
         let record = record.into_boxed_str();
         let mut records = self.0.lock();
@@ -31,7 +32,7 @@ impl Buffer {
         fits
     }
 
-    /// Removes all records and returns them in batches.
+    /// Removes all buffered audit events or spans, and returns them in batches.
     pub(crate) fn take(&self) -> Vec<Vec<Box<str>>> {
         let records = std::mem::take(&mut *self.0.lock());
         let (mut batches, mut size) = (Vec::<Vec<_>>::new(), 0);

@@ -1,4 +1,5 @@
-//! [`Destination`]: an HTTP endpoint that receives batches by POST, and the backoff between retries.
+//! [`Destination`]: an HTTP endpoint that receives batches of audit events or spans by POST, and the backoff between
+//! retries.
 
 use std::time::Duration;
 use std::{fmt, io};
@@ -12,36 +13,36 @@ use s3_wire::timestamp::parse_http_date;
 
 const LIMITS: Limits = Limits { time: Duration::from_secs(10), size: 4 << 20 };
 
-/// The backoff between attempts to send a batch.
+/// The backoff between attempts to send a batch of audit events or spans.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(500), max: Duration::from_secs(30) };
 
 /// Upper limit for the delay that `Retry-After` can request.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
 
-/// How long sending continues during shutdown.
+/// How long audit events and spans are still sent during shutdown.
 pub(crate) const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// An HTTP endpoint that receives batches.
+/// An HTTP endpoint that receives batches of audit events or spans.
 #[derive(Clone)]
 pub struct Destination {
     /// The full URL.
     pub url: Uri,
-    /// Headers sent with each batch.
+    /// The HTTP headers that are sent with each batch of audit events or spans.
     pub headers: HeaderMap,
 }
 
-/// Prints only the host, because the path, query and headers may contain secrets.
+/// Prints only the host of the endpoint, because the path, query and headers may contain secrets.
 impl fmt::Debug for Destination {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(self.url.host().unwrap_or_default())
     }
 }
 
-/// The result of one delivery attempt.
+/// The result of one attempt to deliver a batch of audit events or spans.
 pub(crate) type Attempt = io::Result<Response<Bytes>>;
 
 impl Destination {
-    /// Sends `body` once. Redirects are returned, not followed.
+    /// Posts `body` to the endpoint once. Redirects are returned, not followed.
     pub(crate) async fn post(&self, client: &Client, content_type: &'static str, body: Bytes) -> Attempt {
         let (mut head, ()) = Request::new(()).into_parts();
         (head.method, head.uri, head.headers) = (Method::POST, self.url.clone(), self.headers.clone());
@@ -51,7 +52,7 @@ impl Destination {
     }
 }
 
-/// Describes a failed attempt for the log.
+/// Describes a failed delivery attempt for the log.
 pub(crate) fn reason(attempt: &Attempt) -> String {
     match attempt {
         Ok(response) if response.status().is_redirection() => {

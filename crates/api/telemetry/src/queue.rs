@@ -10,11 +10,11 @@ use serde::de::IgnoredAny;
 
 use crate::buffer::BATCH_SIZE_MAX;
 
-/// The queue's subdirectory in each storage directory.
+/// The audit queue's subdirectory in each storage directory.
 const FOLDER: &str = "audit";
 const SUFFIX: &str = ".ndjson";
 
-/// Upper bound on the size of a valid queue file, in bytes.
+/// Upper bound on the size of a valid file of the audit queue, in bytes.
 const FILE_SIZE_MAX: usize = 16 << 20;
 
 struct Batch {
@@ -23,13 +23,15 @@ struct Batch {
     size: u64,
 }
 
-/// The queued batches, oldest first.
+/// The on-disk queue of audit event batches, oldest first.
 pub(crate) struct Queue {
     files: Arc<dyn Files>,
-    /// New files are created in the first directory. A directory that fails moves to the end.
+    /// The directories of the audit queue. New files are created in the first one. A directory that fails moves to the
+    /// end.
     folders: VecDeque<PathBuf>,
     batches: VecDeque<Batch>,
-    /// Whether the last batch accepts appends. It is closed by a read, a failed write or a restart.
+    /// Whether the newest batch file of the audit queue accepts appends. It is closed by a read, a failed write or a
+    /// restart.
     is_open: bool,
     next_number: u64,
     size_max: u64,
@@ -54,12 +56,12 @@ impl Queue {
         Self { files, folders, batches: batches.into(), is_open: false, next_number, size_max }
     }
 
-    /// Returns the number of queued bytes.
+    /// Returns the number of bytes in the audit queue.
     pub(crate) fn size(&self) -> u64 {
         self.batches.iter().map(|batch| batch.size).sum()
     }
 
-    /// Appends complete lines. Durable on return.
+    /// Appends complete JSON lines to the audit queue. Durable on return.
     pub(crate) fn append(&mut self, lines: &[u8]) -> io::Result<()> {
         let size = lines.len() as u64;
         if self.size_max < self.size() + size {

@@ -19,7 +19,8 @@ use crate::span::{self, TraceContext};
 
 const EXPORT_PERIOD: Duration = Duration::from_millis(500);
 
-/// The OTLP specification forbids retries after any other status.
+/// The HTTP statuses after which an export of spans is retried. The OTLP specification forbids retries after any other
+/// status.
 const RETRYABLE: [u16; 4] = [429, 502, 503, 504];
 const RETRIES_MAX: u32 = 6;
 
@@ -59,7 +60,7 @@ impl Observer for Traces {
 }
 
 impl Traces {
-    /// Creates the exporter. It sends nothing until [`Traces::run`] is called.
+    /// Creates the span exporter. It sends nothing until [`Traces::run`] is called.
     pub fn new(env: &Env, client: Client, origin: Origin, config: TracesConfig) -> Self {
         Self { env: env.clone(), client, origin, config, buffer: Buffer::default() }
     }

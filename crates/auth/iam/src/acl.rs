@@ -6,40 +6,41 @@ use crate::principal::Principal;
 /// Maximum number of grants in one ACL (S3 user guide, "Access control list overview").
 pub const GRANTS_MAX: usize = 100;
 
-/// The recipient of a grant.
+/// The recipient of an ACL grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Grantee {
-    /// An account, identified by its canonical user ID.
+    /// A grantee that is an account, identified by its canonical user ID.
     Account(String),
-    /// An account, identified by its email address. It matches no caller until it is resolved to a canonical user ID.
+    /// A grantee that is an account, identified by its email address. It matches no caller until it is resolved to a
+    /// canonical user ID.
     Mail(String),
     /// A predefined group.
     Group(Group),
 }
 
-/// The groups that AWS has predefined.
+/// The groups of ACL grantees that AWS has predefined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Group {
-    /// All callers, including anonymous ones.
+    /// The ACL group of all callers, including anonymous ones.
     AllUsers,
-    /// All authenticated callers, from any account.
+    /// The ACL group of all authenticated callers, from any account.
     AuthenticatedUsers,
-    /// The service that writes access logs.
+    /// The ACL group of the service that writes access logs.
     LogDelivery,
 }
 
-/// The permission that a grant confers.
+/// The permission that an ACL grant confers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
     /// All other permissions.
     FullControl,
-    /// Listing a bucket, reading an object.
+    /// The permission to list a bucket or to read an object.
     Read,
-    /// Creating, overwriting and deleting objects of a bucket.
+    /// The permission to create, overwrite and delete the objects of a bucket.
     Write,
-    /// Reading the ACL itself.
+    /// The permission to read the ACL itself.
     ReadAcp,
-    /// Changing the ACL itself.
+    /// The permission to change the ACL itself.
     WriteAcp,
 }
 
@@ -57,7 +58,7 @@ pub struct Grant {
 pub struct Acl {
     /// The canonical user ID of the account that owns the bucket or object.
     pub owner: String,
-    /// The grants. The owner can always change the ACL, regardless of them.
+    /// The grants of the ACL. The owner can always change the ACL, regardless of them.
     pub grants: Vec<Grant>,
 }
 
@@ -89,12 +90,12 @@ impl Group {
         (Self::LogDelivery, "http://acs.amazonaws.com/groups/s3/LogDelivery"),
     ];
 
-    /// Parses the URI of a group.
+    /// Parses the URI of a predefined ACL group.
     pub fn parse(uri: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(_, name)| *name == uri).map(|(group, _)| *group)
     }
 
-    /// Returns the URI of the group.
+    /// Returns the URI of the predefined ACL group.
     pub fn uri(self) -> &'static str {
         Self::NAMES.iter().find(|(group, _)| *group == self).map(|(_, name)| *name).expect("every group has a name")
     }
@@ -109,12 +110,12 @@ impl Permission {
         (Self::WriteAcp, "WRITE_ACP"),
     ];
 
-    /// Parses the name of a permission.
+    /// Parses the name of an ACL permission.
     pub fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(_, own)| *own == name).map(|(permission, _)| *permission)
     }
 
-    /// Returns the name used in XML.
+    /// Returns the name of the ACL permission in XML.
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(own, _)| *own == self).map(|(_, name)| *name).expect("every permission has a name")
     }
@@ -232,7 +233,7 @@ impl CannedAcl {
         let to_bucket_owner = |permission| Grant { grantee: Grantee::Account(bucket_owner.to_owned()), permission };
         let mut grants = Vec::new();
         match self {
-            // The grantee of `aws-exec-read` does not exist outside AWS.
+            // The canned ACL `aws-exec-read` adds no grant, because its grantee does not exist outside AWS.
             Self::Private | Self::AwsExecRead => {}
             Self::PublicRead => grants.push(to_group(Group::AllUsers, Permission::Read)),
             Self::PublicReadWrite => {

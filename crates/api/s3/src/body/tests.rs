@@ -248,7 +248,7 @@ fn a_body_that_stalls_is_cut_off() {
         checksum_trailer: None,
         timeout: Duration::from_secs(30),
     };
-    // The timers of this clock expire immediately.
+    // The timers of this clock expire immediately, so the stalled body times out at once.
     let clock = Arc::new(ManualClock::new(NOW));
     let received = Arc::new(Received::default());
     let mut body = RequestBody::new(axum::body::Body::from_stream(stalled), framing, clock, received.clone());
@@ -275,7 +275,7 @@ fn a_body_in_memory_is_bounded_by_what_it_declares_and_by_what_it_is() {
     }
 }
 
-/// The documentation's "Transferring payload in multiple chunks" examples: 65 KiB of the letter a.
+/// The S3 documentation's "Transferring payload in multiple chunks" examples: 65 KiB of the letter a.
 mod documented {
     use super::*;
 

@@ -21,11 +21,11 @@ use crate::error::{ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::settings::protection;
 
-/// The bounds of the interval between checks for logs that are due.
+/// The bounds of the interval between checks for access logs that are due for delivery.
 const STEP_MIN: Duration = Duration::from_millis(100);
 const STEP_MAX: Duration = Duration::from_secs(10);
 
-/// The timeout for the final deliveries at shutdown.
+/// The timeout for the final deliveries of access logs at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 const DAY_MILLIS: u64 = 24 * 3600 * 1000;
@@ -65,7 +65,7 @@ impl Frontend {
         }
     }
 
-    /// Delivers a batch as one object. Returns the batch if the failure is retryable.
+    /// Delivers a batch of access log lines as one object. Returns the batch if the failure is retryable.
     async fn deliver_part(&self, batch: Batch) -> Option<Batch> {
         let Batch { bucket, lines } = &batch;
         let outcome = self.deliver(bucket, lines).await;

@@ -21,7 +21,7 @@ use crate::access_log::LoggedBucket;
 
 pub(crate) use permission::{Deliverer, check_delivery, check_target};
 
-/// The size at which a log is delivered regardless of its age, in bytes.
+/// The size at which a bucket's buffered access log is delivered regardless of its age, in bytes.
 const OBJECT_SIZE: usize = 4 * 1024 * 1024;
 
 /// The buffer of access log lines that await delivery.
@@ -30,28 +30,28 @@ pub(crate) struct BucketLogs {
     host_id: String,
     size_max: usize,
     waiting: Mutex<Waiting>,
-    /// Notified when a log reaches the size threshold.
+    /// Wakes the delivery task when a buffered access log reaches the size threshold.
     large: Notify,
 }
 
-/// The source bucket, the target bucket and the target prefix.
+/// The key of a buffered access log: the source bucket, the target bucket and the target prefix.
 type Route = (BucketId, String, String);
 
 #[derive(Default)]
 struct Waiting {
     logs: BTreeMap<Route, Log>,
-    /// The total size of all lines, including those being delivered.
+    /// The total size of all buffered access log lines, including those being delivered.
     size: usize,
 }
 
-/// The lines of one bucket for one target.
+/// The buffered access log lines of one bucket for one target bucket and prefix.
 struct Log {
     bucket: LoggedBucket,
     lines: VecDeque<Line>,
     size: usize,
-    /// The time at which the oldest line was added, or at which the last delivery failed.
+    /// The time at which the oldest buffered log line was added, or at which the last delivery failed.
     since: Duration,
-    /// Whether a delivery has failed. If so, the size threshold does not trigger an immediate retry.
+    /// Whether a delivery of this access log has failed. If so, the size threshold does not trigger an immediate retry.
     has_failed: bool,
 }
 
@@ -63,13 +63,13 @@ struct Line {
 }
 
 impl Line {
-    /// Returns the size in bytes, including the newline.
+    /// Returns the size of the log line in bytes, including the newline.
     fn size(&self) -> usize {
         self.text.len() + 1
     }
 }
 
-/// Lines that are being delivered.
+/// Access log lines that were taken from the buffer and are being delivered.
 struct Batch {
     bucket: LoggedBucket,
     lines: Vec<Line>,
@@ -81,17 +81,17 @@ impl Batch {
     }
 }
 
-/// Selects the logs to deliver.
+/// Selects the buffered access logs to deliver.
 #[derive(Clone, Copy, Debug)]
 enum Due {
-    /// Logs that have reached this age or the size threshold.
+    /// Selects the access logs that have reached this age or the size threshold.
     Aged(Duration),
     /// All logs.
     Now,
 }
 
 impl BucketLogs {
-    /// Creates a buffer of up to `size_max` bytes. `host_id` identifies this server in the lines.
+    /// Creates a buffer for up to `size_max` bytes of access log lines. `host_id` identifies this server in the lines.
     pub(crate) fn new(clock: Arc<dyn Clock>, host_id: &str, size_max: usize) -> Self {
         let (waiting, large) = (Mutex::default(), Notify::new());
         Self { clock, host_id: host_id.to_owned(), size_max, waiting, large }
@@ -102,7 +102,7 @@ impl BucketLogs {
         &self.host_id
     }
 
-    /// Adds a line for a request to `bucket` that arrived at `at`.
+    /// Adds an access log line for a request to `bucket` that arrived at `at`.
     pub(crate) fn add(&self, bucket: &LoggedBucket, at: UnixMillis, text: String) {
         let line = Line { at, text };
         let mut waiting = self.waiting.lock();
@@ -115,18 +115,19 @@ impl BucketLogs {
         }
     }
 
-    /// Takes the lines of one log that is due. They count against the memory limit until `settle` is called.
+    /// Takes the lines of one access log that is due for delivery. They count against the memory limit until `settle`
+    /// is called.
     fn take(&self, due: Due) -> Option<Batch> {
         self.waiting.lock().take(due, self.clock.monotonic())
     }
 
-    /// Releases `size` bytes of taken lines from the memory limit.
+    /// Stops counting `size` bytes of log lines, which were taken for delivery, against the memory limit.
     fn settle(&self, size: usize) {
         let mut waiting = self.waiting.lock();
         waiting.size = waiting.size.checked_sub(size).expect("the released size was reserved earlier");
     }
 
-    /// Requeues lines whose delivery has failed.
+    /// Requeues access log lines whose delivery has failed.
     fn put_back(&self, batch: Batch) {
         let mut waiting = self.waiting.lock();
         waiting.put_back(batch, self.clock.monotonic());
@@ -149,12 +150,12 @@ impl Waiting {
         self.logs.entry(route).or_insert_with(new)
     }
 
-    /// Adds a line. Returns whether its log has just reached the size threshold.
+    /// Adds an access log line. Returns whether its log has just reached the size threshold for delivery.
     fn add(&mut self, bucket: &LoggedBucket, line: Line, now: Duration) -> bool {
         let size = line.size();
         self.size += size;
         let log = self.log(bucket, now);
-        // The newest grants and key format apply to all lines.
+        // The bucket's newest logging configuration (grants and key format) applies to all its buffered lines.
         log.bucket = bucket.clone();
         log.lines.push_back(line);
         let was_large = OBJECT_SIZE <= log.size;
@@ -162,13 +163,14 @@ impl Waiting {
         !was_large && OBJECT_SIZE <= log.size
     }
 
-    /// Drops the oldest lines of the largest logs if the size exceeds `size_max`. Returns the number of dropped lines.
+    /// Drops the oldest lines of the largest access logs if the buffer exceeds `size_max`. Returns the number of
+    /// dropped lines.
     fn make_space(&mut self, size_max: usize) -> usize {
         if self.size <= size_max {
             return 0;
         }
         let mut dropped = 0;
-        // Free more than necessary, so that not every request has to drop lines.
+        // Free more of the buffer than necessary, so that not every request has to drop log lines.
         let goal = size_max - size_max / 16;
         while goal < self.size
             && let Some(log) = self.logs.values_mut().max_by_key(|log| log.size)

@@ -11,7 +11,7 @@ use crate::error::{Error, ErrorCode, Result};
 /// The service principal that delivers access logs.
 const SERVICE: &str = "logging.s3.amazonaws.com";
 
-/// An internal service that writes objects.
+/// An internal service that writes access logs or inventory reports as objects.
 #[derive(Clone, Copy)]
 pub(crate) struct Deliverer<'a> {
     pub(crate) service: &'static str,
@@ -30,7 +30,7 @@ pub(crate) fn check_target(source: (&str, &str), target: &BucketAccess, key: &st
     check_delivery(Deliverer { service: SERVICE, headers: &HeaderMap::new() }, source, target, key, now)
 }
 
-/// Like [`check_target`], but for any service.
+/// Checks that a delivery may be written to its target bucket, like [`check_target`] but for any internal service.
 pub(crate) fn check_delivery(
     by: Deliverer<'_>,
     source: (&str, &str),
@@ -68,15 +68,16 @@ fn is_permitted(
     matches!(evaluate(&request, &IdentityPolicies::default(), Some(&target.policies())), Decision::Allowed(_))
 }
 
-/// The source bucket of a delivery.
+/// The bucket whose access log or inventory report is being delivered.
 struct Source<'a> {
     arn: String,
     owner: &'a str,
 }
 
-/// The policy condition context of a delivery.
+/// The policy condition context for delivering an access log or an inventory report.
 struct Delivery<'a> {
-    /// The source bucket. `None` tests whether the target's policy has a condition on the source.
+    /// The bucket whose log or report is delivered. `None` tests whether the target's policy has a condition on that
+    /// bucket.
     source: Option<&'a Source<'a>>,
     headers: &'a HeaderMap,
     target_owner: &'a str,
@@ -99,7 +100,7 @@ impl Context for Delivery<'_> {
             }
             Key::CurrentTime => Values::One(Value::Time(i64::try_from(self.now.0).unwrap_or(i64::MAX))),
             Key::EpochTime => Values::One(Value::Number(i64::try_from(self.now.0 / 1000).unwrap_or(i64::MAX))),
-            // A delivery is internal, and nodes communicate over TLS.
+            // A delivery counts as secure transport, because it is internal and nodes communicate over TLS.
             Key::SecureTransport => Values::One(Value::Flag(true)),
             key => Values::of_text(header_of(key).and_then(|name| self.headers.get(name)?.to_str().ok())),
         }

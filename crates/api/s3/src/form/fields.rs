@@ -1,4 +1,4 @@
-//! Parsing of the form fields that precede the file.
+//! Parsing of the fields that precede the file in a POST form upload.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,10 +20,11 @@ pub(super) const SIZE_MAX: usize = 20 * 1024;
 /// The maximum number of bytes that `${filename}` substitution may add across all fields.
 const FILE_NAMES_SIZE_MAX: usize = KEY_SIZE_MAX;
 
-/// The field that contains the object's data. Later fields are ignored.
+/// The form field that contains the object's data. Later fields are ignored.
 const FILE: &str = "file";
 
-/// Fields that map to PutObject headers of the same name. So do all `x-amz-*` fields except those of the signature.
+/// Form fields that map to PutObject headers of the same name. So do all `x-amz-*` fields except those of the
+/// signature.
 const HEADERS: [&str; 7] = [
     "cache-control",
     "content-disposition",
@@ -38,18 +39,18 @@ const HEADERS: [&str; 7] = [
 const OF_SIGNATURE: [&str; 5] =
     ["x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-security-token", "x-amz-signature"];
 
-/// A form that has not been read yet.
+/// A POST upload form that has not been read yet.
 pub(super) struct Form {
     parts: Multipart<'static>,
     file_started: FileStarted,
 }
 
-/// The fields before the file, by lower-case name. The bucket is included as a field.
+/// The form fields before the uploaded file, by lower-case name. The bucket is included as a field.
 #[derive(Debug)]
 pub(super) struct Fields(BTreeMap<String, String>);
 
 impl Fields {
-    /// Reads `form` up to the file.
+    /// Reads the fields of `form` up to the start of the uploaded file.
     ///
     /// # Errors
     ///
@@ -87,7 +88,7 @@ impl Fields {
     /// Replaces `${filename}` in every field with the name of the uploaded file.
     fn fill_in_file_name(&mut self, path: &str) -> Result<()> {
         const VARIABLE: &str = "${filename}";
-        // Some browsers send the whole path.
+        // Keep only the last component of the file name, because some browsers send the whole path.
         let name = path.rsplit(['/', '\\']).next().unwrap_or_default();
         let mut growth = 0;
         for (field, value) in &mut self.0 {
@@ -127,7 +128,7 @@ impl Fields {
         })
     }
 
-    /// Returns the names of all fields.
+    /// Returns the names of all form fields.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }

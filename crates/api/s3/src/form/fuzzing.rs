@@ -27,7 +27,7 @@ use crate::target::KEY_SIZE_MAX;
 
 const NOW: UnixMillis = UnixMillis(1_700_000_000_000);
 
-/// The fields, the headers that they become, and the bytes of the file.
+/// The result of parsing a form: its fields, the headers that they become, and the bytes of the file.
 type Read = (BTreeMap<String, String>, Result<HeaderMap, ErrorCode>, Result<Vec<u8>, BodyError>);
 
 /// Fuzzes the form parser. `input` is a line with a `Content-Type`, followed by a body.
@@ -166,7 +166,7 @@ fn reference(json: &[u8], fields: &BTreeMap<String, String>) -> Option<()> {
     until.filter(|_| covered).map(drop)
 }
 
-/// Returns the fields that have an exact-match condition, with their values.
+/// Returns the form fields that have an exact-match condition in a POST policy, with their values.
 fn fixed(json: &[u8]) -> Vec<(String, String)> {
     let policy: Value = serde_json::from_slice(json).expect("the policy was already parsed once");
     let conditions = policy["conditions"].as_array().expect("the policy was already parsed once");

@@ -12,10 +12,10 @@ use store::BodyError;
 /// The maximum number of bytes passed to the parser at once.
 const PIECE_SIZE_MAX: usize = 64 * 1024;
 
-/// The maximum number of bytes before the file, including multipart framing.
+/// The maximum number of bytes of a form before the uploaded file, including multipart framing.
 pub(super) const HEAD_SIZE_MAX: usize = 2 * PIECE_SIZE_MAX;
 
-/// The error for a body that exceeds this limit.
+/// The error for a form with too many bytes before the uploaded file.
 pub(super) const TOO_MUCH: BodyError = BodyError::Malformed("the form data before the file is too large");
 
 /// A flag by which the form reader signals to its [`LimitedBody`] that the file has started, which lifts the size
@@ -24,7 +24,7 @@ pub(super) const TOO_MUCH: BodyError = BodyError::Malformed("the form data befor
 pub(super) struct FileStarted(Arc<AtomicBool>);
 
 impl FileStarted {
-    /// Lifts the size limit.
+    /// Signals that the form's file has started, which lifts the size limit on the data before it.
     pub(super) fn set(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -39,16 +39,17 @@ impl FileStarted {
 pub(super) struct LimitedBody<S> {
     body: S,
     file_started: FileStarted,
-    /// Received bytes that have not been passed on yet.
+    /// Received bytes that have not been passed to the multipart parser yet.
     waiting: Bytes,
-    /// The number of bytes still allowed before the file.
+    /// The number of bytes that the form may still have before the uploaded file.
     remaining_size: usize,
-    /// Whether a piece was just returned. The parser polls again immediately, and then gets `Pending` once.
+    /// Whether a piece of the body was just returned. The multipart parser polls again immediately, and then gets
+    /// `Pending` once.
     has_piece: bool,
 }
 
 impl<S: Stream<Item = Result<Bytes, BodyError>> + Unpin> LimitedBody<S> {
-    /// Wraps `body`. The size limit applies until `file_started` is set.
+    /// Wraps the `body` of a form. The size limit applies until `file_started` is set.
     pub(super) fn new(body: S, file_started: FileStarted) -> Self {
         Self { body, file_started, waiting: Bytes::new(), remaining_size: HEAD_SIZE_MAX, has_piece: false }
     }

@@ -48,10 +48,10 @@ fn content_type(head: &Parts) -> &str {
     head.headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default()
 }
 
-/// A form that has been read up to its file.
+/// A POST upload form that has been read up to the start of its file.
 pub(crate) struct Form {
     sent: Sent,
-    /// The allowed range of file sizes.
+    /// The range of file sizes that the form's POST policy allows.
     sizes: RangeInclusive<u64>,
     file: Field<'static>,
 }
@@ -60,7 +60,7 @@ pub(crate) struct Form {
 pub(crate) struct Sent {
     bucket: String,
     key: String,
-    /// The URL of the object.
+    /// The URL of the uploaded object.
     location: String,
     fields: Fields,
     headers: HeaderMap,
@@ -152,7 +152,7 @@ impl Form {
         sent.fault = fault;
         let target = Target::Object { bucket: sent.bucket.clone(), key: sent.key.clone() };
         let mut headers = std::mem::take(&mut sent.headers);
-        // The size of the file is unknown until its end.
+        // Declare the body as chunked, because the size of the uploaded file is unknown until its end.
         headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         (sent, Put { target, headers, body: Body::from_stream(file) })
     }

@@ -11,11 +11,12 @@ use serde_json::{Map, Value};
 use super::fields::Fields;
 use crate::error::{Error, ErrorCode, Result};
 
-/// Fields that need no condition. Fields that start with [`IGNORED_PREFIX`] are used only by the page and need none
-/// either.
+/// Form fields that need no condition in the POST policy. Fields that start with [`IGNORED_PREFIX`] are used only by
+/// the web page and need none either.
 const EXEMPT: [&str; 5] = ["awsaccesskeyid", "file", "policy", "signature", "x-amz-signature"];
 const IGNORED_PREFIX: &str = "x-ignore-";
-/// Checksum fields need no condition. They only describe the file, and SDKs add them after the policy is signed.
+/// The prefix of checksum fields, which need no condition in the POST policy. They only describe the file, and SDKs add
+/// them after the policy is signed.
 const CHECKSUM_PREFIX: &str = "x-amz-checksum-";
 
 /// A decoded POST policy.
@@ -23,11 +24,11 @@ const CHECKSUM_PREFIX: &str = "x-amz-checksum-";
 pub(super) struct Policy {
     expiration: UnixMillis,
     conditions: Vec<Condition>,
-    /// The allowed range of file sizes.
+    /// The range of file sizes that the POST policy allows.
     sizes: Option<RangeInclusive<u64>>,
 }
 
-/// A condition on one field. Field names are in lower case.
+/// A condition of a POST policy on one form field. Field names are in lower case.
 #[derive(Debug)]
 enum Condition {
     Equals { field: String, value: String },
@@ -41,7 +42,8 @@ impl Policy {
     ///
     /// `InvalidPolicyDocument`.
     pub(super) fn decode(encoded: &str) -> Result<Self> {
-        // Long values may contain line breaks that were added by browsers or by hand.
+        // Remove whitespace from the base64 policy: long values may contain line breaks that were added by browsers or
+        // by hand.
         let packed: String = encoded.chars().filter(|character| !character.is_ascii_whitespace()).collect();
         let text = STANDARD.decode(packed).map_err(|_| invalid("Invalid Base64 encoding."))?;
         let value: Value = serde_json::from_slice(&text).map_err(|error| invalid(format!("Invalid JSON: {error}")))?;
@@ -110,7 +112,7 @@ impl Policy {
         Ok(())
     }
 
-    /// Returns the allowed range of file sizes.
+    /// Returns the range of file sizes that the POST policy allows.
     pub(super) fn sizes(&self) -> RangeInclusive<u64> {
         self.sizes.clone().unwrap_or(0..=u64::MAX)
     }
@@ -148,7 +150,7 @@ impl Condition {
         let beginning = |field: &str| fields.get(field).map_or("", String::as_str);
         match self {
             Self::Equals { field, value } => fields.get(field) == Some(value),
-            // Every type in a comma-separated list must have the prefix.
+            // If `Content-Type` is a comma-separated list, every type in it must have the required prefix.
             Self::StartsWith { field, prefix } if field == "content-type" => {
                 beginning(field).split(',').all(|kind| kind.trim().starts_with(prefix))
             }

@@ -11,7 +11,7 @@ use crate::header::single;
 /// Every algorithm.
 pub(crate) const ALGORITHMS: [ChecksumAlgorithm; 10] = ChecksumAlgorithm::ALL;
 
-/// Returns the algorithm's name in `x-amz-checksum-algorithm` and in XML bodies.
+/// Returns the checksum algorithm's name in `x-amz-checksum-algorithm` and in XML bodies.
 pub(crate) fn name(algorithm: ChecksumAlgorithm) -> &'static str {
     match algorithm {
         ChecksumAlgorithm::Crc32 => "CRC32",
@@ -27,7 +27,7 @@ pub(crate) fn name(algorithm: ChecksumAlgorithm) -> &'static str {
     }
 }
 
-/// Returns the name of the header or trailer for the algorithm's value.
+/// Returns the name of the header or trailer that carries a checksum of this algorithm.
 pub(crate) fn header_name(algorithm: ChecksumAlgorithm) -> &'static str {
     match algorithm {
         ChecksumAlgorithm::Crc32 => "x-amz-checksum-crc32",
@@ -43,7 +43,7 @@ pub(crate) fn header_name(algorithm: ChecksumAlgorithm) -> &'static str {
     }
 }
 
-/// Returns the name of the XML element for the algorithm's value.
+/// Returns the name of the XML element that carries a checksum of this algorithm.
 pub(crate) fn element_name(algorithm: ChecksumAlgorithm) -> &'static str {
     match algorithm {
         ChecksumAlgorithm::Crc32 => "ChecksumCRC32",
@@ -59,7 +59,7 @@ pub(crate) fn element_name(algorithm: ChecksumAlgorithm) -> &'static str {
     }
 }
 
-/// Parses the name of an algorithm, ignoring case.
+/// Parses the name of a checksum algorithm, ignoring case.
 pub(crate) fn parse_name(text: &str) -> Option<ChecksumAlgorithm> {
     ALGORITHMS.into_iter().find(|algorithm| name(*algorithm).eq_ignore_ascii_case(text))
 }

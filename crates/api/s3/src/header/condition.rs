@@ -37,15 +37,15 @@ pub(crate) fn rename_source_conditions(headers: &HeaderMap) -> Result<ReadCondit
 /// The `If-Range` condition, which must hold for `Range` to apply (RFC 9110 §13.1.5).
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum IfRange {
-    /// The object has exactly this ETag. `None` stands for a weak ETag, a list or `*`, none of which proves that the
-    /// bytes are the same.
+    /// `If-Range` requires exactly this ETag. `None` stands for a weak ETag, a list or `*`, none of which proves that
+    /// the bytes are the same.
     Etag(Option<Etag>),
-    /// The object was last modified in exactly this second.
+    /// `If-Range` requires that the object was last modified in exactly this second.
     ModifiedAt(u64),
 }
 
 impl IfRange {
-    /// Reads the header.
+    /// Parses the `If-Range` header.
     ///
     /// # Errors
     ///
@@ -59,7 +59,7 @@ impl IfRange {
         Ok(Some(Self::Etag(Etag::parse(unquote_etag(text)).filter(|_| is_strong))))
     }
 
-    /// Returns whether `object` satisfies the condition.
+    /// Returns whether `object` satisfies the `If-Range` condition.
     pub(crate) fn holds(&self, object: &Object) -> bool {
         match self {
             Self::Etag(etag) => etag.as_ref() == Some(&object.etag),

@@ -40,7 +40,7 @@ const CUSTOMER_OF_SOURCE: CustomerHeaders = CustomerHeaders {
 /// The server-side encryption that a request specifies.
 #[derive(Clone, Debug)]
 pub(crate) enum Requested {
-    /// None is specified, so the bucket's default applies.
+    /// The request specifies no encryption, so the bucket's default applies.
     Default,
     /// SSE-S3.
     S3,
@@ -100,7 +100,8 @@ pub(crate) fn requested(headers: &HeaderMap) -> Result<Requested> {
 }
 
 impl KmsRequest {
-    /// Returns the resulting protection. `bucket_key` is the bucket's default for using a bucket key.
+    /// Returns the encryption that the KMS parameters select. `bucket_key` is the bucket's default for using a bucket
+    /// key.
     pub(crate) fn protection(self, bucket_key: bool) -> Protection {
         let key_use = KeyUse {
             key_id: self.key_id.unwrap_or_else(|| MANAGED_KEY.to_owned()),

@@ -24,7 +24,7 @@ const BYPASS: &str = "x-amz-bypass-governance-retention";
 ///
 /// `InvalidArgument` for an incomplete or expired retention and for unknown values; `NotImplemented` for an event hold.
 pub(crate) fn requested(headers: &HeaderMap, now: UnixMillis) -> Result<VersionLock> {
-    // `OFF` is accepted, because no object on this server has an event hold.
+    // An Object Lock event hold of `OFF` is accepted, because no object on this server has an event hold.
     let holds = single(headers, EVENT_HOLD)?.is_some_and(|status| status != "OFF");
     if holds || EVENT_HOLD_DURATIONS.iter().any(|name| headers.contains_key(*name)) {
         return Err(event_hold_missing());
@@ -114,7 +114,8 @@ pub(crate) fn write_hold(object: &Object, headers: &mut HeaderMap) {
     }
 }
 
-/// Returns the error for an event hold. Ignoring the hold would make an unprotected object appear protected.
+/// Returns the error for an Object Lock event hold, which is unsupported. Ignoring the hold would make an unprotected
+/// object appear protected.
 pub(crate) fn event_hold_missing() -> Error {
     let message = "Event holds are not implemented: use a retention period, or set a legal hold until the event occurs";
     Error::with_message(ErrorCode::NotImplemented, message)

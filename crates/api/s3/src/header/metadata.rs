@@ -46,7 +46,7 @@ const STORAGE_CLASS_DEFAULT: &str = "STANDARD";
 const STORAGE_CLASSES: [&str; 6] =
     [STORAGE_CLASS_DEFAULT, "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"];
 
-/// Reads the standard headers.
+/// Reads the standard headers that are stored with an object, such as `Content-Type`.
 ///
 /// # Errors
 ///
@@ -167,7 +167,8 @@ pub(crate) fn write(object: &Object, headers: &mut HeaderMap) {
     }
 }
 
-/// Sets a stored header. An invalid name or value is omitted, so that it does not fail the read.
+/// Adds a header that was stored with an object to a response. An invalid name or value is omitted, so that it does not
+/// fail the read.
 fn insert(headers: &mut HeaderMap, name: &str, value: &str) {
     if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
         headers.insert(name, value);

@@ -25,10 +25,10 @@ use crate::settings::protection;
 /// The service principal that delivers inventory reports.
 const SERVICE: &str = "s3.amazonaws.com";
 
-/// A snapshot that a crash leaves behind expires after a day.
+/// The lifetime of an inventory report's snapshot, so that one that a crash leaves behind expires after a day.
 const SNAPSHOT_MILLIS: u64 = 24 * 3600 * 1000;
 
-/// The number of versions per listing page.
+/// The number of versions per listing page when an inventory report is written.
 const PAGE_SIZE: usize = 1000;
 
 struct Delivery<'a> {
@@ -115,7 +115,8 @@ impl Delivery<'_> {
         Ok(())
     }
 
-    /// Returns the destination bucket, after checking that it currently allows a write to `key`.
+    /// Returns the destination bucket of the inventory report, after checking that it currently allows a write to
+    /// `key`.
     async fn destination(&self, key: &str) -> Result<BucketAccess> {
         let (wanted, Bucket { name, owner, .. }) = (&self.inventory.destination, &self.source.bucket);
         let target = self.frontend.bucket_access(&wanted.bucket).await?;
@@ -134,7 +135,7 @@ impl Delivery<'_> {
 fn headers(inventory: &Inventory) -> HeaderMap {
     let mut headers = HeaderMap::new();
     let mut set = |name, value| response::set(&mut headers, HeaderName::from_static(name), value);
-    // The destination policy that AWS documents requires this header.
+    // The bucket policy that AWS documents for inventory destinations requires this ACL header.
     set("x-amz-acl", "bucket-owner-full-control");
     match &inventory.destination.encryption {
         None => {}

@@ -16,13 +16,14 @@ use crate::error::{ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::settings::{self, kind};
 
-/// The maximum interval between two scans of all buckets.
+/// The maximum interval between two scans of all buckets for inventory reports that are due.
 const INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// The number of buckets per listing page.
 const PAGE_SIZE: usize = 256;
 
-/// The maximum number of attempts at an update while the bucket's configuration changes concurrently.
+/// The maximum number of attempts to update a bucket's inventory configurations while its configuration changes
+/// concurrently.
 const ATTEMPTS_MAX: usize = 16;
 
 impl Frontend {
@@ -81,7 +82,8 @@ async fn visit_buckets(frontend: &Frontend) -> Result<()> {
     Ok(())
 }
 
-/// Delivers the due reports of a bucket. Rereads the configurations after each report, which may take a long time.
+/// Delivers the due inventory reports of a bucket. Rereads the configurations after each report, which may take a long
+/// time.
 async fn visit_bucket(frontend: &Frontend, bucket: &Bucket) -> Result<()> {
     let mut after = String::new();
     while frontend.store.is_leader() {
@@ -111,7 +113,8 @@ async fn report(frontend: &Frontend, bucket: &Bucket, due: &Scheduled) -> Result
     };
     metrics::counter!("stonecrop_inventory_reports_total", "outcome" => outcome).increment(1);
     let note = |Inventories(all): &mut Inventories| {
-        // A configuration that was changed concurrently keeps its own schedule.
+        // Schedule the next report only if the inventory configuration is unchanged. One that was changed concurrently
+        // keeps its own schedule.
         if all.get(id) == Some(due) {
             all.insert(id.clone(), next.clone());
         }

@@ -23,7 +23,7 @@ pub(super) struct Version {
     name: VersionName,
     is_latest: bool,
     modified: UnixMillis,
-    /// `None` for a delete marker.
+    /// The object of this version, or `None` for a delete marker.
     object: Option<Object>,
 }
 
@@ -52,7 +52,7 @@ impl Version {
             let name = if self.name == VersionName::Null { String::new() } else { self.name.to_string() };
             values.extend([name, self.is_latest.to_string(), self.object.is_none().to_string()]);
         }
-        // If ACLs are disabled, remaining object ACLs have no effect.
+        // If the bucket has ACLs disabled, the report ignores remaining object ACLs, because they have no effect.
         let acl = self.object.as_ref().and_then(|object| object.acl.as_deref());
         let acl = acl.filter(|_| source.settings.ownership().has_acls()).map(bucket_config::acl::of_object);
         let acl = acl.transpose()?.unwrap_or_else(|| Acl::private(&source.bucket.owner));
@@ -87,7 +87,7 @@ impl Version {
                 let rules = source.settings.lifecycle.as_ref().filter(|_| self.is_latest)?;
                 iso_8601(rules.expires(&facts, self.modified)?.0)
             }
-            // These fields are always empty on this server.
+            // These columns of an inventory report are always empty on this server.
             Field::ReplicationStatus
             | Field::ObjectLockEventHoldStatus
             | Field::ObjectLockEventHoldDuration

@@ -23,10 +23,10 @@ use crate::operation::{object_lock, put_object};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The version that an annotation belongs to.
+/// The header with the ID of the object version that an annotation belongs to.
 const OBJECT_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-object-version-id");
 
-/// The name prefixes that Amazon reserves, compared case-insensitively.
+/// The prefixes of annotation names that Amazon reserves, compared case-insensitively.
 const RESERVED_PREFIXES: [&str; 2] = ["aws", "s3"];
 
 /// PutObjectAnnotation.
@@ -178,7 +178,8 @@ fn check_prefix(prefix: &str) -> Result<()> {
     if valid { Ok(()) } else { Err(ErrorCode::InvalidPrefix.into()) }
 }
 
-/// Returns whether a name can start with `text`: it has no reserved prefix, and XML can represent its characters.
+/// Returns whether an annotation name can start with `text`: it has no reserved prefix, and XML can represent its
+/// characters.
 fn is_possible(text: &str) -> bool {
     let begins = |prefix: &str| text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix));
     text.chars().all(is_writable) && !RESERVED_PREFIXES.into_iter().any(begins)

@@ -80,7 +80,8 @@ async fn recreate(frontend: &Frontend, name: &str, owner: &str, wanted: &Wanted)
     if access.bucket.owner != owner {
         return Err(ErrorCode::BucketAlreadyExists.into());
     }
-    // Success would wrongly suggest that the bucket has the requested Object Lock or tags.
+    // Fail if the existing bucket lacks the requested Object Lock or tags. Success would wrongly suggest that it has
+    // them.
     let lacks_lock = wanted.has_lock && access.bucket.lock.is_none();
     let lacks_tags = !wanted.tags.is_empty() && access.settings.tags.as_ref() != Some(&Tags(wanted.tags.clone()));
     if frontend.config.region != REGION_CLASSIC || lacks_lock || lacks_tags {
@@ -148,7 +149,7 @@ pub(super) fn stored<D: Document>(document: &D) -> (ConfigurationKind, Vec<u8>) 
 /// The parsed body of a CreateBucket.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Configuration {
-    /// The location constraint. It must be the server's region, if one is configured.
+    /// The location constraint of the new bucket. It must be the server's region, if one is configured.
     region: Option<String>,
     tags: BTreeMap<String, String>,
 }

@@ -20,7 +20,8 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::kind;
 
-/// Parses a configuration from the body, validates it against the bucket's other settings with `check`, and stores it.
+/// Parses a bucket configuration from the body, validates it against the bucket's other settings with `check`, and
+/// stores it.
 pub(super) async fn put<D: Document>(
     frontend: &Frontend,
     request: &mut Request,
@@ -31,20 +32,20 @@ pub(super) async fn put<D: Document>(
     set(frontend, request.access(), Some(&document)).await
 }
 
-/// Reads a configuration from the body.
+/// Reads a bucket configuration from the request body.
 pub(super) async fn read<D: Document>(frontend: &Frontend, request: &mut Request) -> Result<D> {
     let body = request.body.read_whole(&frontend.buffered_bodies, D::SIZE_MAX).await?;
     digest::check_declared(&request.headers, &mut request.body, &body)?;
     Ok(D::parse(&body, request.bucket())?)
 }
 
-/// Sets or removes a configuration.
+/// Sets or removes a bucket configuration.
 pub(super) async fn set<D: Document>(frontend: &Frontend, access: &BucketAccess, document: Option<&D>) -> Result<()> {
     let value = document.map(|document| document.write().into_bytes());
     Ok(frontend.store.buckets().set_configuration(&access.bucket, kind::<D>(), value).await?)
 }
 
-/// Builds the response with `document`, or returns the error `missing` if there is none.
+/// Builds the response with the bucket configuration `document`, or returns the error `missing` if there is none.
 pub(super) fn found<D: Document>(document: Option<&D>, missing: ErrorCode) -> Result<Response> {
     let document = document.ok_or(missing)?;
     Ok(response::xml_text(document.write()))

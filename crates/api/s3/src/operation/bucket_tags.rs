@@ -18,7 +18,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::kind;
 
-/// The namespace of S3 Control.
+/// The XML namespace of the S3 Control API.
 const NAMESPACE: &str = "http://awss3control.amazonaws.com/doc/2018-08-20/";
 
 /// The maximum number of attempts to update the tags while the bucket's configuration changes concurrently.
@@ -71,7 +71,7 @@ pub(super) async fn tag_resource(frontend: &Frontend, mut request: Request) -> R
     change(frontend, request, |own| Ok(tags::with_more(own, more.clone())?)).await
 }
 
-/// Parses the tags to add.
+/// Parses the tags that a TagResource request adds to a bucket.
 ///
 /// # Errors
 ///
@@ -88,7 +88,7 @@ pub(super) async fn untag_resource(frontend: &Frontend, request: Request) -> Res
     change(frontend, request, |own| Ok(own.into_iter().filter(|(key, _)| !gone.contains(key)).collect())).await
 }
 
-/// Updates the tags with `next`, using compare-and-swap with retries.
+/// Updates the bucket's tags with `next`, using compare-and-swap with retries.
 async fn change(
     frontend: &Frontend,
     mut request: Request,
@@ -103,7 +103,8 @@ async fn change(
             Err(store::Error::ConcurrentChange) => {}
             Err(error) => return Err(error.into()),
         }
-        // The concurrent change may affect authorization, and this node may not have applied it yet.
+        // Authorize again on the latest state. The concurrent change to the bucket may affect authorization, and this
+        // node may not have applied it yet.
         request.seen_at = None;
         frontend.authorize(&mut request).await?;
         let action = request.operation.action(&request.query);

@@ -20,13 +20,14 @@ use crate::response::{self, Response};
 /// The maximum number of parts in an object.
 pub(super) const PARTS_MAX: usize = 10_000;
 
-/// The maximum body size. It fits 10,000 parts, each with a number, an ETag and the longest checksum.
+/// The maximum body size of CompleteMultipartUpload. It fits 10,000 parts, each with a number, an ETag and the longest
+/// checksum.
 const BODY_SIZE_MAX: usize = 4 * 1024 * 1024;
 
 /// Assembles the parts of an upload into an object.
 pub(super) async fn complete_multipart_upload(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
-    // The checksum headers describe the object, not this body.
+    // Check only `Content-MD5`. The checksum headers describe the completed object, not the body of this request.
     digest::check_md5(&request.headers, &body)?;
     let parts = read_parts(&body)?;
     drop(body);
@@ -78,7 +79,7 @@ fn read_part(part: &Element) -> Result<CompletedPart> {
     let malformed = || Error::new(ErrorCode::MalformedXml);
     let number =
         part.child_text("PartNumber")?.and_then(|text| text.trim().parse::<u32>().ok()).ok_or_else(malformed)?;
-    // A number that is out of range is reported as a missing part.
+    // A part number that is out of range is reported as a missing part.
     let number = u16::try_from(number).map_err(|_| Error::new(ErrorCode::InvalidPart))?;
     let etag = part.child_text("ETag")?.ok_or_else(malformed)?;
     let mut checksum = None;

@@ -24,7 +24,7 @@ pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Re
     refusal::check_object_headers(&request.headers)?;
     let source = copy_source(frontend, &mut request).await?;
     let acl = acl::of_new_object(frontend, &mut request).await?;
-    // The copy itself reports any error with the source.
+    // Ignore an error in looking up the source object, because the copy itself reports it.
     let found = frontend.store.head_object(&source.bucket, &source.key, source.version).await.ok();
     let annotations = annotation::directive(frontend, &mut request, &source, found.as_ref()).await?;
     let copy = CopyRequest { acl, annotations, ..decode(frontend, &request, &source)? };
@@ -81,7 +81,8 @@ fn decode(frontend: &Frontend, request: &Request, source: &CopySource) -> Result
     let redirect = metadata::redirect_location(headers)?;
     let names_more = redirect.is_some() || headers.contains_key(metadata::STORAGE_CLASS);
     let changes = replaces || checksum_algorithm.is_some() || names_more || reencrypts;
-    // An explicit version may differ from the current one, so copying it is not a copy to itself.
+    // A copy from an explicit version never counts as a copy to itself, because that version may differ from the
+    // current one.
     let same = source.bucket.id == request.found().id && source.key == request.key() && source.version.is_none();
     if same && !changes {
         return Err(Error::with_message(
@@ -164,7 +165,7 @@ struct Named {
 
 fn decode_source(request: &Request) -> Result<Named> {
     const NAME: &str = "x-amz-copy-source";
-    // Some clients send the key unencoded, as UTF-8.
+    // Accept UTF-8 in the copy source header, because some clients send the key unencoded.
     let text = request.headers.get(NAME).and_then(|value| std::str::from_utf8(value.as_bytes()).ok());
     let text = text.unwrap_or_default();
     let (path, version) = match text.split_once("?versionId=") {

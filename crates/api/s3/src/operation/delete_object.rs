@@ -71,7 +71,7 @@ struct Entry {
     key: String,
     /// The version ID as the client sent it.
     version: Option<String>,
-    /// The deletion to perform, or the error that prevents it.
+    /// The deletion that this entry of DeleteObjects requests, or the error that prevents it.
     deletion: Result<Deletion>,
 }
 
@@ -118,7 +118,7 @@ pub(super) fn read_deletion(object: &Element, key: &str, version: Option<&str>) 
     Ok(Deletion { version: version.map(parse_version).transpose()?, conditions, ..Deletion::of(key) })
 }
 
-/// Builds the response, with the result or error of each entry in request order.
+/// Builds the DeleteObjects response, with the result or error of each entry in request order.
 fn encode(entries: Vec<Entry>, outcomes: Vec<store::Result<Deleted>>, quiet: bool, context: &RequestContext) -> Writer {
     let mut outcomes = outcomes.into_iter();
     let mut document = Writer::new("DeleteResult");

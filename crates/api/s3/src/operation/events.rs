@@ -13,7 +13,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::kind;
 
-/// The maximum number of changes in a page.
+/// The maximum number of changes in one page of a bucket's change feed.
 const PAGE_SIZE: u16 = 1000;
 
 /// GetBucketNotificationConfiguration.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::header::lock;
 
-/// Parses `body` as each kind of document.
+/// Parses `body` as each kind of XML request document.
 pub fn document(body: &[u8]) {
     let _ = bucket::read_configuration(body, Some("us-east-1"));
     let _ = bucket_tags::read_more(body);

@@ -135,7 +135,7 @@ fn not_modified(object: &Object) -> Response {
     found
 }
 
-/// Builds the status and headers of the response.
+/// Builds the status and headers of a GetObject or HeadObject response.
 fn encode(frontend: &Frontend, request: &Request, wanted: &GetRequest, selection: &Selection) -> Result<Response> {
     let Selection { object, range, .. } = selection;
     let partial = wanted.range.is_some() || wanted.part_number.is_some();
@@ -171,7 +171,8 @@ fn encode(frontend: &Frontend, request: &Request, wanted: &GetRequest, selection
     for (parameter, name) in OVERRIDES {
         let Some(value) = request.query.get_non_empty(parameter) else { continue };
         if request.caller.principal.is_anonymous() {
-            // Otherwise anyone could craft a URL that serves a public object with, for example, another content type.
+            // Anonymous callers may not override response headers: anyone could craft a URL that serves a public object
+            // with, for example, another content type.
             let message = "Request specific response headers cannot be used for anonymous GET requests.";
             return Err(Error::with_message(ErrorCode::InvalidRequest, message));
         }

@@ -14,7 +14,7 @@ use crate::inventories;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The number of configurations in one response, as on AWS.
+/// The number of inventory configurations in one response, as on AWS.
 const PAGE_SIZE: usize = 100;
 
 /// PutBucketInventoryConfiguration. The destination is checked only when a report is due, because its policy may be set
@@ -54,7 +54,7 @@ pub(super) async fn get_inventory(frontend: &Frontend, request: Request) -> Resu
     Ok(response::xml_text(found.inventory.write()))
 }
 
-/// ListBucketInventoryConfigurations. A token is the first id of its page.
+/// ListBucketInventoryConfigurations. A continuation token is the first configuration id of its page.
 pub(super) async fn list_inventories(frontend: &Frontend, request: Request) -> Result<Response> {
     let all = inventories::read(frontend, request.found()).await?;
     let token = request.query.get_non_empty("continuation-token");

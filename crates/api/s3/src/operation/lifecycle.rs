@@ -91,7 +91,7 @@ pub(super) async fn announce_expiry_of(
     // Look up the bucket again. The earlier lookup predates the object, so a read based on it might miss the object.
     let Ok(bucket) = store.buckets().find(&access.bucket.name).await else { return };
     let found = store.head_object(&bucket, key, result.version).await;
-    // A concurrent write may have replaced the object.
+    // Announce no expiry if a concurrent write has replaced the object.
     if let Some(object) = found.ok().filter(|object| object.modified == result.modified) {
         let facts = Facts { key, size: object.size, tags: &object.tags };
         announce_expiry(Some(rules), &facts, object.modified, headers);

@@ -55,20 +55,22 @@ pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Resul
     document.close();
     write_owner(&mut document, "Owner", &request.caller.account);
     if let Some(last) = buckets.last().filter(|_| truncated) {
-        // The token is the last bucket name, which the caller can already see.
+        // The continuation token is the last bucket name, which the caller can already see.
         document.text("ContinuationToken", &last.name);
     }
     if request.query.has("prefix") {
         document.text("Prefix", prefix);
     }
     if let Some(name) = relative {
-        // Older releases ignore the parameter. The echo tells the client that the list is filtered.
+        // Echo the filter for related buckets, to tell the client that the list is filtered. Older releases ignore the
+        // parameter.
         document.text("RelatedTo", name);
     }
     Ok(response::xml(document))
 }
 
-/// Returns the origins of the account's bucket `name`, and of its deleted buckets that had this name.
+/// Returns the origins (the buckets from which forks descend) of the account's bucket `name`, and of its deleted
+/// buckets that had this name.
 async fn origins_of(store: &Store, owner: &str, name: &str) -> Result<BTreeSet<BucketId>> {
     let mut buckets = store.buckets().list(&format!("{}{name}_", deleted::PREFIX), None, BUCKETS_MAX.into()).await?;
     match store.buckets().find(name).await {

@@ -17,7 +17,7 @@ use crate::operation::acl::write_owner;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The maximum number of entries in one response.
+/// The maximum number of entries in one listing response.
 pub(super) const KEYS_MAX: u16 = 1000;
 
 /// The parameters that all listings share.
@@ -60,7 +60,7 @@ impl<'a> Listing<'a> {
         if self.prefix.contains(needs_code) { self.name(self.prefix) } else { Cow::Borrowed(self.prefix) }
     }
 
-    /// Echoes the request parameters.
+    /// Writes the parameters of the listing request into its XML response.
     pub(super) fn write_request(&self, document: &mut Writer, limit_name: &'static str) {
         document.value(limit_name, self.limit);
         if let Some(delimiter) = self.delimiter {
@@ -71,7 +71,7 @@ impl<'a> Listing<'a> {
         }
     }
 
-    /// Writes the common prefixes, which come last.
+    /// Writes the common prefixes, which come last in a listing response.
     pub(super) fn write_common_prefixes(&self, document: &mut Writer, prefixes: &[String]) {
         for prefix in prefixes {
             document.open("CommonPrefixes");

@@ -19,8 +19,8 @@ pub(super) async fn get_bucket_logging(_: &Frontend, request: Request) -> Result
     Ok(response::xml_text(LoggingStatus(request.settings().logging.clone()).write()))
 }
 
-/// PutBucketLogging. Permission on the target is checked at each delivery. Problems that are already detectable are
-/// reported now.
+/// PutBucketLogging. Permission on the target bucket is checked at each delivery of a log. Problems that are already
+/// detectable are reported now.
 pub(super) async fn put_bucket_logging(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let LoggingStatus(logging) = bucket_configuration::read(frontend, &mut request).await?;
     let status = match logging {

@@ -57,7 +57,7 @@ pub(crate) use preflight::{preflight, write as write_allowed};
 pub(crate) use properties::LogName;
 pub(crate) use upload::upload_id;
 
-/// Declares [`Operation`]. No part of a declaration has a default.
+/// Declares [`Operation`]. Each operation must state all its properties, because none has a default.
 ///
 /// The first line has the handler and the required IAM action. `or` introduces a different action for requests with a
 /// version ID. The second line has the [`Authorizer`], the [`Subject`], the [`Endpoints`] and the [`LogName`].
@@ -75,7 +75,7 @@ macro_rules! operations {
             #[cfg(test)]
             const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// Returns the name in the S3 API reference.
+            /// Returns the operation's name in the S3 API reference.
             pub(crate) fn name(self) -> &'static str {
                 match self { $(Self::$variant => stringify!($variant),)* }
             }
@@ -100,7 +100,7 @@ macro_rules! operations {
                 match self { $(Self::$variant => Endpoints::$endpoints,)* }
             }
 
-            /// Returns the name in server access logs.
+            /// Returns the operation's name in server access logs.
             pub(crate) fn log_name(self) -> LogName {
                 match self { $(Self::$variant => LogName::$log_name $(($log_text))?,)* }
             }

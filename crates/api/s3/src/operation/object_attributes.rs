@@ -12,10 +12,10 @@ use crate::header::{checksum, encryption, metadata, single};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The maximum number of parts in one response.
+/// The maximum number of parts in one GetObjectAttributes response.
 const PARTS_MAX: u16 = 1000;
 
-/// The attributes that a client can request.
+/// The attributes that a client can request with GetObjectAttributes.
 const ATTRIBUTES: [&str; 5] = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"];
 
 /// Describes an object, and a page of its parts.
@@ -39,7 +39,7 @@ pub(super) async fn get_object_attributes(frontend: &Frontend, request: Request)
     Ok(found)
 }
 
-/// The requested page of parts.
+/// The page of an object's parts that GetObjectAttributes requests.
 #[derive(Clone, Copy)]
 struct Page {
     limit: u16,

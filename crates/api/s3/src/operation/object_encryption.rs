@@ -10,7 +10,7 @@ use crate::frontend::Frontend;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The maximum body size. The body contains one key ID and one flag.
+/// The maximum body size of UpdateObjectEncryption. The body contains one key ID and one flag.
 const BODY_SIZE_MAX: usize = 16 * 1024;
 
 /// Rewraps the data keys of an object under a named KMS key. The object's data, version and ETag do not change.

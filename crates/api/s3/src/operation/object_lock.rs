@@ -15,7 +15,7 @@ use crate::header::lock;
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The maximum body size of these operations.
+/// The maximum body size of the Object Lock operations.
 const DOCUMENT_SIZE_MAX: usize = 64 * 1024;
 
 /// The maximum default retention in days, as on AWS.

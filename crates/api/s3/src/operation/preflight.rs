@@ -64,7 +64,7 @@ pub(crate) fn write(headers: &mut HeaderMap, allowed: &Allowed) {
     if let Some(seconds) = allowed.max_age_seconds {
         headers.insert(ACCESS_CONTROL_MAX_AGE, HeaderValue::from(seconds));
     }
-    // CORS forbids credentials together with a wildcard origin.
+    // Allow credentials only for a specific origin, because CORS forbids them together with a wildcard origin.
     if allowed.origin != "*" {
         headers.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
     }

@@ -10,11 +10,12 @@ use super::Operation;
 /// How a request is authorized.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Authorizer {
-    /// Policies and ACLs decide. `access/` has special cases for CreateBucket, DeleteObjects and GreetPeer.
+    /// Policies and ACLs authorize the operation. `access/` has special cases for CreateBucket, DeleteObjects and
+    /// GreetPeer.
     Policy,
     /// The handler must evaluate the policies itself, because conditions may depend on the body or the upload.
     Handler,
-    /// The operator may run it on any account's buckets. Policies decide for other callers.
+    /// The operator may run the operation on any account's buckets. Policies decide for other callers.
     OperatorOrPolicy,
     /// The operation is cluster-wide and reserved for the operator.
     OperatorOnly,
@@ -23,43 +24,43 @@ pub(super) enum Authorizer {
 /// The object or upload that a request addresses, as far as authorization and events depend on it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Subject {
-    /// Only the bucket and the key matter. No object or upload is read before the handler runs.
+    /// Only the bucket and the key matter for authorization. No object or upload is read before the handler runs.
     NameOnly,
-    /// Reads the data or attributes of an existing object, whose ACL and tags apply.
+    /// The operation reads the data or attributes of an existing object, whose ACL and tags apply to authorization.
     ReadsObject,
-    /// Changes the attributes of an existing object, whose ACL and tags apply.
+    /// The operation changes the attributes of an existing object, whose ACL and tags apply to authorization.
     ChangesObject,
-    /// Creates an object from the request body or from a form.
+    /// The operation creates an object from the request body or from a form.
     PutsObject,
-    /// Creates an object from another object.
+    /// The operation creates an object from another object.
     CopiesObject,
-    /// Starts a multipart upload.
+    /// The operation starts a multipart upload.
     StartsUpload,
-    /// Adds a part from the request body.
+    /// The operation adds a part to a multipart upload from the request body.
     PutsPart,
-    /// Adds a part from another object.
+    /// The operation adds a part to a multipart upload from another object.
     CopiesPart,
-    /// Creates an object from the parts of an upload.
+    /// The operation creates an object from the parts of a multipart upload.
     CompletesUpload,
-    /// Lists or aborts an upload, whose owner has access.
+    /// The operation lists or aborts a multipart upload, whose owner has access.
     ManagesUpload,
 }
 
 /// The endpoints that serve an operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Endpoints {
-    /// The regular endpoint and that of S3 Transfer Acceleration.
+    /// The operation is served on the regular endpoint and on that of S3 Transfer Acceleration.
     Accelerated,
-    /// Only the regular endpoint.
+    /// The operation is served only on the regular endpoint, not on that of S3 Transfer Acceleration.
     Unaccelerated,
 }
 
 /// The operation field of a server access log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LogName {
-    /// The method and the kind of target, such as `REST.GET.OBJECT`.
+    /// The operation is logged as its method and the kind of its target, such as `REST.GET.OBJECT`.
     Target,
-    /// The method and this resource type, such as `REST.GET.CORS`.
+    /// The operation is logged as its method and this resource type, such as `REST.GET.CORS`.
     Resource(&'static str),
     /// This text.
     Fixed(&'static str),

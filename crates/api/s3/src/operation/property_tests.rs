@@ -1,11 +1,11 @@
-//! Pins the properties of every operation.
+//! Tests that the properties of every S3 operation match an expected table.
 
 use http::Method;
 use store::events::Transfer;
 
 use super::Operation;
 
-/// One line per operation, in the format of [`describe`].
+/// The expected properties: one line per operation, in the format of [`describe`].
 const EXPECTED: &str = r#"
 ListBuckets Target unaccelerated
 CreateBucket Target unaccelerated

@@ -21,7 +21,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::{protection, storage_class};
 
-/// Stores the body under the key.
+/// PutObject. Stores the request body as an object under the key.
 pub(super) async fn put_object(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let append = append(&request.headers)?;
     let customer_key = encryption::customer_key(&request.headers)?;
@@ -41,7 +41,8 @@ pub(super) async fn put_object(frontend: &Frontend, mut request: Request) -> Res
         replica: if append.is_none() { replica::requested(frontend, &request, Action::ReplicateObject)? } else { None },
     };
     let (bucket, key) = (request.found().clone(), request.key().to_owned());
-    // An append does not set the object's tags, so the applicable lifecycle rules are unknown here.
+    // The response to an append announces no expiry. An append does not set the object's tags, so the applicable
+    // lifecycle rules are unknown here.
     let has_rules = append.is_none() && request.settings().lifecycle.is_some();
     let rules = has_rules.then(|| request.access().settings.clone());
     let tags = if rules.is_some() { put.tags.clone() } else { BTreeMap::new() };

@@ -13,7 +13,7 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::check_key;
 
-/// The maximum length of a client token.
+/// The maximum length of the client token that makes a rename idempotent.
 const TOKEN_SIZE_MAX: usize = 64;
 
 /// Renames the object in `x-amz-rename-source` to the request's key. The caller needs permission to put the
@@ -30,7 +30,7 @@ pub(super) async fn rename_object(frontend: &Frontend, mut request: Request) -> 
     frontend.authorize_source(&mut request, &bucket, &source, None).await?;
     frontend.check_object(&request, Action::DeleteObject, &source)?;
     if request.found().versioning.is_some() {
-        // The rename permanently removes the version from the source key.
+        // Require `s3:DeleteObjectVersion`, because the rename permanently removes the version from the source key.
         frontend.check_object(&request, Action::DeleteObjectVersion, &source)?;
     }
 
@@ -41,7 +41,7 @@ pub(super) async fn rename_object(frontend: &Frontend, mut request: Request) -> 
     Ok(renamed)
 }
 
-/// Converts the conditions to the form that the metadata state machine evaluates.
+/// Converts the conditions of a rename to the form that the metadata state machine evaluates.
 fn of(conditions: ReadConditions) -> RenameCondition {
     let ReadConditions { if_match, if_none_match, if_modified_since, if_unmodified_since } = conditions;
     RenameCondition {
@@ -54,7 +54,7 @@ fn of(conditions: ReadConditions) -> RenameCondition {
 /// Parses the key from `x-amz-rename-source`, which is either `bucket/key` or only the key.
 fn source(request: &Request) -> Result<String> {
     const NAME: &str = "x-amz-rename-source";
-    // Some clients send the key unencoded, as UTF-8.
+    // Accept UTF-8 in the rename source header, because some clients send the key unencoded.
     let text = request.headers.get(NAME).and_then(|value| std::str::from_utf8(value.as_bytes()).ok());
     let text = text.unwrap_or_default();
     let path = uri::decode(text)?;

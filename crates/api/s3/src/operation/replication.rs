@@ -54,7 +54,7 @@ pub(super) async fn get_replication_status(frontend: &Frontend, request: Request
         return Ok(response::json(&warnings));
     }
     request.check_parameters(&["conflicts"])?;
-    // The response contains object keys.
+    // Require the permission to list versions, because the report of replication conflicts contains object keys.
     if !request.caller.is_operator() {
         frontend.check_bucket(&request, request.access(), Action::ListBucketVersions)?;
     }
@@ -120,13 +120,13 @@ pub(super) async fn change_site(frontend: &Frontend, mut request: Request) -> Re
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
     let body = request.body.read_whole(&frontend.buffered_bodies, SITE_SIZE_MAX).await?;
-    // The parser's error message might quote the secret key.
+    // Discard the parser's error message, which might quote the site's secret key.
     let malformed = |_| Error::with_message(ErrorCode::InvalidRequest, "The body is not a valid JSON site definition");
     Ok(response::json(&frontend.sites.add(serde_json::from_slice(&body).map_err(malformed)?).await?))
 }
 
-/// Authorizes the use of sites. A replication rule makes the server write with the operator's keys, and copies all
-/// objects to a bucket with different policies.
+/// Authorizes the use of replication sites. A replication rule makes the server write with the operator's keys, and
+/// copies all objects to a bucket with different policies.
 fn check_uses_sites(frontend: &Frontend, request: &Request) -> Result<()> {
     if request.caller.is_operator() {
         return Ok(());
@@ -138,7 +138,8 @@ fn check_uses_sites(frontend: &Frontend, request: &Request) -> Result<()> {
     frontend.check_reads_all(request, request.access())
 }
 
-/// Restricts users to a target bucket of the same name, because no local policy governs the site's buckets.
+/// Restricts users to replicating into a target bucket of the same name, because no local policy governs the site's
+/// buckets.
 fn check_target(request: &Request, rule: &ReplicationRule) -> Result<()> {
     if rule.bucket == request.bucket() || request.caller.is_operator() {
         return Ok(());

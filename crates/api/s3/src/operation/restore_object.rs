@@ -8,10 +8,11 @@ use crate::frontend::Frontend;
 use crate::request::Request;
 use crate::response::Response;
 
-/// The maximum body size. The body contains only a few numbers and names.
+/// The maximum body size of RestoreObject. The body contains only a few numbers and names.
 const BODY_SIZE_MAX: usize = 64 * 1024;
 
-/// Returns the error that AWS returns for objects that are not archived. This server never archives objects.
+/// RestoreObject. Returns the error that AWS returns for objects that are not archived. This server never archives
+/// objects.
 pub(super) async fn restore_object(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let version = request.version()?;
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
@@ -34,7 +35,7 @@ pub(super) fn check(body: &[u8]) -> Result<()> {
     let malformed = || Error::new(ErrorCode::MalformedXml);
     let document = Element::parse(body, "RestoreRequest")?;
     if document.child("Type")?.is_some() || document.child("SelectParameters")?.is_some() {
-        // AWS no longer accepts queries on archived objects either.
+        // Reject a restore request with a query. AWS no longer accepts queries on archived objects either.
         return Err(ErrorCode::MethodNotAllowed.into());
     }
     let job_tier = match document.child("GlacierJobParameters")? {

@@ -18,9 +18,9 @@ use crate::queries::{Messages, QueriedObject};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The interval after which a keep-alive message is sent.
+/// The interval of silence after which an S3 Select response gets a keep-alive message.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// The maximum run time of a query. A tiny Parquet file can declare any number of rows.
+/// The maximum run time of an S3 Select query. It is needed because a tiny Parquet file can declare any number of rows.
 const QUERY_TIME_MAX: Duration = Duration::from_secs(3600);
 
 /// SelectObjectContent. A failure before the first message is an HTTP error. A later failure becomes the last message.

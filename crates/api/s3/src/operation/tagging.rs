@@ -52,7 +52,7 @@ async fn set(
 ) -> Result<Response> {
     let (bucket, key) = (request.found(), request.key());
     let version = match version {
-        // Setting the tags reports any error with the object.
+        // Ignore an error in looking up the current version, because setting the tags reports it.
         None if bucket.versioning.is_some() => {
             frontend.store.head_object(bucket, key, None).await.ok().and_then(|object| object.version)
         }

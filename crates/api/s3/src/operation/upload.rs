@@ -68,7 +68,8 @@ fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, Che
     let (full_allowed, composite_allowed) = match algorithm {
         ChecksumAlgorithm::Crc32 | ChecksumAlgorithm::Crc32c => (true, true),
         ChecksumAlgorithm::Crc64Nvme => (true, false),
-        // The hashes of parts cannot be combined into the hash of the whole object.
+        // Other algorithms allow only composite checksums: the hashes of parts cannot be combined into the hash of the
+        // whole object.
         _ => (false, true),
     };
     let default = if composite_allowed { ChecksumKind::Composite } else { ChecksumKind::FullObject };
@@ -86,7 +87,7 @@ fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, Che
 pub(super) async fn abort_multipart_upload(frontend: &Frontend, request: Request) -> Result<Response> {
     let upload = upload_id(&request);
     if let Some(initiated) = single(&request.headers, INITIATED)?.map(parse_initiated).transpose()? {
-        // The initiation time never changes, so this check cannot race with the abort.
+        // An upload's initiation time never changes, so checking it first cannot race with the abort.
         let found = frontend.store.uploads().list_parts(request.found(), &upload, 0, 1).await?.upload;
         if found.created.0 / 1000 != initiated {
             return Err(store::Error::PreconditionFailed { condition: INITIATED }.into());

@@ -108,7 +108,7 @@ pub(super) async fn list_multipart_uploads(frontend: &Frontend, request: Request
     Ok(response::xml(document))
 }
 
-/// Returns the canonical ID of the account that will own the object, in a bucket of `bucket_owner`.
+/// Returns the canonical ID of the account that will own the object of `upload`, in a bucket of `bucket_owner`.
 fn owner(bucket_owner: &str, upload: &Upload) -> Result<String> {
     let acl = upload.acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
     Ok(acl.map_or_else(|| bucket_owner.to_owned(), |acl| acl.owner))

@@ -33,7 +33,8 @@ pub(super) async fn put_bucket_versioning(frontend: &Frontend, mut request: Requ
     let versioning = read_configuration(&body)?;
     drop(body);
     if versioning == Versioning::Suspended && request.found().versioning == Some(Versioning::Enabled) {
-        // With versioning suspended, an overwrite would replace a version that the replication target must keep.
+        // Refuse to suspend the versioning of a replicated bucket: an overwrite would replace a version that the
+        // replication target must keep.
         let replication = frontend.sites.rules(request.found()).await?;
         if replication.is_some_and(|all| all.rules.iter().any(|rule| !rule.removes)) {
             let message = "A replication configuration is present on this bucket, so versioning cannot be suspended.";
@@ -48,7 +49,7 @@ pub(super) fn read_configuration(body: &[u8]) -> Result<Versioning> {
     let configuration = Element::parse(body, "VersioningConfiguration")?;
     match configuration.child_text("MfaDelete")?.map(str::trim) {
         None | Some("Disabled") => {}
-        // This server has no MFA devices, so no code can be valid.
+        // Refuse to enable MFA Delete. This server has no MFA devices, so no code can be valid.
         Some("Enabled") => {
             let message = "Mfa Authentication must be used for this request";
             return Err(Error::with_message(ErrorCode::AccessDenied, message));

@@ -25,13 +25,13 @@ const QUERY_SIZE: usize = 16 << 20;
 /// for other work.
 const RUNNING_MAX: usize = 32;
 
-/// The number of queries that may wait per running query.
+/// The number of S3 Select queries that may wait per running query.
 const WAITING_FACTOR: usize = 16;
 
 /// The response messages of a query. Dropping the receiver cancels the query.
 pub(crate) type Messages = mpsc::Receiver<Result<Vec<u8>>>;
 
-/// The memory budget and the concurrency limits that all queries of a node share.
+/// The memory budget and the concurrency limits that all S3 Select queries of a node share.
 pub(crate) struct Queries {
     memory: Arc<Memory>,
     running: Arc<Semaphore>,
@@ -39,7 +39,7 @@ pub(crate) struct Queries {
     timeout: Duration,
 }
 
-/// A permit to run a query.
+/// A permit to run an S3 Select query.
 pub(crate) struct Turn {
     memory: Arc<Memory>,
     timeout: Duration,
@@ -87,7 +87,8 @@ impl Turn {
     /// Starts `query`, whose last message is `End` or an error.
     pub(crate) fn start(self, env: &Env, query: Query, object: QueriedObject) -> Messages {
         let (messages, response) = mpsc::channel(2);
-        // Reserve a slot for the error, so that a slow client still learns that its response is incomplete.
+        // Reserve a slot in the message channel for an error, so that a slow client still learns that its response is
+        // incomplete.
         let last = messages.clone().try_reserve_owned().expect("the channel is new");
         let (runtime, clock) = (Handle::current(), env.clock.clone());
         let bridge = Bridge { runtime, began: clock.now().0, clock, object: object.into(), messages, turn: self };

@@ -9,19 +9,19 @@ use store::{ByteRange, GetRequest, Object, ObjectReader, Store};
 
 use crate::error::{Error, ErrorCode, Result};
 
-/// The object of a query.
+/// The object that an S3 Select query reads.
 pub(crate) struct QueriedObject {
     store: Store,
     bucket: Bucket,
     key: String,
     wanted: GetRequest,
     object: Object,
-    /// The reader of the last read. Its range is the part that has not been returned yet.
+    /// The object reader that served the query's last read. Its range is the part that has not been returned yet.
     reader: Option<ObjectReader>,
 }
 
 impl QueriedObject {
-    /// Looks up the version that all reads will use.
+    /// Looks up the object version that all reads of the query will use.
     ///
     /// # Errors
     ///

@@ -23,7 +23,7 @@ fn checked<D: Document>() -> Checked {
     (kind::<D>(), |text, bucket| Ok(D::parse(text.as_bytes(), bucket).map(drop)?))
 }
 
-/// Returns the configurations that control access.
+/// Returns the kinds of bucket configuration that control access, which a restore applies first.
 fn protecting() -> [Checked; 7] {
     [
         checked::<PublicAccessBlock>(),
@@ -36,8 +36,8 @@ fn protecting() -> [Checked; 7] {
     ]
 }
 
-/// Returns all other configurations except lifecycle rules. They include the default encryption, because its key may
-/// have been lost together with the cluster.
+/// Returns the kinds of bucket configuration that a restore applies last: all except access control and lifecycle
+/// rules. They include the default encryption, because its key may have been lost together with the cluster.
 fn finishing() -> [Checked; 7] {
     [
         checked::<Cors>(),
@@ -76,7 +76,8 @@ pub(crate) async fn protect(store: &Store, bucket: &Bucket, settings: &Settings)
     set(store, bucket, settings, &protecting()).await
 }
 
-/// Restores the remaining settings and makes the bucket writable. Runs after the last object is restored.
+/// Restores the bucket settings other than access control, and makes the bucket writable. Runs after the last object is
+/// restored.
 pub(crate) async fn finish(
     frontend: &Frontend,
     bucket: &Bucket,

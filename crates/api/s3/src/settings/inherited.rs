@@ -23,39 +23,40 @@ use super::{backup, translation};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 
-/// The configuration that holds the [`Inheritance`].
+/// The kind of bucket configuration that stores the [`Inheritance`]: the settings that a replica got from its source.
 const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("the kind is not zero");
 
-/// Whether a request may apply offered values.
+/// Whether a request may apply the bucket settings that a replica's source has sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// The request may apply all offered values.
+    /// The request is the operator's, and may apply all settings that the source has sent.
     Operator,
-    /// The request may store an offer and reinstate the bucket's own values. Other changes need permission to set the
-    /// value.
+    /// The request may store the settings that the source has sent, and reinstate the bucket's own values. Other
+    /// changes need permission to set the value.
     Limited,
 }
 
-/// A bucket with its settings and its inheritance.
+/// A replica or a bucket being restored, with its current settings and those that it inherits from its source.
 pub(crate) struct Heir<'a> {
     frontend: &'a Frontend,
     bucket: Bucket,
-    /// The fencing token of the source. `None` for an ordinary bucket or one in a two-way replication.
+    /// The fencing token of the bucket's replication source. `None` for an ordinary bucket or one in a two-way
+    /// replication.
     binding: Option<FencingToken>,
     current: Values,
     state: Inheritance,
-    /// The state as it is stored.
+    /// The inheritance state as it was last stored in the metadata.
     saved: Inheritance,
 }
 
-/// A setting after the promotion.
+/// The value that a bucket setting has after the replica's promotion.
 struct Outcome {
     value: Option<Value>,
-    /// The reason why the value differs from that of the source.
+    /// The reason why the setting's value differs from that of the replication source.
     note: Option<String>,
 }
 
-/// New values by kind; `None` removes a setting.
+/// New values of bucket settings, by kind. `None` removes a setting.
 type Changes = Vec<(u8, Option<Value>)>;
 
 impl<'a> Heir<'a> {
@@ -67,7 +68,8 @@ impl<'a> Heir<'a> {
         let pairing = records.pairing(&bucket).await?;
         let binding = pairing.description.binding.filter(|_| !pairing.is_paired);
         let stored = buckets.configuration(&bucket, KIND).await?;
-        // An older release leaves the record behind when it promotes the bucket or binds it to another source.
+        // Ignore a stale inheritance record. An older release leaves it behind when it promotes the bucket or binds it
+        // to another source.
         let is_valid = |state: &Inheritance| binding.map_or(state.outlasts_binding, |it| it.source == state.source);
         let empty = Inheritance { source: binding.map_or(0, |it| it.source), ..Inheritance::default() };
         let state = stored.and_then(|stored| message::decode(&stored).ok()).filter(is_valid).unwrap_or(empty);
@@ -75,8 +77,9 @@ impl<'a> Heir<'a> {
         Ok(Self { frontend, bucket, binding, current, saved: state.clone(), state })
     }
 
-    /// Stores the offer of the source with this binding, and applies the `settable` kinds as far as a replica may have
-    /// them. If `fences` is set, the policy would lock out the source and is deferred until the promotion.
+    /// Stores the settings (`offer`) of the source with this binding, and applies the `settable` kinds as far as a
+    /// replica may have them. If `fences` is set, the policy would lock out the source and is deferred until the
+    /// promotion.
     pub(crate) async fn receive(
         mut self,
         binding: FencingToken,
@@ -90,17 +93,20 @@ impl<'a> Heir<'a> {
         store.records().follow_versioning(&self.bucket, offer.versioning).await?;
         self.bucket.lock = store.buckets().find(&self.bucket.name).await?.lock;
         (self.state.offer, self.state.outlasts_binding) = (Some(offer), false);
-        // The source has been the primary since these rules were set aside, so they may delete what it keeps.
+        // Disable the bucket's own lifecycle rules that were set aside. The source has been the primary since then, so
+        // they might delete what it keeps.
         if let Some(Value::Document(text)) = self.state.set_aside.get_mut(&Lifecycle::KIND) {
             *text = translation::disabled(text, &self.bucket.name)?;
         }
         if self.state.is_takeover {
-            // Access that the source does not grant must end, even if the source has no policy or ACL at all.
+            // A takeover replaces the bucket's own policy and ACL. Access that the source does not grant must end, even
+            // if the source has no policy or ACL at all.
             for kind in [BucketPolicy::KIND, Acl::KIND].into_iter().filter(|kind| settable.contains(kind)) {
                 self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
             }
         } else if trust == Trust::Limited {
-            // A new Deny statement could lock out this access key, although no operator requested the change.
+            // Apply only kinds of settings that the bucket already has. A new Deny statement could lock out the
+            // source's access key, although no operator requested the change.
             settable.retain(|kind| self.current.contains_key(kind));
         }
         if fences && settable.contains(&BucketPolicy::KIND) {
@@ -115,7 +121,7 @@ impl<'a> Heir<'a> {
     }
 
     /// Binds a bucket that may have its own settings to a new source. Its lifecycle rules are set aside if they are
-    /// `settable`. Otherwise they make the claim fail.
+    /// `settable`. Otherwise they make the binding fail.
     pub(crate) async fn acquire(self, acquire: Acquire, settable: &[u8]) -> Result<()> {
         let obstacles = settable.contains(&Lifecycle::KIND).then_some(Lifecycle::KIND);
         self.acquire_without(acquire, None, obstacles.as_slice(), LifecycleRules::Kept).await
@@ -163,7 +169,8 @@ impl<'a> Heir<'a> {
             self.save().await?;
         }
         let applies_offer = trust == Trust::Operator && self.state.offer.is_some();
-        // The first write after the promotion must get its encryption and its retention.
+        // Apply the source's settings before the promotion, because the first write after it must get their encryption
+        // and retention.
         if applies_offer && self.binding.is_some() {
             self.restrict(&all_kinds()).await?;
         }
@@ -181,7 +188,8 @@ impl<'a> Heir<'a> {
             self.forget().await?;
             return Ok(comparison);
         }
-        // A reinstated value is the bucket's own again, unless the offer is still to replace it.
+        // A setting that was set aside and reinstated counts as the bucket's own again, unless the source's value is
+        // still to replace it.
         let offered = self.state.offer.as_ref().map(|offer| offer.settings.values()).unwrap_or_default();
         for kind in std::mem::take(&mut self.state.set_aside).into_keys().filter(|kind| !offered.contains_key(kind)) {
             let stamp = self.current.get(&kind).map(|value| value.stamp(kind));
@@ -195,7 +203,8 @@ impl<'a> Heir<'a> {
         Ok(comparison)
     }
 
-    /// Lists the settings that the operator's promotion would change, and those that would still differ.
+    /// Lists the settings that the operator's promotion of the replica would change, and those that would still differ
+    /// from the source.
     pub(crate) async fn compare(&self) -> Comparison {
         let differing = |setting: &str, note: &str| Difference {
             setting: setting.to_owned(),
@@ -229,7 +238,8 @@ impl<'a> Heir<'a> {
         Comparison { stamp: Some(offer.stamp()), differences }
     }
 
-    /// Returns the values that were set aside, except lifecycle rules that an offer supersedes.
+    /// Returns the bucket's own settings that were set aside when it was bound, except lifecycle rules that those of
+    /// the source supersede.
     fn reinstated(&self) -> Changes {
         let has_rules = |offer: &Offer| offer.settings.configurations.contains_key(&Lifecycle::KIND);
         let is_superseded = |kind| kind == Lifecycle::KIND && self.state.offer.as_ref().is_some_and(has_rules);
@@ -247,7 +257,8 @@ impl<'a> Heir<'a> {
         self.frontend.store.records().require_level()?;
         let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
         let source = acquire.binding.source;
-        // Values that are set aside must survive a crash before the bucket is bound, and one after it is released.
+        // The bucket's own settings that are set aside must survive a crash before it is bound to the source, and a
+        // crash after it is released.
         self.state = Inheritance { source, offer, is_takeover: true, outlasts_binding: true, ..previous.clone() };
         for &kind in obstacles {
             let Some(value) = self.current.get(&kind).cloned() else { continue };
@@ -277,7 +288,7 @@ impl<'a> Heir<'a> {
         Ok(acquired?)
     }
 
-    /// Lets the first offer of a takeover replace the bucket's own values of these kinds.
+    /// Lets the first settings that the source sends after a takeover replace the bucket's own values of these kinds.
     async fn take_over(&mut self, kinds: &[u8]) {
         if !self.state.is_takeover || self.state.offer.is_none() {
             return;
@@ -310,13 +321,13 @@ impl<'a> Heir<'a> {
         self.current.get(&kind).is_some_and(|value| !self.state.adopted.contains(&value.stamp(kind)))
     }
 
-    /// Returns the source's value, rewritten to use the name of this bucket.
+    /// Returns the source's value of a setting, rewritten to use the name of this bucket.
     fn renamed(&self, kind: u8) -> Option<Value> {
         let offer = self.state.offer.as_ref()?;
         Some(translation::renamed(kind, &offer.settings.values().remove(&kind)?, offer, &self.bucket))
     }
 
-    /// Returns the source's value for this bucket, or the reason why the bucket cannot use it.
+    /// Returns the source's value of a setting for this bucket, or the reason why the bucket cannot use it.
     async fn offered(&self, kind: u8) -> Option<Result<Value>> {
         let (offer, value) = (self.state.offer.as_ref()?, self.renamed(kind)?);
         if self.current.get(&kind) == Some(&value) {
@@ -357,7 +368,8 @@ impl<'a> Heir<'a> {
             (None, true) => kept(current, "the source has no value"),
             (None | Some(Ok(_)), false) => kept(aside, "the source has no value"),
             (Some(Err(error)), false) => {
-                // Without the key of the source, new objects must still not be stored as plain text.
+                // Fall back to SSE-S3 if the source's encryption key is unusable, because new objects must still not be
+                // stored as plain text.
                 let is_encryption = kind == BucketEncryption::KIND;
                 let fallback = is_encryption.then(|| Value::Document(translation::SSE_S3.to_owned()));
                 let note = format!("the source's value cannot be used on this site: {}", error.message());
@@ -369,15 +381,16 @@ impl<'a> Heir<'a> {
         }
     }
 
-    /// Writes the values that differ. They are first recorded as adopted from the source, so that after a crash none is
-    /// mistaken for the bucket's own.
+    /// Writes the settings that differ from the bucket's current ones. They are first recorded as adopted from the
+    /// source, so that after a crash none is mistaken for the bucket's own.
     async fn apply(&mut self, mut changes: Changes) -> Result<()> {
         changes.retain(|(kind, value)| value.as_ref() != self.current.get(kind));
         if changes.is_empty() {
             return Ok(());
         }
         self.state.adopted.extend(changes.iter().filter_map(|(kind, value)| Some(value.as_ref()?.stamp(*kind))));
-        // The new offer is stored last, because the source treats its stamp as confirmation that it was applied.
+        // The source's new settings record (the offer) is stored last, because the source treats its stamp as
+        // confirmation that it was applied.
         self.store(Inheritance { adopted: self.state.adopted.clone(), ..self.saved.clone() }).await?;
         for (kind, value) in changes {
             self.write(kind, value.as_ref(), self.binding).await?;
@@ -389,7 +402,7 @@ impl<'a> Heir<'a> {
         Ok(())
     }
 
-    /// Sets or removes one setting. A replica must still have `binding`.
+    /// Sets or removes one bucket setting. A replica must still be bound to the source of `binding`.
     async fn write(&self, kind: u8, value: Option<&Value>, binding: Option<FencingToken>) -> Result<()> {
         let (buckets, bucket) = (self.frontend.store.buckets(), &self.bucket);
         if let Some(binding) = binding {
@@ -404,7 +417,8 @@ impl<'a> Heir<'a> {
             }
             (QUOTA, None) => buckets.set_quota(bucket, None).await?,
             (Lifecycle::KIND, None) => buckets.set_lifecycle(bucket, None).await?,
-            // A bound bucket stores the lifecycle document but does not execute its rules.
+            // Only an unbound bucket activates lifecycle rules. A bucket that is bound to a source stores the document
+            // but does not execute its rules.
             (Lifecycle::KIND, Some(Value::Document(text))) if binding.is_none() => {
                 backup::set_lifecycle(self.frontend, bucket, &Lifecycle::parse(text.as_bytes(), &bucket.name)?).await?;
             }
@@ -441,7 +455,7 @@ impl<'a> Heir<'a> {
     }
 }
 
-/// Returns the numbers of all [`KINDS`].
+/// Returns the numbers of all [`KINDS`] of bucket settings that a replica inherits.
 pub(super) fn all_kinds() -> Vec<u8> {
     KINDS.map(|(kind, _)| kind).to_vec()
 }

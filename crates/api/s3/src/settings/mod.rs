@@ -74,7 +74,7 @@ impl Settings {
         self.ownership.unwrap_or(ObjectOwnership::ObjectWriter)
     }
 
-    /// Returns the tags for policy conditions, if attribute-based access control is enabled.
+    /// Returns the bucket's tags for policy conditions, if attribute-based access control is enabled.
     pub(crate) fn deciding_tags(&self) -> Option<&BTreeMap<String, String>> {
         let counts = self.abac == Some(Abac::Enabled);
         self.tags.as_ref().filter(|_| counts).map(|Tags(tags)| tags)
@@ -117,8 +117,8 @@ impl Settings {
     }
 }
 
-/// Reads one configuration. An unparsable one, which a newer release may have written, fails the request rather than
-/// being ignored.
+/// Reads one bucket configuration. An unparsable one, which a newer release may have written, fails the request rather
+/// than being ignored.
 pub(crate) async fn read<D: Document>(store: &Store, bucket: &Bucket) -> Result<Option<D>> {
     let Some(stored) = store.buckets().configuration(bucket, kind::<D>()).await? else { return Ok(None) };
     match D::parse(&stored, &bucket.name) {
@@ -174,8 +174,8 @@ impl SettingsCache {
     fn keep(&self, bucket: &Bucket, settings: Arc<Settings>) {
         let mut entries = self.entries.lock();
         if BUCKETS_MAX <= entries.len() && !entries.contains_key(&bucket.id) {
-            // Evict an arbitrary entry. With this many active buckets, none is much more likely to be used than
-            // another.
+            // Evict an arbitrary entry of the full settings cache. With this many active buckets, none is much more
+            // likely to be used than another.
             let after = entries.range(bucket.id..).next().or_else(|| entries.iter().next());
             if let Some(victim) = after.map(|(id, _)| *id) {
                 entries.remove(&victim);

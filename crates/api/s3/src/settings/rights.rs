@@ -18,7 +18,7 @@ use crate::error::Result;
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// The actions that set and remove each kind of setting. Only the operator sets a quota.
+/// The IAM actions that set and remove each kind of bucket setting. Only the operator sets a quota.
 const ACTIONS: [(u8, &[Action]); 16] = [
     (PublicAccessBlock::KIND, &[Action::PutBucketPublicAccessBlock]),
     (ObjectOwnership::KIND, &[Action::PutBucketOwnershipControls]),
@@ -47,7 +47,8 @@ pub(crate) fn settable_kinds(frontend: &Frontend, request: &Request) -> Vec<u8> 
     ACTIONS.into_iter().filter(|(_, actions)| actions.iter().all(may)).map(|(kind, _)| kind).collect()
 }
 
-/// Returns the kinds of settings that a takeover by the caller replaces. An existing public access block is excluded.
+/// Returns the kinds of settings that are replaced when the caller takes over a bucket as its replication source. An
+/// existing public access block is excluded.
 pub(crate) fn replaceable_kinds(frontend: &Frontend, request: &Request) -> Vec<u8> {
     if check_replaces_all(frontend, request).is_err() {
         return Vec::new();
@@ -57,7 +58,8 @@ pub(crate) fn replaceable_kinds(frontend: &Frontend, request: &Request) -> Vec<u
     kinds
 }
 
-/// Returns whether the Deny statements of `offer` would reject the caller's replication requests to the bucket.
+/// Returns whether the Deny statements in the source's settings `offer` would reject the caller's replication requests
+/// to the bucket.
 pub(crate) fn is_fenced_by(frontend: &Frontend, request: &Request, offer: &Offer) -> bool {
     let BucketAccess { bucket, settings } = request.access();
     let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
@@ -72,8 +74,8 @@ pub(crate) fn is_fenced_by(frontend: &Frontend, request: &Request, offer: &Offer
     [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
 }
 
-/// Authorizes a takeover or the start of a two-way replication. Either can replace all contents of the bucket and
-/// remove any lock that is removable.
+/// Authorizes the takeover of a bucket by a replication source, or the start of a two-way replication. Either can
+/// replace all contents of the bucket and remove any lock that is removable.
 pub(crate) fn check_replaces_all(frontend: &Frontend, request: &Request) -> Result<()> {
     if request.caller.is_operator() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Validates a setting of a source for its replica, and restricts it until the promotion.
+//! Validates a bucket setting of a replication source for its replica, and restricts it until the replica's promotion.
 
 use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, Lifecycle, LoggingStatus, Payer, Tags};
 use iam::ObjectOwnership;
@@ -12,13 +12,14 @@ use super::{backup, wildcards};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 
-/// The default encryption of a replica that lacks the key of its source.
+/// The default encryption of a replica that lacks the encryption key of its source.
 pub(super) const SSE_S3: &str = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
     <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>\
     </ServerSideEncryptionConfiguration>";
 const RETENTION_YEARS_MAX: u32 = 100;
 
-/// Returns the offered value as `bucket` would store it. Only a policy changes, because it contains its bucket's name.
+/// Returns a setting of the source as the replica `bucket` would store it. Only a policy changes, because it contains
+/// its bucket's name.
 pub(super) fn renamed(kind: u8, value: &Value, offer: &Offer, bucket: &Bucket) -> Value {
     let (Value::Document(text), BucketPolicy::KIND) = (value, kind) else { return value.clone() };
     let arn = |name: &str, end: &str| format!("arn:aws:s3:::{name}{end}");
@@ -28,7 +29,8 @@ pub(super) fn renamed(kind: u8, value: &Value, offer: &Offer, bucket: &Bucket) -
     Value::Document(ends.into_iter().fold(expanded.unwrap_or_else(|| text.clone()), rename))
 }
 
-/// Refuses a value that `bucket` cannot have, or that would mean something else in this cluster.
+/// Refuses a setting of the source that the replica `bucket` cannot have, or that would mean something else in this
+/// cluster.
 pub(super) async fn check(
     frontend: &Frontend,
     bucket: &Bucket,
@@ -69,16 +71,16 @@ async fn check_key(frontend: &Frontend, bucket: &Bucket, text: &str) -> Result<(
     Ok(frontend.store.records().check_protection(bucket, protection.as_ref()).await?)
 }
 
-/// Returns whether a setting is deferred until the promotion, because it could grant access, delete snapshots, or
-/// obstruct the source.
+/// Returns whether a setting is deferred until the replica's promotion, because it could grant access, delete
+/// snapshots, or obstruct the source.
 pub(super) fn is_deferred(kind: u8, current: &Values) -> bool {
     let deferred = [ObjectOwnership::KIND, Abac::KIND, Payer::KIND, LoggingStatus::KIND, QUOTA];
     let tags_decide = kind == Tags::KIND && current.contains_key(&Abac::KIND);
     deferred.contains(&kind) || kind == Schedule::KIND.0.get() || tags_decide
 }
 
-/// Restricts a value until the promotion. An ACL is dropped, a policy keeps only its Deny statements, and lifecycle
-/// rules are disabled.
+/// Restricts an inherited setting until the replica's promotion. An ACL is dropped, a policy keeps only its Deny
+/// statements, and lifecycle rules are disabled.
 pub(super) fn restricted(kind: u8, value: Value, bucket: &str) -> Result<Option<Value>> {
     Ok(match (kind, value) {
         (BucketPolicy::KIND, Value::Document(text)) => denials(&text)?.map(Value::Document),
@@ -106,7 +108,7 @@ pub(super) fn is_public(kind: u8, value: &Value, bucket: &str) -> bool {
     }
 }
 
-/// Describes the effect of a value for the operator.
+/// Describes for the operator what effect an inherited setting would have on the bucket.
 pub(super) fn consequence(kind: u8, value: &Value, bucket: &str) -> String {
     match (kind, value) {
         _ if is_public(kind, value, bucket) => "it allows public access".to_owned(),

@@ -38,7 +38,7 @@ pub(super) fn take_list(slot: &mut Json) -> Vec<Json> {
 fn in_bucket(pattern: &str, bucket: &str) -> Vec<String> {
     let itself = remainders(pattern, bucket).contains("").then(|| bucket.to_owned());
     let keys = remainders(pattern, &format!("{bucket}/"));
-    // `*rest` includes `rest`, and no key is empty.
+    // Drop redundant key patterns: `*rest` already matches what `rest` matches, and an empty pattern matches no key.
     let needed = keys.iter().filter(|rest| !rest.is_empty() && !keys.contains(format!("*{rest}").as_str()));
     itself.into_iter().chain(needed.map(|rest| format!("{bucket}/{rest}"))).collect()
 }

@@ -18,7 +18,7 @@ pub(super) struct ErrorPage<'a> {
 }
 
 impl ErrorPage<'_> {
-    /// Builds the response to a request with `method`.
+    /// Builds the HTML error response to a website request with `method`.
     pub(super) fn respond(&self, method: &Method) -> Response {
         let status = self.error.code().status();
         let mut response = response::empty(status);

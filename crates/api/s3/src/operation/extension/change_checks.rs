@@ -17,23 +17,24 @@ use crate::request::Request;
 
 /// The maximum number of pages, of 1,000 versions each, that one request checks for an atomic restore.
 const PAGE_COUNT_MAX: usize = 100;
-/// The time after which such a request stops checking further pages for readability.
+/// The time after which a request for an atomic restore stops checking that further pages of versions are readable.
 const READABILITY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The method by which a whole bucket is restored.
 pub(crate) enum Whole {
     /// In one step.
     Atomic {
-        /// The cursor at which a dry run continues its check.
+        /// The cursor at which the next request of a restore's dry run continues to check versions.
         checked: Option<String>,
-        /// The [`encryption_warning`] of the checked versions.
+        /// The [`encryption_warning`] for the versions that were checked for the restore.
         warning: Option<String>,
     },
-    /// Key by key, because a policy denies or may deny the effects of the atomic restore.
+    /// The bucket is restored key by key, because a policy denies or may deny the changes of an atomic restore.
     ByKey,
 }
 
-/// Checks one page of keys. Returns `checked` for the next page, if the bucket has a quota.
+/// Checks one page of keys of a restore or a merge. If the bucket has a quota, returns the growth so far, as `checked`
+/// for the next page.
 pub(crate) async fn check_page(frontend: &Frontend, request: &mut Request, plan: &Plan) -> Result<Option<String>> {
     check_effects(frontend, request, plan.effects())?;
     refuse_blocked_encryption(request, plan.effects())?;
@@ -54,7 +55,7 @@ pub(crate) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
     Ok((plan.next.is_some() && request.found().quota.is_some()).then(|| format!("{bytes},{objects}")))
 }
 
-/// Checks the restore of a whole bucket to `snapshot`, and selects the method.
+/// Checks the restore of a whole bucket to `snapshot`, and selects the method: atomic or key by key.
 pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snapshot: &Bucket) -> Result<Whole> {
     let (mut checks_reading, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
     if !checks_reading && !may_deny {
@@ -83,7 +84,8 @@ pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
             break;
         }
     }
-    // A denial must not depend on the client's dry run.
+    // Restore key by key if a policy may deny unchecked versions, because enforcing a denial must not depend on the
+    // client's dry run.
     if may_deny && cursor.is_some() {
         return Ok(Whole::ByKey);
     }
@@ -91,7 +93,8 @@ pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
     Ok(Whole::Atomic { checked: unchecked, warning })
 }
 
-/// Returns a warning if `effects` put an object that the bucket's encryption settings would not admit as it is.
+/// Returns a warning if the changes `effects` of a restore or a merge write an object that the bucket's encryption
+/// settings would not admit as it is.
 pub(crate) fn encryption_warning(request: &Request, effects: &[Effect]) -> Option<String> {
     if let Some(key) = blocked_key(request, effects) {
         return Some(format!("objects such as {key} are encrypted with SSE-C, which the bucket blocks"));
@@ -116,13 +119,14 @@ fn blocked_key<'a>(request: &Request, effects: &'a [Effect]) -> Option<&'a str> 
     first_with(effects, Some(&Method::Customer)).filter(|_| blocks)
 }
 
-/// Returns the first key that is put with this encryption method.
+/// Returns the first object key that a restore or a merge writes with this encryption method.
 fn first_with<'a>(effects: &'a [Effect], method: Option<&Method>) -> Option<&'a str> {
     let has_method = |effect: &&Effect| effect.new_object().is_some_and(|object| object.encryption.as_ref() == method);
     effects.iter().find(has_method).map(|effect| effect.key.as_str())
 }
 
-/// Refuses an object with too few shards, and adds the keys that the server cannot use to `missing`.
+/// Refuses to restore or merge an object with too few shards, and adds the encryption keys that the server cannot use
+/// to `missing`.
 async fn check_readable(
     frontend: &Frontend,
     bucket: &Bucket,

@@ -15,11 +15,11 @@ use crate::operation::extension::snapshot::{chosen_name, taken};
 use crate::request::Request;
 use crate::response::{self, Response};
 
-/// The maximum number of keys in a page.
+/// The maximum number of keys in one page of a diff, a restore or a merge.
 const PAGE_SIZE: u16 = 1000;
-/// The parameters that select keys.
+/// The query parameters that select the keys of a diff, a restore or a merge.
 const SELECTING: [&str; 4] = ["key", "prefix", "after", "max-keys"];
-/// The parameters that restores and merges have in common.
+/// The query parameters that restores and merges have in common.
 const CHANGING: [&str; 4] = ["undo", "dry-run", "checked", "allow-unreadable"];
 const LOST_BASE: &str = "a merge base was deleted. Each key that differs from the snapshot 'forked' and from the \
                          target is a conflict. A key that the fork has changed back to that snapshot, or has added and \
@@ -43,7 +43,8 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let to = request.required("to")?;
     let snapshot = snapshots.find(&bucket, to).await?.bucket;
     snapshots.check_writable(&bucket).await?;
-    // Restored objects keep their old timestamps, so lifecycle rules would expire them again.
+    // An atomic restore must disable the active lifecycle rules: restored objects keep their old timestamps, so the
+    // rules would expire them again.
     let acting = request.settings().lifecycle.clone().filter(|rules| !keeps_lifecycle && !rules.enabled().is_empty());
     let keeps_rules = acting.is_some() && is_denied(frontend, &request, Action::PutLifecycleConfiguration);
     // A key-by-key restore removes no version, so it cannot remove a locked one. It also gives objects new timestamps,
@@ -55,7 +56,7 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
         let plan = snapshots.plan_restore(&bucket, &snapshot, selection).await?;
         return carry_out(frontend, request, plan, attempt).await;
     };
-    // A dry run queries the replication partner only in its last request.
+    // A dry run of a restore queries the replication partner only in its last request.
     let of_partner = if keeps_lifecycle || undo.is_none() && checked.is_some() {
         None
     } else {
@@ -113,7 +114,7 @@ pub(crate) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
     snapshots.with_merge_lease(&bucket, &from, page).await?
 }
 
-/// Checks a page, and copies its keys. A dry run has no `attempt`.
+/// Checks one page of a restore or a merge, and copies its keys. A dry run has no `attempt`, and copies nothing.
 async fn carry_out(
     frontend: &Frontend,
     mut request: Request,

@@ -35,7 +35,8 @@ pub(crate) async fn export_bucket(frontend: &Frontend, mut request: Request) -> 
     if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
         frontend.check_reads_all(&request, request.access())?;
     }
-    // A caller who could recreate a pinned snapshot under its old name could make replication delete newer objects.
+    // Only the operator may pin or release the snapshots of a replication. A caller who could recreate a pinned
+    // snapshot under its old name could make replication delete newer objects.
     if let Export::Hold(SnapshotPin { holder, .. }, _) | Export::Release(holder, _) = export
         && !request.caller.is_operator()
         && frontend.sites.is_holder(request.found(), holder).await?

@@ -14,7 +14,7 @@ pub(crate) async fn list_key_usage(frontend: &Frontend, request: Request) -> Res
     Ok(response::json(&key_usage_page(&frontend.store, request.query.get("after").unwrap_or_default()).await?))
 }
 
-/// Returns the page of key usage after the cursor `after`. The first cursor is empty.
+/// Returns the page of the encryption key usage report after the cursor `after`. The first cursor is empty.
 ///
 /// # Errors
 ///

@@ -20,14 +20,14 @@ use crate::settings::backup;
 use crate::settings::inherited::{Heir, Trust};
 use crate::settings::rights::{check_replaces_all, is_fenced_by, settable_kinds};
 
-/// The maximum size of a version's record. It fits 10,000 parts and 1,000 annotations.
+/// The maximum size of the record of a replicated version. It fits 10,000 parts and 1,000 annotations.
 const HEAD_SIZE_MAX: u64 = 2 << 20;
 const WRITES_AT_ONCE: usize = 64;
-/// The maximum time that a version ID may be in the future, unless the operator sends it. The log's clock, which all
-/// accounts share, advances to the ID's timestamp.
+/// The maximum time that a received version ID may be in the future, unless the operator sends it. The clock of the
+/// metadata log, which all accounts share, advances to the ID's timestamp.
 const AHEAD_MILLIS_MAX: u64 = 3_600_000;
 
-/// The destination bucket and the sender's privileges.
+/// The bucket that receives replicated versions, and the privileges of their sender.
 struct Receiver<'a> {
     frontend: &'a Frontend,
     access: BucketAccess,
@@ -61,7 +61,8 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
             store.records().pair(bucket, acquire).await?;
         }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
-        // A client of an older release does not display the settings, so its promotion must not activate any.
+        // A client of an older release does not display the settings inherited from the source, so its promotion of a
+        // replica must not activate any.
         Receive::Promote => drop(Heir::load(frontend, bucket).await?.promote(Trust::Limited).boxed().await?),
         Receive::PromoteWithSettings => {
             return Ok(encode_response(&Heir::load(frontend, bucket).await?.promote(trust).boxed().await?));
@@ -87,7 +88,7 @@ pub(crate) async fn receive_replica(frontend: &Frontend, mut request: Request) -
     Ok(encode_response(&()))
 }
 
-/// `POST ?stonecrop-version`: one write, of any size.
+/// Handles `POST ?stonecrop-version`, which carries one replicated write of any size.
 pub(crate) async fn receive_version(frontend: &Frontend, request: Request) -> Result<Response> {
     let receiver = Receiver::of(frontend, &request);
     let payload = Payload::new(request.into_body());
@@ -127,7 +128,8 @@ impl<'a> Receiver<'a> {
 
     async fn write(&self, binding: FencingToken, write: Write, payload: Payload) -> Result<()> {
         match &write {
-            // A repair changes no record, so no metadata command checks the fencing token (`binding`).
+            // Check the sender's fencing token (`binding`) here: a repair changes no record, so no metadata command
+            // checks it.
             Write::Repair(..) if self.is_operator => {}
             Write::Repair(..) => {
                 if self.frontend.store.records().describe(&self.access.bucket).await?.binding != Some(binding) {
@@ -141,7 +143,7 @@ impl<'a> Receiver<'a> {
         Ok(self.frontend.store.records().receive((&self.access.bucket, binding), &write, protection, payload).await?)
     }
 
-    /// Rejects a record that this sender could not have stored with PutObject.
+    /// Rejects the record of a replicated version that this sender could not have stored with PutObject.
     fn check(&self, record: &Record) -> Result<()> {
         let place = Hlc::from_bits(record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default());
         let is_ahead = self.frontend.env.clock.now().0 + AHEAD_MILLIS_MAX < place.millis().0;
@@ -153,7 +155,7 @@ impl<'a> Receiver<'a> {
     }
 }
 
-/// Rejects a record that no PutObject could have stored.
+/// Rejects the record of a replicated version that no PutObject could have stored.
 pub(crate) fn check_record(record: &Record) -> Result<()> {
     record.local.acl.as_deref().map(acl::of_object).transpose()?;
     let Some(object) = &record.object else { return Ok(()) };

@@ -12,7 +12,8 @@ use crate::frontend::Frontend;
 use crate::header::{condition, single};
 use crate::request::Request;
 
-/// The maximum time that the other store's clock may be ahead. It equals the allowed skew of signatures.
+/// The maximum time that a replica's original timestamp may be ahead of this server's clock. It equals the allowed skew
+/// of signatures.
 const AHEAD_MILLIS_MAX: u64 = 15 * 60_000;
 
 /// Returns the original timestamp and ETag from the headers, if the caller may perform `action`. Otherwise the headers
@@ -37,7 +38,8 @@ pub(crate) fn requested(frontend: &Frontend, request: &Request, action: Action) 
 
 fn check(frontend: &Frontend, request: &Request, action: Action) -> Result<()> {
     frontend.check_object(request, action, request.key())?;
-    // The default retention does not apply to a replica, so its sender effectively chooses the retention.
+    // Require `s3:PutObjectRetention`: the bucket's default retention does not apply to a replica, so its sender
+    // effectively chooses the retention.
     if action == Action::ReplicateObject && request.found().lock.is_some_and(|lock| lock.default.is_some()) {
         frontend.check_object(request, Action::PutObjectRetention, request.key())?;
     }

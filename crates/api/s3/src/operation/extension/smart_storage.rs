@@ -16,7 +16,8 @@ use crate::header::condition::IfRange;
 const SYSTEM: &str = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/system.xml";
 const CAPACITY: &str = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/capacity.xml";
 
-/// Returns the virtual object `key`, or `NoSuchKey` for any other key. Called only if `bucket` does not contain `key`.
+/// Returns Veeam's virtual object `key`, or `NoSuchKey` for any other key. Called only if `bucket` does not contain
+/// `key`.
 pub(crate) async fn read(
     frontend: &Frontend,
     (bucket, key): (&Bucket, &str),
@@ -59,7 +60,7 @@ pub(crate) async fn read(
     Ok(ObjectReader { object, range, part: None, body })
 }
 
-/// Builds `system.xml`. The quotation marks are part of the values.
+/// Builds Veeam's virtual object `system.xml`. The quotation marks are part of the values.
 fn system() -> String {
     let mut document = Writer::without_namespace("SystemInfo");
     document.text("ProtocolVersion", "\"1.0\"");

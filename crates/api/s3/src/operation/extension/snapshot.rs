@@ -18,12 +18,12 @@ use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::snapshot_name;
 
-/// The maximum lock or expiry period: 100 years.
+/// The maximum lock or expiry period of a snapshot: 100 years.
 const SECONDS_MAX: u64 = 36_500 * 86_400;
 /// The maximum number of snapshots of one bucket that can be named after the same second.
 const NAMESAKES_MAX: u32 = 20;
 
-/// CreateBucket with the name of a snapshot.
+/// Handles a CreateBucket whose bucket name is a snapshot name, by taking that snapshot.
 pub(crate) async fn create_snapshot(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let full_name = request.bucket().to_owned();
     let (bucket, name) = snapshot_name(&full_name).ok_or(ErrorCode::InvalidBucketName)?;
