@@ -13,22 +13,22 @@ use prolly::varint::{self, Malformed};
 
 use crate::error::CodecError;
 
-/// The version of all records so far. Only a new layout needs a new version; new fields do not.
+/// The format version of all records so far. Only a new layout needs a new version; new fields do not.
 const VERSION: u8 = 1;
 
-/// The number of fields that the bitmap can hold.
+/// The number of fields that a record's presence bitmap can hold.
 const FIELD_COUNT_MAX: u8 = 64;
 
-/// Fields of a record that this version does not know, by ascending number. They are written back unchanged.
+/// Fields of a record that this release does not know, by ascending number. They are written back unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnknownFields(Vec<(u8, Bytes)>);
 
-/// A value of a tree.
+/// A record that is stored as a value in a metadata tree.
 pub trait Record: Sized {
-    /// First byte of the encoding.
+    /// The kind of the record, which is the first byte of its encoding.
     const KIND: u8;
 
-    /// Returns the canonical encoding.
+    /// Returns the record's canonical encoding.
     fn encode(&self) -> Bytes;
 
     /// Decodes the output of [`Record::encode`], and rejects any other input.
@@ -39,9 +39,9 @@ pub trait Record: Sized {
     fn decode(encoded: &Bytes) -> Result<Self, CodecError>;
 }
 
-/// The content of a field, or a part of it. The encoding is self-delimiting.
+/// The content of a record's field, or a part of it. The encoding is self-delimiting.
 pub(crate) trait Value: Sized {
-    /// Appends the canonical encoding.
+    /// Appends the value's canonical encoding to `out`.
     fn write(&self, out: &mut Vec<u8>);
 
     /// Takes one value off the front of `input`.
@@ -56,7 +56,7 @@ pub(crate) struct FieldWriter {
 }
 
 impl FieldWriter {
-    /// Creates a writer without fields.
+    /// Creates a writer for a record that has no fields yet.
     pub(crate) fn new() -> Self {
         Self { present: 0, fields: Vec::with_capacity(128), scratch: Vec::with_capacity(32) }
     }
@@ -125,7 +125,7 @@ impl FieldWriter {
 
 /// Reads one record, field by field in ascending order.
 pub(crate) struct FieldReader<'a> {
-    /// Fields not taken yet.
+    /// The bitmap of the record's fields that have not been read yet.
     present: u64,
     rest: Input<'a>,
     /// Unknown fields that were skipped.
@@ -270,7 +270,7 @@ impl<'a> Input<'a> {
         self.take(size)
     }
 
-    /// Checks that nothing is left.
+    /// Checks that no input is left to decode.
     pub(crate) fn end(self) -> Result<(), CodecError> {
         if self.0.is_empty() { Ok(()) } else { Err(CodecError::Trailing(self.0.len())) }
     }

@@ -36,7 +36,7 @@ pub enum Error {
     /// release wrote it.
     #[error("unreadable record in {tree:?} at key {key:02x?}")]
     Record {
-        /// The tree that holds the record.
+        /// The tree that holds the undecodable record.
         tree: TreeId,
         /// Its key.
         key: Vec<u8>,
@@ -57,7 +57,7 @@ pub enum Error {
     /// The operation needs a feature level that the cluster does not have yet. Nothing was changed.
     #[error("finish the upgrade first: `stonecrop admin upgrade finish`")]
     UpgradeUnfinished,
-    /// Two records contradict each other. Stop and run `fsck`.
+    /// Two metadata records contradict each other. Stop and run `fsck`.
     #[error("inconsistent metadata: {0}")]
     Inconsistent(&'static str),
     /// The storage engine cannot read the state. The message gives the remedy.
@@ -68,10 +68,10 @@ pub enum Error {
 /// The reason why bytes are not a canonical record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// Another kind of record was expected here.
+    /// The record is of another kind than expected.
     #[error("expected a record of kind {expected:#04x}, found {found:#04x}")]
     Kind {
-        /// The kind that the key calls for.
+        /// The record kind that the tree key calls for.
         expected: u8,
         /// The kind that the record has.
         found: u8,
@@ -84,19 +84,19 @@ pub enum CodecError {
         /// Its version.
         version: u8,
     },
-    /// The bytes end within a field.
+    /// The encoded record ends within a field.
     #[error("record is truncated")]
     Truncated,
-    /// Bytes follow the last field.
+    /// Extra bytes follow the record's last field.
     #[error("record has {0} trailing bytes")]
     Trailing(usize),
-    /// A required field is absent.
+    /// A required field is absent from the record.
     #[error("field {0} is missing")]
     Missing(u8),
     /// The value is valid, but is not in its canonical (shortest and sorted) encoding.
     #[error("{0} is not in canonical form")]
     NotCanonical(&'static str),
-    /// A value that the format does not allow.
+    /// The record has a value that the format does not allow.
     #[error("invalid {0}")]
     Invalid(&'static str),
 }

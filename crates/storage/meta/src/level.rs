@@ -41,33 +41,33 @@ pub const FIRST: FeatureLevel = 1;
 /// The highest feature level that this release supports.
 pub const HIGHEST: FeatureLevel = 6;
 
-/// From this level on, a manifest belongs to its write and is stored in the write index. Any number of records may
-/// reference it, in trees that are copies of each other. The manifest inside such a record shows the state at commit
-/// time and is not updated.
+/// The feature level from which a manifest belongs to its write and is stored in the write index. Any number of records
+/// may reference it, in trees that are copies of each other. The manifest inside such a record shows the state at
+/// commit time and is not updated.
 pub const OWN_MANIFESTS: FeatureLevel = 3;
 
-/// From this level on, pages may keep their addresses when their pack is compacted.
+/// The feature level from which tree pages may keep their addresses when their pack is compacted.
 pub const LASTING_ADDRESSES: FeatureLevel = 4;
 
-/// From this level on, snapshots outlive their bucket, and a bucket can opt out of the default schedule.
+/// The feature level from which snapshots outlive their bucket, and a bucket can opt out of the default schedule.
 pub const LASTING_SNAPSHOTS: FeatureLevel = 4;
 
-/// From this level on, a part of an upload may reference the write of an object.
+/// The feature level from which a part of an upload may reference the write of an object.
 pub const SHARED_PARTS: FeatureLevel = 4;
 
-/// From this level on there are replicas of versions, and shadows.
+/// The feature level that introduces replicas of versions, and shadow buckets.
 pub const REPLICAS: FeatureLevel = 4;
 
-/// From this level on there are notifications and change feeds.
+/// The feature level that introduces notifications and change feeds.
 pub const EVENTS: FeatureLevel = 5;
 
-/// From this level on, buckets can have inventory configurations.
+/// The feature level from which buckets can have inventory configurations.
 pub const INVENTORIES: FeatureLevel = 5;
 
-/// From this level on there are sites, and buckets that are bound to a source.
+/// The feature level that introduces replication sites, and buckets that are bound to a source.
 pub const SITES: FeatureLevel = 5;
 
-/// From this level on there are paired buckets.
+/// The feature level that introduces paired buckets (two-way replication).
 pub const PAIRS: FeatureLevel = 6;
 
 /// The tree and key of the record that holds the feature level.

@@ -15,12 +15,12 @@ use crate::record::{Hlc, UnknownFields, UploadId, VersionName};
 /// The length of a real day, in milliseconds.
 pub const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
-/// The rules of a bucket that are enabled.
+/// The enabled lifecycle rules of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LifecycleRules {
-    /// The length of a day, in milliseconds.
+    /// The length of a day for these lifecycle rules, in milliseconds.
     pub day_millis: u64,
-    /// The rules. A version or upload expires as soon as any rule expires it.
+    /// The lifecycle rules. A version or upload expires as soon as any rule expires it.
     pub rules: Vec<LifecycleRule>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
@@ -29,7 +29,7 @@ pub struct LifecycleRules {
 /// One rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LifecycleRule {
-    /// The objects that the rule applies to.
+    /// The objects that the lifecycle rule applies to.
     pub filter: Filter,
     /// When current versions expire.
     pub expiration: Option<Expiration>,
@@ -39,25 +39,25 @@ pub struct LifecycleRule {
     pub abort_days: Option<u32>,
 }
 
-/// The filter of a rule. All conditions must hold.
+/// The filter of a lifecycle rule. All conditions must hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// The prefix that the key must have.
+    /// The prefix that a key must have to match the lifecycle rule.
     pub prefix: String,
-    /// The tags that the object must have.
+    /// The tags that an object must have to match the lifecycle rule.
     pub tags: BTreeMap<String, String>,
-    /// The object must be larger than this, in bytes.
+    /// The size in bytes that an object must exceed to match the lifecycle rule.
     pub size_above: Option<u64>,
-    /// The object must be smaller than this, in bytes.
+    /// The size in bytes that an object must stay below to match the lifecycle rule.
     pub size_below: Option<u64>,
 }
 
 /// When a current version expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiration {
-    /// This many days after it was written. Also applies to a delete marker without other versions.
+    /// A version expires this many days after it was written. Also applies to a delete marker without other versions.
     Days(u32),
-    /// At this time, or immediately if the version is written later.
+    /// A version expires at this time, or immediately if it is written later.
     Date(UnixMillis),
     /// Objects never expire. A delete marker expires as soon as its key has no other versions.
     Markers,
@@ -66,22 +66,22 @@ pub enum Expiration {
 /// When a noncurrent version expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Noncurrent {
-    /// The number of days after it became noncurrent.
+    /// The number of days that a version must be noncurrent before it expires.
     pub days: u32,
-    /// The number of newer noncurrent objects that must exist before it expires (`NewerNoncurrentVersions`).
+    /// The number of newer noncurrent objects that must exist before a version expires (`NewerNoncurrentVersions`).
     pub keep: u32,
 }
 
 /// The version or upload that expires.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subject {
-    /// A version of a key.
+    /// An expiring version, by key and version id.
     Version(String, VersionName),
-    /// An upload of a key.
+    /// An expiring multipart upload, by key and upload id.
     Upload(String, UploadId),
 }
 
-/// The attributes of an object that rule filters test.
+/// The attributes of an object that lifecycle filters test.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     /// Its key.

@@ -16,25 +16,25 @@ pub enum Reply {
     Done,
     /// The new bucket.
     BucketCreated(BucketId),
-    /// The object is current.
+    /// The command stored an object, which is now the current version of its key.
     ObjectPut(ObjectPut),
-    /// The key, or a version of it, is deleted.
+    /// The command deleted the key, or a version of it.
     ObjectDeleted(ObjectDeleted),
     /// The new upload.
     UploadCreated(UploadId),
-    /// The part is stored.
+    /// The command stored a part of a multipart upload.
     PartPut {
         /// The commit timestamp.
         modified: Hlc,
     },
-    /// A step of draining is done.
+    /// The command performed one step of work that takes several commands, such as retiring a deleted bucket's uploads.
     Drained {
-        /// Whether nothing is left.
+        /// Whether no further step is needed.
         finished: bool,
     },
-    /// The epoch that new writes carry now.
+    /// The intent epoch that new writes carry now.
     IntentEpoch(IntentEpoch),
-    /// The document's version now; 0 when it was removed.
+    /// The document's version after the command; 0 if the command removed it.
     Version(u64),
 }
 
@@ -60,17 +60,17 @@ pub struct ObjectDeleted {
     pub existed: bool,
     /// The new delete marker or the requested version; `None` for a deletion in an unversioned bucket.
     pub version: Option<VersionName>,
-    /// Whether that is, or was, a delete marker.
+    /// Whether the created or deleted version is a delete marker.
     pub is_marker: bool,
 }
 
-/// Why the state forbids a command.
+/// Why the metadata state machine refuses a command.
 #[derive(Clone, Debug, PartialEq, thiserror::Error, Serialize, Deserialize)]
 pub enum Refusal {
     /// The bucket does not exist.
     #[error("no such bucket")]
     NoSuchBucket,
-    /// The name is in use. The S3 error code depends on whether the requester owns the existing bucket.
+    /// The bucket name is in use. The S3 error code depends on whether the requester owns the existing bucket.
     #[error("bucket {:?} already exists", .0.name)]
     BucketExists(Box<BucketRecord>),
     /// The bucket still holds objects.
@@ -79,25 +79,25 @@ pub enum Refusal {
     /// A bucket name or object key is empty or too long.
     #[error("name or key is empty or too long")]
     InvalidName,
-    /// `If-Match` on a key that does not exist.
+    /// The key does not exist, but the command requires it, as with `If-Match`.
     #[error("no such key")]
     NoSuchKey,
     /// The current version does not satisfy the precondition.
     #[error("precondition failed")]
     PreconditionFailed,
-    /// The upload was completed or aborted, or never existed.
+    /// The multipart upload was completed or aborted, or never existed.
     #[error("no such upload")]
     NoSuchUpload,
-    /// A part number outside 1 to 10,000.
+    /// The part number is outside 1 to 10,000.
     #[error("invalid part number {0}")]
     InvalidPartNumber(u16),
-    /// No part is listed.
+    /// The request to complete a multipart upload lists no part.
     #[error("completion lists no parts")]
     NoParts,
-    /// The parts are not listed in ascending order.
+    /// The request to complete a multipart upload does not list the parts in ascending order.
     #[error("parts are not in ascending order at part {0}")]
     InvalidPartOrder(u16),
-    /// A listed part does not exist, or its ETag or checksum differs.
+    /// A part that the completion of an upload lists does not exist, or its ETag or checksum differs.
     #[error("part {0} does not exist as listed")]
     InvalidPart(u16),
     /// A part other than the last is smaller than 5 MiB.
@@ -111,7 +111,7 @@ pub enum Refusal {
     /// The write took too long, and its shards may have been garbage collected. Write again.
     #[error("write started in an intent epoch before {minimum:?}")]
     IntentEpochPassed {
-        /// Oldest epoch that may still commit.
+        /// The oldest intent epoch whose writes may still commit.
         minimum: IntentEpoch,
     },
     /// Another write with this id has been committed. Write again under a new id.
@@ -125,7 +125,7 @@ pub enum Refusal {
     StaleGroup {
         /// The group.
         group: GroupId,
-        /// The epoch of the manifest.
+        /// The placement group's epoch as the refused manifest states it.
         epoch: Epoch,
     },
     /// A stripe has fewer durable shards than the write quorum.
@@ -143,10 +143,11 @@ pub enum Refusal {
         /// The stripe.
         stripe: u32,
     },
-    /// The document, the table or the bucket's configurations changed concurrently. Reload and retry.
+    /// The document, the placement table or the bucket's configurations changed concurrently. Reload and retry.
     #[error("document changed concurrently and now has version {version}")]
     VersionChanged {
-        /// The present version, or the `configured` timestamp of the bucket; 0 if there is none.
+        /// The present version of the document or table, or the `configured` timestamp of the bucket; 0 if there is
+        /// none.
         version: u64,
     },
     /// A bucket's configuration is too large.
@@ -179,28 +180,28 @@ pub enum Refusal {
         /// The size of the current object; `None` if there is none.
         size: Option<u64>,
     },
-    /// Objects in a versioned bucket cannot be modified in place.
+    /// The command would modify an object in place, which a versioned bucket does not allow.
     #[error("the bucket is versioned")]
     Versioned,
-    /// An object has at most 10,000 parts.
+    /// The object would have more than 10,000 parts.
     #[error("the object has the maximum number of parts")]
     TooManyParts,
     /// The idempotency key was already used for a different rename.
     #[error("the idempotency token was already used for a different rename")]
     TokenReused,
-    /// A version has at most [`ANNOTATION_COUNT_MAX`](crate::command::ANNOTATION_COUNT_MAX) annotations.
+    /// The version would have more than [`ANNOTATION_COUNT_MAX`](crate::command::ANNOTATION_COUNT_MAX) annotations.
     #[error("the object has the maximum number of annotations")]
     TooManyAnnotations,
-    /// A snapshot is read-only.
+    /// The command would change a snapshot, which is read-only.
     #[error("snapshots are read-only")]
     IsSnapshot,
-    /// The bucket has a snapshot of this name.
+    /// The bucket already has a snapshot of this name.
     #[error("a snapshot with this name already exists")]
     SnapshotExists,
     /// The bucket has snapshots, and at this feature level they cannot outlive it.
     #[error("the bucket has snapshots")]
     HasSnapshots,
-    /// A bucket has at most [`SNAPSHOT_COUNT_MAX`](crate::command::SNAPSHOT_COUNT_MAX) snapshots, and a cluster
+    /// The bucket would exceed [`SNAPSHOT_COUNT_MAX`](crate::command::SNAPSHOT_COUNT_MAX) snapshots, or the cluster
     /// [`SNAPSHOT_TOTAL_MAX`](crate::command::SNAPSHOT_TOTAL_MAX).
     #[error("the maximum number of snapshots is reached")]
     TooManySnapshots,
@@ -220,7 +221,8 @@ pub enum Refusal {
     /// The bucket still shadows a migration source, so it does not have all its objects yet.
     #[error("the bucket still shadows a migration source")]
     Shadowing,
-    /// A client has written the key, a concurrent copy finished first, or the shadow has ended.
+    /// A copy from the migration source is obsolete: a client has written the key, a concurrent copy finished first, or
+    /// the shadow has ended.
     #[error("the copy from the migration source is no longer needed")]
     Superseded,
     /// The bucket is a replica that only its source may change.
@@ -229,7 +231,7 @@ pub enum Refusal {
     /// The command's binding (fencing token) does not match the bucket's.
     #[error("the bucket has a different replication source, or none")]
     OtherSource,
-    /// Lifecycle rules would change the versions of a bound bucket.
+    /// The bucket would be bound to a replication source and have lifecycle rules, which would change its versions.
     #[error("the bucket has lifecycle rules")]
     HasLifecycle,
     /// The change is not allowed in a paired bucket, or the bucket's versioning does not match its partner's.
@@ -295,16 +297,16 @@ impl Refusal {
 /// The ways in which a manifest can be inconsistent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum InvalidManifest {
-    /// Impossible shard counts or shard size.
+    /// The manifest has impossible shard counts or an impossible shard size.
     #[error("invalid erasure geometry")]
     Geometry,
-    /// Sizes of body, parts and segments do not agree.
+    /// The sizes of the body, the parts and the segments do not agree.
     #[error("inconsistent sizes")]
     Size,
-    /// Number of stripes and size do not agree.
+    /// The segment's number of stripes does not agree with its size.
     #[error("wrong number of stripes")]
     StripeCount,
-    /// An exception is empty, or refers to a stripe or shard that does not exist.
+    /// An entry for missing or relocated shards is empty, or refers to a stripe or shard that does not exist.
     #[error("a stripe exception refers to no existing shard")]
     Exception,
     /// The segment's write id differs from the command's, or two segments have the same write id.

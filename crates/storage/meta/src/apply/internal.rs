@@ -48,7 +48,8 @@ pub(super) fn unpin_write(draft: &mut Draft<'_>, command: &UnpinWrite) -> Decisi
 pub(super) fn advance_intent_epoch(draft: &mut Draft<'_>, command: &AdvanceIntentEpoch) -> Decision<Reply> {
     if draft.state.intent_epoch == command.from {
         draft.state.intent_epoch = IntentEpoch(command.from.0 + 1);
-        // Writes of the epoch that just ended may still commit, so every write has at least one whole epoch.
+        // Writes of the intent epoch that just ended may still commit, so every write has at least one whole epoch to
+        // finish.
         draft.state.intent_epoch_min = command.from;
     }
     Ok(Reply::IntentEpoch(draft.state.intent_epoch))

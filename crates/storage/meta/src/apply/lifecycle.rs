@@ -88,7 +88,7 @@ fn subject(key: &str, name: VersionName) -> Subject {
     Subject::Version(key.to_owned(), name)
 }
 
-/// Indexes an object that has become current.
+/// Adds an object that has become current to the lifecycle index.
 pub(super) fn enter_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     if let Some(due) = lifecycle.expires(key.name, object) {
@@ -96,7 +96,7 @@ pub(super) fn enter_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &Objec
     }
 }
 
-/// Removes the index entry of an object that is no longer current.
+/// Removes the lifecycle index entry of an object that is no longer current.
 pub(super) fn leave_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     if let Some(due) = lifecycle.expires(key.name, object) {
@@ -104,7 +104,8 @@ pub(super) fn leave_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &Objec
     }
 }
 
-/// Indexes a noncurrent version under the rules whose number of retained newer versions satisfies `keeps`.
+/// Adds a noncurrent version to the lifecycle index, under the rules whose number of retained newer versions satisfies
+/// `keeps`.
 fn enter_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord, keeps: impl Fn(u32) -> bool) {
     let Some(lifecycle) = key.lifecycle else { return };
     for (due, _) in lifecycle.expirations(key.name, version).into_iter().filter(|(_, keep)| keeps(*keep)) {
@@ -112,7 +113,7 @@ fn enter_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord, ke
     }
 }
 
-/// Removes the index entries of a noncurrent version, or of a delete marker in any position.
+/// Removes the lifecycle index entries of a noncurrent version, or of a delete marker in any position.
 pub(super) fn leave_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     let mut dues: Vec<_> = lifecycle.expirations(key.name, version).into_iter().map(|(due, _)| due).collect();
@@ -124,7 +125,7 @@ pub(super) fn leave_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &Versio
     }
 }
 
-/// Indexes a delete marker that is the only version of its key.
+/// Adds a delete marker that is the only version of its key to the lifecycle index.
 pub(super) fn enter_sole_marker(draft: &mut Draft<'_>, key: &Key<'_>, marker: &MarkerRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
     if let Some(due) = lifecycle.rules.marker_expires(key.name, marker.modified) {
@@ -132,7 +133,7 @@ pub(super) fn enter_sole_marker(draft: &mut Draft<'_>, key: &Key<'_>, marker: &M
     }
 }
 
-/// Indexes a current version that becomes noncurrent now, and returns its updated record.
+/// Updates the lifecycle index for a current version that becomes noncurrent now, and returns its updated record.
 pub(super) fn displaced(draft: &mut Draft<'_>, key: &Key<'_>, current: &ObjectRecord) -> Decision<ObjectRecord> {
     let mut other = current.clone();
     if key.lifecycle.is_some() {
@@ -143,8 +144,8 @@ pub(super) fn displaced(draft: &mut Draft<'_>, key: &Key<'_>, current: &ObjectRe
     Ok(other)
 }
 
-/// Accounts for one more noncurrent object: indexes the older versions that now have as many newer objects as a rule
-/// retains.
+/// Updates the lifecycle index for one more noncurrent object of a key: adds the older versions that now have as many
+/// newer objects as a rule retains.
 fn raise(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<()> {
     let Some(lifecycle) = key.lifecycle else { return Ok(()) };
     let keep_max = lifecycle.rules.keep_max();
@@ -169,7 +170,7 @@ pub(super) fn cover_marker(draft: &mut Draft<'_>, key: &Key<'_>, replaces_null: 
     let Some((tree_key, VersionRecord::Marker(mut marker))) = newest else { return Ok(()) };
     leave_other(draft, key, &VersionRecord::Marker(marker.clone()));
     if replaces_null && marker.version.is_none() {
-        // The new null version replaces this marker instead of covering it.
+        // The new null version replaces this null delete marker, which therefore needs no lifecycle index entry.
         return Ok(());
     }
     marker.noncurrent_since = Some(draft.date());
@@ -179,7 +180,7 @@ pub(super) fn cover_marker(draft: &mut Draft<'_>, key: &Key<'_>, replaces_null: 
 }
 
 /// Returns whether a key has no noncurrent versions or delete markers, apart from a null version that is being
-/// replaced. Always false in a bucket without rules.
+/// replaced. Always false in a bucket without lifecycle rules.
 pub(super) fn has_no_other(draft: &Draft<'_>, key: &Key<'_>, replaces_null: bool) -> Decision<bool> {
     if key.lifecycle.is_none() {
         return Ok(false);
@@ -188,8 +189,8 @@ pub(super) fn has_no_other(draft: &Draft<'_>, key: &Key<'_>, replaces_null: bool
     Ok(others.iter().all(|(_, other)| replaces_null && other.name() == VersionName::Null))
 }
 
-/// Updates the index when the version at `removed` is deleted and no object is promoted to current. A delete marker may
-/// then be the newest version, or the only one.
+/// Updates the lifecycle index when the version at `removed` is deleted and no object is promoted to current. A delete
+/// marker may then be the newest version, or the only one.
 pub(super) fn uncover_marker(draft: &mut Draft<'_>, key: &Key<'_>, removed: &[u8]) -> Decision<()> {
     let was_current = removed == key.current();
     if key.lifecycle.is_none() || key.versioning.is_none() {
@@ -212,7 +213,7 @@ pub(super) fn uncover_marker(draft: &mut Draft<'_>, key: &Key<'_>, removed: &[u8
     Ok(())
 }
 
-/// Removes the index entries of the version under `tree_key`.
+/// Removes the lifecycle index entries of the version under `tree_key`.
 pub(super) fn leave(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: &[u8], version: &VersionRecord) {
     match version {
         VersionRecord::Object(object) if tree_key == key.current() => leave_current(draft, key, object),
@@ -220,8 +221,8 @@ pub(super) fn leave(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: &[u8], versi
     }
 }
 
-/// Indexes a version as the newest of its key, after replication added or removed a version. The version is new or is
-/// stored under `tree_key`. Returns whether its record must be rewritten even if it does not move.
+/// Enters a version in the lifecycle index as the newest of its key, after replication added or removed a version. The
+/// version is new or is stored under `tree_key`. Returns whether its record must be rewritten even if it does not move.
 pub(super) fn top(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Found<'_>) -> bool {
     if key.lifecycle.is_none() {
         return false;
@@ -233,14 +234,14 @@ pub(super) fn top(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Fou
             false
         }
         VersionRecord::Marker(marker) => {
-            // Whether the marker is the only version is checked when the entry comes due.
+            // The delete marker is indexed as the only version of its key. Expiry checks that when the entry comes due.
             enter_sole_marker(draft, key, marker);
             marker.noncurrent_since.take().is_some()
         }
     }
 }
 
-/// Does the same as [`top`] for a version that is not the newest.
+/// Enters a version in the lifecycle index as [`top`] does, but as one that is not the newest of its key.
 pub(super) fn sink(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Found<'_>) -> Decision<bool> {
     if key.lifecycle.is_none() {
         return Ok(false);
@@ -259,7 +260,7 @@ pub(super) fn sink(draft: &mut Draft<'_>, key: &Key<'_>, (tree_key, version): Fo
     Ok(is_redated)
 }
 
-/// Reindexes an object whose tags, lock or other attributes changed.
+/// Updates the lifecycle index for an object whose tags, lock or other attributes changed.
 pub(super) fn change(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -284,7 +285,7 @@ pub(super) fn enter_upload(draft: &mut Draft<'_>, lifecycle: Option<&Lifecycle>,
     }
 }
 
-/// Removes the index entry of an upload.
+/// Removes the lifecycle index entry of a multipart upload.
 pub(super) fn leave_upload(draft: &mut Draft<'_>, lifecycle: Option<&Lifecycle>, key: &str, id: UploadId) {
     let Some(lifecycle) = lifecycle else { return };
     if let Some(due) = lifecycle.rules.aborts(key, id.initiated) {
@@ -292,8 +293,8 @@ pub(super) fn leave_upload(draft: &mut Draft<'_>, lifecycle: Option<&Lifecycle>,
     }
 }
 
-/// Indexes a noncurrent version or delete marker that predates the rules. `newer` is the time at which the next newer
-/// version was written, if there is one.
+/// Indexes a noncurrent version or delete marker that predates the lifecycle rules. `newer` is the time at which the
+/// next newer version was written, if there is one.
 pub(super) fn enter_old(
     draft: &mut Draft<'_>,
     key: &Key<'_>,
@@ -324,7 +325,8 @@ pub(super) fn enter_old(
     enter_other(draft, key, &version, |_| true);
 }
 
-/// Removes an index entry and expires its version or upload, if the rules still require it and no lock prevents it.
+/// Removes a lifecycle index entry and expires its version or upload, if the rules still require it and no lock
+/// prevents it.
 pub(super) fn expire(draft: &mut Draft<'_>, command: &Expire) -> Decision<Reply> {
     let Expire { bucket: id, generation, due_millis, subject } = command;
     let (due, now) = (UnixMillis(*due_millis), draft.confirmed());
@@ -418,7 +420,7 @@ fn hides_nothing_elsewhere(key: &Key<'_>, marker: &MarkerRecord) -> bool {
     key.site.is_none_or(|own| marker.version.is_some_and(|id| id.site == own || id.site == EXPIRY_SITE))
 }
 
-/// Returns whether a noncurrent version has expired: a rule is due, and enough newer objects exist.
+/// Returns whether a noncurrent version has expired: a lifecycle rule is due, and enough newer objects exist.
 fn is_over(
     draft: &Draft<'_>,
     key: &Key<'_>,

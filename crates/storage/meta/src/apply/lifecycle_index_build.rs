@@ -49,13 +49,14 @@ pub(super) fn replace(
     Ok(BucketRecord { configured: draft.now(), lifecycle: generation, ..record })
 }
 
-/// Schedules a rebuild of the index after the bucket's objects were replaced. The caller writes the returned record.
+/// Schedules a rebuild of a bucket's lifecycle index after its objects were replaced. The caller writes the returned
+/// bucket record.
 pub(super) fn renew(draft: &mut Draft<'_>, bucket: BucketId, record: BucketRecord) -> BucketRecord {
     drain(draft, bucket, &record);
     BucketRecord { lifecycle: record.lifecycle.map(|_| begin(draft, bucket)), ..record }
 }
 
-/// Starts building an index, and returns its generation.
+/// Starts building a bucket's lifecycle index, and returns its generation.
 fn begin(draft: &mut Draft<'_>, bucket: BucketId) -> Hlc {
     let generation = draft.now();
     put_state(draft, bucket, generation, LifecycleIndex::Building(Bytes::from(keys::objects_start())));
@@ -73,7 +74,7 @@ fn put_state(draft: &mut Draft<'_>, bucket: BucketId, generation: Hlc, index: Li
     draft.put(TreeId::Internal, keys::lifecycle(bucket, generation), &LifecycleIndexRecord::new(index));
 }
 
-/// Performs one step of building or removing an index.
+/// Performs one step of building or removing a lifecycle index.
 pub(super) fn step(draft: &mut Draft<'_>, command: &StepLifecycle) -> Decision<Reply> {
     let StepLifecycle { bucket, generation, limit } = *command;
     let limit = limit.max(1) as usize;
@@ -114,7 +115,7 @@ fn remove_some(draft: &mut Draft<'_>, bucket: BucketId, generation: Hlc, limit: 
     Ok(Reply::Drained { finished })
 }
 
-/// One step of the scan over the versions and uploads that predate a bucket's rules.
+/// One step of the scan that indexes the versions and uploads that predate a bucket's lifecycle rules.
 struct Walk<'a> {
     bucket: BucketId,
     record: &'a BucketRecord,
@@ -123,7 +124,8 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    /// Indexes the records after the tree key `done`. Returns the key to resume after, or `None` at the end.
+    /// Adds the records after the tree key `done` to the lifecycle index. Returns the key to resume after, or `None` at
+    /// the end.
     fn run(&self, draft: &mut Draft<'_>, done: &[u8]) -> Decision<Option<Vec<u8>>> {
         if keys::is_upload(done) {
             return self.enter_uploads(draft, done);
@@ -167,7 +169,7 @@ impl Walk<'_> {
     ) -> Decision<()> {
         let above = keys::parse_version(last).filter(|(above, _)| above == name).map(|(_, above)| above.committed);
         let current = draft.current(self.bucket, name)?;
-        // The version at which the previous step stopped may have been deleted since.
+        // This version may be the newest by now: the one at which the previous step stopped may have been deleted.
         let is_newest = current.is_none() && self.is_first(draft, name, found.0)?;
         let newer = above.or(current.map(|current| current.modified)).filter(|_| !is_newest);
         lifecycle::enter_old(draft, &self.key(name), found, newer, newer.is_none() && !follows);

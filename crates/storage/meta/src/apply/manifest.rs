@@ -123,16 +123,17 @@ pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
     Ok(())
 }
 
-/// Records that the reference to this segment has moved to the record under `key` of `tree`.
+/// Updates the write index: the reference to this segment has moved to the record under `key` of `tree`.
 pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
     let mut record = WriteRecord::referenced_by(tree, key.to_vec());
     if owns_manifests(draft) {
         let before = require_write(draft, segment.write_id)?;
         if before.is_shared || draft.shared.contains(&segment.write_id) {
-            // One command may move several references to a shared write, and the index entry can record only one.
+            // The write index is not updated for a shared write: one command may move several references to it, and the
+            // index entry can record only one.
             return Ok(());
         }
-        // For a write from before that feature level, only the moving record has the manifest.
+        // For a write from before the feature level `OWN_MANIFESTS`, only the moving record has the manifest.
         record.manifest = Some(before.manifest.unwrap_or_else(|| segment.clone()));
         record.first_referenced = before.first_referenced;
     }
@@ -179,7 +180,7 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
     Ok(())
 }
 
-/// Moves an unreferenced segment to the retire list.
+/// Moves an unreferenced segment to the retire list, where it waits for the deletion of its shards.
 pub(super) fn retire(draft: &mut Draft<'_>, segment: &Segment) {
     for (&stripe, exception) in &segment.exceptions {
         remove_repair(draft, segment, stripe, exception);

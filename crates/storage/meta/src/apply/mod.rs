@@ -155,8 +155,8 @@ pub fn early(view: &dyn View, command: &Command, time: UnixMillis, confirmed: Un
     let (Ok(_), by_clock) = at(None)? else { return Ok(None) };
     match at(Some(confirmed))? {
         (Err(refusal), _) => Ok(Some(refusal)),
-        // The command may expire something under a rule that is not yet due. It also waits if the edits differ only in
-        // their timestamps.
+        // An expiry whose edits differ at the confirmed time must wait: it may expire something under a rule that is
+        // not yet due. It also waits if the edits differ only in their timestamps.
         (Ok(_), by_confirmed) if matches!(command, Command::Expire(_)) && by_clock != by_confirmed => {
             Ok(Some(Refusal::NotDue))
         }

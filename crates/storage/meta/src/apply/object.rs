@@ -115,7 +115,8 @@ pub(super) fn supersede(
     }
     match (&object.body, &removed) {
         (Body::Inline(bytes), _) if !bytes.is_empty() => {
-            // This overwrites the body of `removed`, if any: both are the null version and have the same body key.
+            // Storing the new body overwrites that of `removed`, if any: both are the null version and have the same
+            // body key.
             let body = BodyRecord { bytes: bytes.clone(), unknown: UnknownFields::default() };
             draft.put(key.tree(), keys::body(key.name, object.version), &body);
             object.body = Body::Apart;
@@ -160,7 +161,8 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteObject) -> Decision<
         Some(_) => hide(draft, &key, current, &command.precondition)?,
     };
     if deleted == ObjectDeleted::default() {
-        // No result is remembered: a replay that finds an object deletes it, which is the command's only effect.
+        // A deletion that found nothing is not remembered for replays: a replay that finds an object deletes it, which
+        // is the command's only effect.
         return Ok(Reply::ObjectDeleted(deleted));
     }
     draft.remember(result, RememberedReply::Deleted(deleted.clone()))?;
@@ -280,14 +282,14 @@ pub(super) fn require_version(
     };
     match query::locate_version(draft.view(), bucket, key, version)? {
         Some((tree_key, VersionRecord::Object(object))) => Ok((tree_key, object)),
-        // A delete marker has nothing to change.
+        // A delete marker has no attributes to change, so it counts as a missing key.
         Some((_, VersionRecord::Marker(_))) | None => Err(Refusal::NoSuchKey.into()),
     }
 }
 
 /// The attributes of a version that a precondition tests.
 pub(super) struct Subject<'a> {
-    /// `None` for a delete marker.
+    /// The version's ETag; `None` for a delete marker.
     etag: Option<&'a Etag>,
     modified: Hlc,
     size: u64,

@@ -27,7 +27,7 @@ pub(super) fn signed(size: u64) -> i64 {
     i64::try_from(size).expect("sizes have fewer than 63 bits")
 }
 
-/// Counts what `command` has changed, and refuses what the quota forbids.
+/// Adds the changes of `command` to the bucket's usage counters, and refuses the command if the quota forbids them.
 pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     let Some(Growth { bucket, quota, bytes, objects }) = draft.growth.take() else { return Ok(()) };
     let key = keys::usage(bucket);

@@ -1,4 +1,5 @@
-//! Applies replicated versions to a bound or paired bucket. Each version keeps its id, which determines its position.
+//! Applies replicated versions to a bucket that is bound to a source or paired. Each version keeps its id, which
+//! determines its position among the versions of its key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,8 @@ use crate::record::{
 };
 use crate::view::TreeId;
 
-/// The highest accepted position, in the year 6429. The log clock advances to received positions and must not overflow.
+/// The highest accepted position (timestamp) of a replicated version, in the year 6429. The log clock advances to
+/// received positions and must not overflow.
 const PLACE_MAX: Hlc = Hlc::from_bits(1 << 63);
 
 pub(super) fn receive(draft: &mut Draft<'_>, command: &ReceiveVersion) -> Decision<Reply> {
@@ -39,7 +41,8 @@ pub(super) fn swap(draft: &mut Draft<'_>, SwapVersion { expected, version }: &Sw
     })
 }
 
-/// Writes the version, if the bucket has the command's binding (fencing token) and `admit` accepts the command.
+/// Writes a replicated version, if the bucket has the command's binding (fencing token) and `admit` accepts the
+/// command.
 fn write(
     draft: &mut Draft<'_>,
     command: &ReceiveVersion,
@@ -92,7 +95,7 @@ fn write(
     Ok(Reply::ObjectDeleted(ObjectDeleted::default()))
 }
 
-/// Validates the version's position and advances the log clock to it, so that later versions sort as newer.
+/// Validates a replicated version's position and advances the log clock to it, so that later versions sort as newer.
 fn take_place(draft: &mut Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) -> Decision<Option<VersionId>> {
     let is_marker = matches!(command.received, Received::Marker(_));
     let place = command.name.id().or(command.place.map(VersionId::at));
@@ -136,7 +139,8 @@ fn check_removal(draft: &Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Dec
     Ok(lock::check_removal(draft, key, &object, Governance::Bypassed)?)
 }
 
-/// Returns `old` with the received tags, ACL and lock, and deletes the annotations that `new` does not keep.
+/// Returns the object `old` with the replicated tags, ACL and lock, and deletes the annotations that `new` does not
+/// keep.
 fn amend(draft: &mut Draft<'_>, key: &Key<'_>, mut old: ObjectRecord, new: &ReceivedObject) -> Decision<ObjectRecord> {
     let ObjectRecord { modified, size, etag, tags, acl, lock, .. } = new.record.clone();
     if (old.modified.millis(), old.size, &old.etag) != (modified.millis(), size, &etag) {
@@ -188,7 +192,7 @@ fn new_version(
     Ok(Some(VersionRecord::Object(ObjectRecord { version, annotations: annotations.len() as u64, ..record.clone() })))
 }
 
-/// Returns whether the body has the size that the record states, with one segment per part.
+/// Returns whether an object's body has the size that its record states, with one segment per part.
 fn has_its_size(object: &ObjectRecord) -> bool {
     let stored = |size| object.encryption.as_ref().map_or(size, |encryption| encryption.encrypted_size(size));
     let segments = object.segments().iter().map(|segment| segment.size);

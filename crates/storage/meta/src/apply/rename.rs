@@ -34,7 +34,7 @@ pub(super) fn rename(draft: &mut Draft<'_>, command: &RenameObject) -> Decision<
     let mut object = ObjectRecord { lock: VersionLock::default(), ..object };
     object.lock = lock::of_new_version(draft, &bucket, object.lock)?;
     if target.versioning.is_some() {
-        // In a versioned bucket the target is a new version. Otherwise the object keeps its timestamp, as on AWS.
+        // In a versioned bucket the renamed object is a new version. Otherwise it keeps its timestamp, as on AWS.
         object.modified = time_above(draft, replaced.as_ref());
     }
     version::own(draft, &target, &object, &target.current())?;
@@ -49,7 +49,7 @@ pub(super) fn rename(draft: &mut Draft<'_>, command: &RenameObject) -> Decision<
     Ok(Reply::ObjectPut(put))
 }
 
-/// Removes the current version from its key. In a versioned bucket a delete marker takes its place.
+/// Removes the renamed version from its old key. In a versioned bucket a delete marker takes its place.
 fn leave(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<()> {
     let current = draft.current(key.bucket, key.name)?.ok_or(Refusal::NoSuchKey)?;
     let Replaced { object: removed, was_noted } = version::take_current(draft, key, &current)?;
@@ -66,8 +66,8 @@ fn leave(draft: &mut Draft<'_>, key: &Key<'_>) -> Decision<()> {
     Ok(())
 }
 
-/// Evaluates a condition in the order of RFC 9110 §13.2.2. Refuses with `NoSuchKey` if it requires an object and there
-/// is none.
+/// Evaluates a rename's condition in the order of RFC 9110 §13.2.2. Refuses with `NoSuchKey` if it requires an object
+/// and there is none.
 fn check(condition: &RenameCondition, object: Option<&ObjectRecord>) -> std::result::Result<(), Refusal> {
     let RenameCondition { tags, modified_since_seconds, unmodified_since_seconds } = condition;
     check_precondition(tags, object.map(Subject::of_object))?;

@@ -71,7 +71,7 @@ impl Shards for RepairedStripe {
     }
 }
 
-/// Changes the exceptions of some stripes of a write, and updates the repair index.
+/// Changes which shards of some stripes of a write are missing or relocated, and updates the repair index.
 fn change_exceptions<S: Shards>(
     draft: &mut Draft<'_>,
     write_id: WriteId,
@@ -101,7 +101,8 @@ fn change_exceptions<S: Shards>(
     Ok(Reply::Done)
 }
 
-/// Changes the exceptions of a manifest, and updates the repair index. Returns whether anything changed.
+/// Changes which shards a manifest lists as missing or relocated, and updates the repair index. Returns whether
+/// anything changed.
 fn change_segment<S: Shards>(
     draft: &mut Draft<'_>,
     segment: &mut Segment,

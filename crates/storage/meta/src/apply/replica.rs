@@ -10,8 +10,8 @@ use crate::outcome::Reply;
 use crate::record::{BucketLock, BucketRecord, Versioning};
 
 pub(super) fn put(draft: &mut Draft<'_>, PutReplica { write, replica }: &PutReplica) -> Decision<Reply> {
-    // This check precedes that of the fill. Otherwise a replay would be refused by its own shadow mark, and the
-    // proposer would discard committed shards.
+    // Replays are detected before the key's shadow mark is checked. Otherwise a replay would be refused by its own
+    // mark, and the proposer would discard committed shards.
     if let Some(reply) = draft.remembered(&result_key(write))? {
         return Ok(reply);
     }

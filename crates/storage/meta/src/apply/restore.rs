@@ -18,7 +18,7 @@ pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decisio
         return Err(Refusal::Unrelated.into());
     }
     if record.lock.is_some() {
-        // A restore would remove versions that were locked after the snapshot was taken.
+        // A bucket with object lock cannot be restored: that would remove versions that were locked after the snapshot.
         return Err(Refusal::Locked.into());
     }
     let undo = snapshot::enter(draft, &TakeSnapshot::undo(bucket, command.undo.clone()), &record, bucket)?;

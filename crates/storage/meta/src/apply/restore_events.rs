@@ -13,9 +13,10 @@ use crate::record::{
 };
 use crate::view::{BucketId, Difference, TreeId, decode};
 
-/// Records a pending restore. Must be called before the tree of `bucket` is replaced by that of `from`.
+/// Records a restore whose events are yet to be enqueued. Must be called before the tree of `bucket` is replaced by
+/// that of `from`.
 pub(super) fn begin(draft: &mut Draft<'_>, bucket: BucketId, record: &BucketRecord, from: BucketId) -> Result<()> {
-    // The trees are copied because the snapshots themselves may be deleted at any time.
+    // The trees before and after the restore are copied, because the snapshots themselves may be deleted at any time.
     let sides = [bucket, from].map(|side| {
         let copy = BucketId(draft.state.next_bucket);
         draft.state.next_bucket += 1;

@@ -32,7 +32,8 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetShadow) -> Decision<Reply>
         draft.remove(TreeId::Catalog, keys::configuration(bucket, SHADOW_SOURCE));
         draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { shadow: None, ..record });
     } else if record.shadow.is_none() {
-        // The bucket must be empty: for a key that exists in both stores, the newer version could not be determined.
+        // A shadow needs an empty bucket: for a key that exists in both stores, the newer version could not be
+        // determined.
         if draft.view().cursor(TreeId::Objects(bucket))?.next()?.is_some() {
             return Err(Refusal::BucketNotEmpty.into());
         }
@@ -74,7 +75,8 @@ pub(super) fn mark_copied(draft: &mut Draft<'_>, (bucket, key): (BucketId, &str)
     Ok(())
 }
 
-/// Marks the keys that `command` has written. Refuses commands that need the complete contents of a shadow bucket.
+/// Marks the keys that `command` has written in a shadow bucket, so that they are no longer copied from the migration
+/// source. Refuses commands that need the complete contents of a shadow bucket.
 pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) -> Decision<()> {
     for bucket in command.needed_complete() {
         if query::bucket_by_id(draft.view(), bucket)?.is_some_and(|record| record.shadow.is_some()) {
@@ -87,7 +89,8 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
             return Ok(());
         }
         if *reply == Reply::ObjectDeleted(ObjectDeleted::default()) {
-            // The deletion found nothing here, but it hides the source's object. A replay must not delete again.
+            // The deletion found no local object, but it hides the migration source's. Its result is remembered,
+            // because a replay must not delete again.
             let result = ResultKey::Write(keys::write_result(write));
             draft.remember(result, RememberedReply::Deleted(ObjectDeleted::default()))?;
         }
@@ -96,7 +99,8 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
         let tree_key = keys::shadow_mark(bucket, shadow, key);
         let mark: ShadowMark = draft.read(TreeId::Internal, &tree_key)?.unwrap_or_default();
         if command.deletion().is_some() && draft.events.is_empty() && !mark.is_settled() {
-            // The migration source may have had an object under this key, which clients saw in this bucket.
+            // A removal event is due: the migration source may have had an object under this key, which clients saw in
+            // this bucket.
             event::removed(draft, key, VersionName::Null, || Current::Absent);
         }
         if mark.written.is_none() {

@@ -16,7 +16,8 @@ use crate::view::{BucketId, TreeId};
 
 /// Maximum length of a snapshot's own name (without the bucket name), in bytes.
 const NAME_SIZE_MAX: usize = 255;
-/// Number of undo snapshots allowed beyond the limits, so that a bucket full of locked snapshots can still be restored.
+/// Number of undo snapshots allowed beyond the snapshot limits, so that a bucket full of locked snapshots can still be
+/// restored.
 const UNDO_RESERVE: u64 = 100;
 
 pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSnapshot) -> Decision<Reply> {
@@ -113,7 +114,8 @@ pub(super) fn drop(draft: &mut Draft<'_>, command: &DropSnapshot) -> Decision<Re
     if was_last && bucket.is_deleted() {
         bucket::forget(draft, id, &bucket)?;
     } else if (was_last || Bug::AloneAfterCopy.is_injected()) && (!has_forks || Bug::RelativesForgotten.is_injected()) {
-        // No snapshot or fork is left, so from now on only writes marked as shared can have other references.
+        // The bucket has no snapshot or fork left, so from now on only writes marked as shared can have other
+        // references.
         draft.put(TreeId::Catalog, keys::bucket(id), &BucketRecord { copied: None, ..bucket });
     }
     Ok(Reply::Done)

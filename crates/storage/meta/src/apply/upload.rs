@@ -103,7 +103,7 @@ pub(super) fn check_size(
     if plain || encrypted_size == Some(part.segment.size) { Ok(()) } else { Err(InvalidManifest::Size) }
 }
 
-/// Validates the listed parts against `stored`, and moves them out of it.
+/// Validates the parts that a completion lists against the upload's `stored` parts, and moves them out of `stored`.
 fn take_listed(
     command: &CompleteUpload,
     stored: &mut BTreeMap<u16, PartRecord>,
@@ -132,7 +132,7 @@ fn take_listed(
     Ok(listed)
 }
 
-/// Builds the object from the listed parts. Their segments are referenced, not copied.
+/// Builds the object of a completed upload from the listed parts. Their segments are referenced, not copied.
 fn assemble(command: &CompleteUpload, upload: UploadRecord, listed: BTreeMap<u16, PartRecord>) -> ObjectRecord {
     let mut parts = Vec::with_capacity(listed.len());
     let mut segments = Vec::with_capacity(listed.len());

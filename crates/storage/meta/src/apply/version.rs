@@ -23,15 +23,15 @@ pub(super) struct Key<'a> {
     pub(super) bucket: BucketId,
     pub(super) versioning: Option<Versioning>,
     pub(super) name: &'a str,
-    /// The lifecycle rules of its bucket.
+    /// The lifecycle rules of the key's bucket.
     pub(super) lifecycle: Option<&'a Lifecycle>,
-    /// The quota of its bucket.
+    /// The quota of the key's bucket.
     pub(super) quota: Option<Quota>,
-    /// When its tree was last copied.
+    /// When the tree of the key's bucket was last copied.
     pub(super) copied: Option<Hlc>,
-    /// Whether its bucket has object lock.
+    /// Whether the key's bucket has object lock.
     pub(super) has_lock: bool,
-    /// The site number of its bucket, if that is paired.
+    /// The site number of the key's bucket, if that is paired.
     pub(super) site: Option<u16>,
 }
 
@@ -42,12 +42,12 @@ impl<'a> Key<'a> {
         Self { bucket, versioning, name, lifecycle, quota, copied, has_lock: record.lock.is_some(), site }
     }
 
-    /// Returns the tree that holds its versions.
+    /// Returns the tree that holds the key's versions.
     pub(super) fn tree(&self) -> TreeId {
         TreeId::Objects(self.bucket)
     }
 
-    /// Returns the tree key of its current version.
+    /// Returns the tree key of the key's current version.
     pub(super) fn current(&self) -> Vec<u8> {
         keys::object(self.name)
     }
@@ -103,7 +103,8 @@ fn displace(draft: &mut Draft<'_>, key: &Key<'_>, current: &ObjectRecord) -> Dec
     let place = match current.version {
         Some(id) => id,
         None => {
-            // The position follows the timestamp, which may be ahead of the clock, but is older than the new version.
+            // The null version's position follows its timestamp, which may be ahead of the clock, but is older than the
+            // new version.
             let place = VersionId::at(draft.place_below(current.modified));
             note_null_version(draft, key, place);
             place

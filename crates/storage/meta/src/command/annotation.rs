@@ -20,10 +20,10 @@ pub const ANNOTATION_SIZE_MAX: u64 = 1 << 20;
 /// An annotation to be written.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NewAnnotation {
-    /// The body and its attributes, as the record of a single-part object. Apply assigns the same fields as for an
-    /// object.
+    /// The annotation's body and attributes, as the record of a single-part object. Apply assigns the same fields as
+    /// for an object.
     pub record: ObjectRecord,
-    /// The write that its shards, if it has any, belong to.
+    /// The write that the annotation's shards, if it has any, belong to.
     pub write_id: WriteId,
     /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
@@ -38,12 +38,12 @@ pub struct PutAnnotation {
     pub key: String,
     /// Its version.
     pub version: VersionName,
-    /// The commit timestamp of that version. The command is refused if it differs, because the annotation is encrypted
-    /// in the same way as its object.
+    /// The expected commit timestamp of the annotated version. The command is refused if it differs, because the
+    /// annotation is encrypted in the same way as its object.
     pub base: Hlc,
     /// Name of the annotation.
     pub name: String,
-    /// The annotation. Its write id deduplicates replays of this command.
+    /// The annotation to attach. Its write id deduplicates replays of this command.
     pub annotation: NewAnnotation,
     /// The precondition on the object.
     pub precondition: Precondition,
@@ -56,7 +56,7 @@ pub struct DeleteAnnotation {
     pub bucket: BucketId,
     /// The key of the object.
     pub key: String,
-    /// Its version; `None` is the current one.
+    /// The version to remove the annotation from; `None` is the current one.
     pub version: Option<VersionName>,
     /// Name of the annotation.
     pub name: String,
@@ -74,6 +74,6 @@ pub struct DeleteAnnotation {
 pub struct PutAnnotated {
     /// The object.
     pub put: PutObject,
-    /// Its annotations by name.
+    /// The object's annotations, by name.
     pub annotations: BTreeMap<String, NewAnnotation>,
 }

@@ -11,7 +11,7 @@ use crate::view::BucketId;
 /// Creates a bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CreateBucket {
-    /// The name, which the S3 frontend has validated.
+    /// The name of the new bucket, which the S3 frontend has validated.
     pub name: String,
     /// The owner.
     pub owner: String,
@@ -41,7 +41,8 @@ pub struct SetBucketConfiguration {
     pub bucket: BucketId,
     /// The kind of configuration.
     pub kind: ConfigurationKind,
-    /// The content, of at most [`CONFIGURATION_SIZE_MAX`] bytes and opaque to this crate. `None` removes it.
+    /// The content of the configuration, of at most [`CONFIGURATION_SIZE_MAX`] bytes and opaque to this crate. `None`
+    /// removes it.
     pub value: Option<Vec<u8>>,
 }
 
@@ -68,7 +69,7 @@ pub struct SetBucketVersioning {
 /// Enables object lock on a bucket and sets the default retention of new versions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetBucketLock {
-    /// The bucket, whose versioning must be enabled.
+    /// The bucket that gets object lock. Its versioning must be enabled.
     pub bucket: BucketId,
     /// The object lock configuration.
     pub lock: BucketLock,
@@ -79,7 +80,7 @@ pub struct SetBucketLock {
 pub struct SetBucketQuota {
     /// The bucket.
     pub bucket: BucketId,
-    /// The quota; `None` means unlimited.
+    /// The bucket's new quota; `None` means unlimited.
     pub quota: Option<Quota>,
 }
 
@@ -88,16 +89,16 @@ pub struct SetBucketQuota {
 pub struct SetLifecycle {
     /// The bucket.
     pub bucket: BucketId,
-    /// The rules; `None` removes them.
+    /// The bucket's new lifecycle rules; `None` removes them.
     pub lifecycle: Option<Lifecycle>,
 }
 
-/// Lifecycle rules in both of their forms.
+/// A bucket's lifecycle rules, both as a document and compiled for evaluation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Lifecycle {
-    /// The document that a GET returns, in a format that the S3 frontend defines.
+    /// The lifecycle configuration that a GET returns, in a format that the S3 frontend defines.
     pub document: Vec<u8>,
-    /// The enabled rules, compiled for evaluation.
+    /// The enabled lifecycle rules, compiled for evaluation.
     pub rules: LifecycleRules,
 }
 
@@ -105,9 +106,9 @@ pub struct Lifecycle {
 /// until the work is finished.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StepLifecycle {
-    /// The bucket, which may be deleted.
+    /// The bucket of the lifecycle index. It may have been deleted.
     pub bucket: BucketId,
-    /// The generation of the index: the time at which the rules were set.
+    /// The generation of the lifecycle index: the time at which the rules were set.
     pub generation: Hlc,
     /// Maximum number of records to process in this step; 0 is treated as 1.
     pub limit: u32,
@@ -118,10 +119,10 @@ pub struct StepLifecycle {
 pub struct Expire {
     /// The bucket.
     pub bucket: BucketId,
-    /// The generation of the index: the time at which the rules were set.
+    /// The generation of the lifecycle index: the time at which the rules were set.
     pub generation: Hlc,
-    /// When it is due, in milliseconds since 1970.
+    /// When the lifecycle index entry is due, in milliseconds since 1970.
     pub due_millis: u64,
-    /// The version or upload.
+    /// The version or upload to expire.
     pub subject: Subject,
 }

@@ -14,11 +14,11 @@ use crate::view::BucketId;
 /// Writes an object that shares the data of another. Annotations are not copied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CopyObject {
-    /// The bucket or snapshot of the source.
+    /// The bucket or snapshot that holds the source object.
     pub from: BucketId,
-    /// The key of the source.
+    /// The key of the source object.
     pub source_key: String,
-    /// The version of the source; `None` is the current one.
+    /// The version of the source object; `None` is the current one.
     pub source_version: Option<VersionName>,
     /// The expected source version. The command is refused if it has changed.
     pub source: ObjectBase,
@@ -47,7 +47,7 @@ pub struct CopyDetails {
     pub storage_class: Option<String>,
     /// Access control list.
     pub acl: Option<String>,
-    /// Retention; `None` is the bucket's default.
+    /// The retention of the copy; `None` is the bucket's default.
     pub retention: Option<Retention>,
     /// Legal hold.
     pub hold: Option<LegalHold>,
@@ -59,9 +59,9 @@ pub struct CopyDetails {
 pub struct CopyKey {
     /// The related bucket or snapshot to copy from.
     pub from: BucketId,
-    /// The bucket that changes.
+    /// The bucket to copy the key into.
     pub bucket: BucketId,
-    /// The key, in both.
+    /// The key to copy, which is the same in both buckets.
     pub key: String,
     /// The expected current object in `from`; `None` if it must have none.
     pub source: Option<ObjectBase>,
@@ -75,11 +75,11 @@ pub struct CopyKey {
 /// may be encrypted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CopyPart {
-    /// The bucket or snapshot of the source.
+    /// The bucket or snapshot that holds the source object.
     pub from: BucketId,
-    /// The key of the source.
+    /// The key of the source object.
     pub source_key: String,
-    /// The version of the source; `None` is the current one.
+    /// The version of the source object; `None` is the current one.
     pub source_version: Option<VersionName>,
     /// The expected source version. The command is refused if it has changed.
     pub source: ObjectBase,

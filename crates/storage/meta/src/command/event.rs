@@ -20,37 +20,37 @@ pub enum QueueCommand {
     SetRules {
         /// The bucket.
         bucket: BucketId,
-        /// The document that a GET returns.
+        /// The notification configuration that a GET returns.
         document: Vec<u8>,
-        /// The rules compiled from the document.
+        /// The notification rules, compiled from the configuration document.
         rules: Vec<NotificationRule>,
     },
     /// Opens the change feed of a bucket, or renews it to show that it is still being read.
     OpenFeed(BucketId),
     /// Closes a change feed.
     CloseFeed {
-        /// The bucket, which may be deleted.
+        /// The bucket whose change feed is closed. It may have been deleted.
         bucket: BucketId,
-        /// The renewal time that the proposer read. A feed that was renewed since then stays open.
+        /// The feed's renewal time as the proposer read it. A feed that was renewed since then stays open.
         renewed: Hlc,
     },
     /// Removes up to [`EVENT_STEP_MAX`] of the oldest events of a queue, and clears its error.
     Trim {
         /// The queue.
         queue: Queue,
-        /// The last one to remove.
+        /// The position of the last event to remove.
         through: Position,
     },
-    /// Records a target's delivery error, so that every node can report it.
+    /// Records a notification target's delivery error, so that every node can report it.
     SetError {
-        /// The target, as `NAME:kind`.
+        /// The notification target, as `NAME:kind`, such as `orders:kafka`.
         target: String,
-        /// The error message, which must not contain secrets.
+        /// The message of the delivery error, which must not contain secrets.
         error: String,
     },
-    /// Enqueues the next events of a pending restore.
+    /// Enqueues the next events of a bucket restore whose events are not all queued yet.
     ExpandRestore {
-        /// The time at which the restore was applied.
+        /// The time at which the restore was applied, which identifies it.
         time: Hlc,
         /// Maximum number of differing keys to process.
         limit: u16,
@@ -62,14 +62,14 @@ pub enum QueueCommand {
 pub struct Cause {
     /// The sender of the request.
     pub requester: Requester,
-    /// The source of the data, if the request has any.
+    /// The source of the written data, if the request has any.
     pub transfer: Transfer,
 }
 
-/// Distinguishes requests that result in the same command.
+/// The source of an object's data, by which events distinguish requests that result in the same command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Transfer {
-    /// The body of the request.
+    /// The data comes from the body of the request.
     Body,
     /// An HTML form.
     Form,
@@ -77,7 +77,7 @@ pub enum Transfer {
     Copy,
 }
 
-/// A command that changes objects, together with its cause. Created by [`Command::caused_by`].
+/// A command that changes objects, together with the request that caused it. Created by [`Command::caused_by`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "(Cause, ObjectCommand)", into = "(Cause, ObjectCommand)")]
 pub struct Caused {
@@ -88,7 +88,8 @@ pub struct Caused {
 /// Declares the encoding of the commands that `properties.rs` marks as `Caused`. New ones are appended.
 macro_rules! object_commands {
     ($($variant:ident($content:ty),)*) => {
-        /// The encoded form of such a command. Encoding it as a [`Command`] would let input nest without limit.
+        /// The encoded form of the command inside a `Caused`. Encoding it as a [`Command`] would let input nest without
+        /// limit.
         #[derive(Serialize, Deserialize)]
         enum ObjectCommand { $($variant($content),)* }
 

@@ -13,7 +13,7 @@ use crate::record::{GroupFence, IntentEpoch, RetiredId, WriteId};
 pub struct PinWrite {
     /// The write.
     pub write_id: WriteId,
-    /// The intent epoch that its shards carry.
+    /// The intent epoch that the write's shards carry.
     pub intent_epoch: IntentEpoch,
     /// The process that is writing.
     pub holder: u128,
@@ -29,18 +29,18 @@ pub struct UnpinWrite {
 /// Starts the next intent epoch. Afterwards only the new epoch and `from` may commit, apart from pinned writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AdvanceIntentEpoch {
-    /// The epoch that the proposer believes current; any other makes the command a no-op.
+    /// The intent epoch that the proposer believes current; any other makes the command a no-op.
     pub from: IntentEpoch,
 }
 
 /// Replaces the placement table.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetTable {
-    /// Version of the document that the new table was planned from; 0 for none.
+    /// Version of the stored placement table that the new one was planned from; 0 for none.
     pub based_on: u64,
-    /// The encoded table, which is opaque to this crate.
+    /// The encoded placement table, which is opaque to this crate.
     pub table: Vec<u8>,
-    /// The groups whose fences change; all of them the first time.
+    /// The placement groups whose fences (accepted epochs) change; all groups for the first table.
     pub fences: Vec<GroupFence>,
 }
 
@@ -51,7 +51,7 @@ pub struct SetDocument {
     pub name: String,
     /// The expected present state of the document.
     pub expected: DocumentState,
-    /// The new value; `None` removes the document.
+    /// The document's new value; `None` removes the document.
     pub value: Option<Vec<u8>>,
 }
 

@@ -71,7 +71,7 @@ pub enum Command {
     DrainUploads(DrainUploads),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     PinWrite(PinWrite),
-    /// Returns [`Reply::Done`](crate::Reply::Done), also when the write is not pinned.
+    /// Unpins a write. Returns [`Reply::Done`](crate::Reply::Done), also when the write is not pinned.
     UnpinWrite(UnpinWrite),
     /// Returns [`Reply::IntentEpoch`](crate::Reply::IntentEpoch).
     AdvanceIntentEpoch(AdvanceIntentEpoch),
@@ -83,7 +83,8 @@ pub enum Command {
     ReportMissing(ReportMissing),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     RepairDone(RepairDone),
-    /// Returns [`Reply::Done`](crate::Reply::Done), also for ids that are gone already.
+    /// Removes segments from the retire list. Returns [`Reply::Done`](crate::Reply::Done), also for ids that are gone
+    /// already.
     FreeRetired(FreeRetired),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     SetBucketConfiguration(SetBucketConfiguration),
@@ -101,7 +102,8 @@ pub enum Command {
     SetLifecycle(Box<SetLifecycle>),
     /// Returns [`Reply::Drained`](crate::Reply::Drained).
     StepLifecycle(StepLifecycle),
-    /// Returns [`Reply::Done`](crate::Reply::Done), also when nothing is left to expire.
+    /// Expires a due version or upload. Returns [`Reply::Done`](crate::Reply::Done), also when nothing is left to
+    /// expire.
     Expire(Expire),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     SetBucketQuota(SetBucketQuota),
@@ -113,28 +115,32 @@ pub enum Command {
     RenameObject(Box<RenameObject>),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     ChangeBucketConfiguration(ChangeBucketConfiguration),
-    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut). Its version is the object's, and its other fields
-    /// describe the annotation.
+    /// Attaches an annotation. Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut), whose version is the object's and
+    /// whose other fields describe the annotation.
     PutAnnotation(Box<PutAnnotation>),
-    /// Returns [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), with the version of the object.
+    /// Removes an annotation. Returns [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), with the version of the
+    /// object.
     DeleteAnnotation(DeleteAnnotation),
     /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     PutAnnotated(Box<PutAnnotated>),
-    /// Returns [`Reply::Done`](crate::Reply::Done), also if the feature level is already that high.
+    /// Raises the feature level. Returns [`Reply::Done`](crate::Reply::Done), also if it is already that high.
     RaiseLevel(RaiseLevel),
     /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated).
     TakeSnapshot(TakeSnapshot),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     DropSnapshot(DropSnapshot),
-    /// Returns [`Reply::Drained`](crate::Reply::Drained), which is finished once all manifests are in the write index.
+    /// Copies manifests into the write index. Returns [`Reply::Drained`](crate::Reply::Drained), which is finished once
+    /// all of them are there.
     GatherManifests(GatherManifests),
-    /// Returns [`Reply::Done`](crate::Reply::Done), also for writes that are retired or gone already.
+    /// Retires unreferenced writes. Returns [`Reply::Done`](crate::Reply::Done), also for writes that are retired or
+    /// gone already.
     RetireUnnamed(RetireUnnamed),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     EndWalk(EndWalk),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     SetSnapshot(SetSnapshot),
-    /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated) with the id of the undo snapshot.
+    /// Restores a bucket from a snapshot. Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated) with the id of
+    /// the undo snapshot.
     RestoreBucket(Box<RestoreBucket>),
     /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated).
     ForkBucket(ForkBucket),
@@ -142,11 +148,12 @@ pub enum Command {
     RemoveBucket(DeleteBucket),
     /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut).
     CopyObject(Box<CopyObject>),
-    /// Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut) or [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
+    /// Copies a key's state from a related bucket. Returns [`Reply::ObjectPut`](crate::Reply::ObjectPut) or
+    /// [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted).
     CopyKey(Box<CopyKey>),
     /// Returns [`Reply::PartPut`](crate::Reply::PartPut).
     CopyPart(Box<CopyPart>),
-    /// Returns the reply of the wrapped command.
+    /// Writes a version that was first written in another store. Returns the reply of the wrapped command.
     PutReplica(Box<PutReplica>),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     SetShadow(Box<SetShadow>),
@@ -154,15 +161,16 @@ pub enum Command {
     DrainShadow(DrainShadow),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     Queue(QueueCommand),
-    /// Returns the reply of the wrapped command.
+    /// Wraps a command with the request that caused it, for events. Returns the reply of the wrapped command.
     Caused(Box<Caused>),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     BindBucket(BindBucket),
-    /// Returns an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can be remembered.
+    /// Applies a replicated version. Returns an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can
+    /// be remembered for replays.
     ReceiveVersion(Box<ReceiveVersion>),
     /// Returns [`Reply::Done`](crate::Reply::Done).
     PairBucket(PairBucket),
-    /// Returns the same reply as [`Command::ReceiveVersion`].
+    /// Changes a version of a paired bucket by compare-and-swap. Returns the same reply as [`Command::ReceiveVersion`].
     SwapVersion(Box<SwapVersion>),
 }
 

@@ -14,9 +14,9 @@ use crate::view::BucketId;
 pub struct PutObject {
     /// The bucket.
     pub bucket: BucketId,
-    /// The key, 1 to 1024 bytes.
+    /// The object key, 1 to 1024 bytes.
     pub key: String,
-    /// The object; its `modified` and its exceptions' `since` are assigned by apply.
+    /// The object to store. Apply assigns its `modified` time, and the `since` time of its missing shards.
     pub object: ObjectRecord,
     /// The precondition on the current version.
     pub precondition: Precondition,
@@ -70,7 +70,7 @@ impl Precondition {
 pub enum EtagCondition {
     /// `*`: any current version.
     Any,
-    /// One of these ETags.
+    /// Matches a current version that has one of these ETags.
     OneOf(Vec<Etag>),
 }
 
@@ -83,7 +83,7 @@ pub struct DeleteVersion {
     pub key: String,
     /// The version.
     pub version: VersionName,
-    /// The precondition on that version. Deleting a version that does not exist always succeeds.
+    /// The precondition on the version to delete. Deleting a version that does not exist always succeeds.
     pub precondition: Precondition,
     /// Whether to bypass governance-mode retention. The S3 frontend has checked the permission.
     pub governance: Governance,
@@ -107,7 +107,7 @@ pub struct SetObjectDetail {
 /// A mutable attribute of an object, with its new value.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ObjectDetail {
-    /// Its tags; empty removes them.
+    /// The object's new tags; empty removes them.
     Tags(BTreeMap<String, String>),
     /// The ACL; `None` means that the object belongs to the bucket owner alone.
     Acl(Option<String>),
@@ -122,7 +122,7 @@ pub enum ObjectDetail {
     LegalHold(LegalHold),
     /// The object's data keys, rewrapped.
     Envelope {
-        /// The expected present envelope.
+        /// The envelope of wrapped data keys that the object must have now.
         from: Vec<u8>,
         /// The new envelope.
         to: Vec<u8>,
@@ -151,13 +151,14 @@ impl ObjectBase {
 /// object can be appended to. The change is invisible to clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StripeBody {
-    /// The bucket, which must never have had versioning.
+    /// The object's bucket, which must never have had versioning.
     pub bucket: BucketId,
     /// The key.
     pub key: String,
     /// The expected current version.
     pub base: ObjectBase,
-    /// The body, as a part. Its `modified` is ignored, and its exceptions' `since` are assigned by apply.
+    /// The object's body, as a part. Its `modified` is ignored, and apply assigns the `since` time of its missing
+    /// shards.
     pub body: PartRecord,
     /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
@@ -166,7 +167,7 @@ pub struct StripeBody {
 /// Appends a part to the current version of `key`, whose body must be striped or empty.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AppendObject {
-    /// The bucket, which must never have had versioning.
+    /// The object's bucket, which must never have had versioning.
     pub bucket: BucketId,
     /// The key.
     pub key: String,
@@ -175,11 +176,11 @@ pub struct AppendObject {
     /// The new part. It becomes part 2 of a single-part object, or part 1 of an empty one. Its write id deduplicates
     /// replays of this command.
     pub part: PartRecord,
-    /// Its number: one above that of the last part.
+    /// The number of the appended part: one above that of the last part.
     pub number: u16,
-    /// The ETag of the whole object.
+    /// The ETag of the whole object after the append.
     pub etag: Etag,
-    /// Checksum of the whole object.
+    /// Checksum of the whole object after the append.
     pub checksum: Option<Checksum>,
     /// The precondition on the current version.
     pub precondition: Precondition,
@@ -206,14 +207,14 @@ pub struct RenameObject {
     pub target_condition: RenameCondition,
     /// The idempotency key, which deduplicates replays of this command. Clients can choose it.
     pub write_id: WriteId,
-    /// A digest of the fields above. A different rename with the same idempotency key is refused.
+    /// A digest of the rename's parameters. A different rename with the same idempotency key is refused.
     pub fingerprint: u128,
 }
 
 /// Conditions on an object that is renamed, or on what it replaces. Empty by default.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RenameCondition {
-    /// The conditions on its ETag.
+    /// The conditions on the object's ETag.
     pub tags: Precondition,
     /// `If-Modified-Since`, in seconds since 1970. Ignored if `If-None-Match` is given.
     pub modified_since_seconds: Option<u64>,

@@ -8,7 +8,7 @@ use crate::level::{EVENTS, FIRST, FeatureLevel, OWN_MANIFESTS, PAIRS, REPLICAS, 
 use crate::record::{EventKind, WriteId};
 use crate::view::BucketId;
 
-/// One row of the table in [`properties`].
+/// The rules for one kind of command: one row of the table in [`properties`].
 struct Properties<'a> {
     /// The feature level that introduced the command.
     level: FeatureLevel,
@@ -27,23 +27,24 @@ struct Properties<'a> {
 enum ReplayRule {
     /// The command is idempotent. Either its result is remembered, or its effect can happen only once.
     Retry,
-    /// A replay could restore data that was freed since, undo a later change, or act on a reused name.
+    /// The command must not be retried: a replay could restore data that was freed since, undo a later change, or act
+    /// on a reused name.
     Once,
 }
 
 /// Whether a command is refused when the metadata disks are nearly full.
 #[derive(PartialEq)]
 enum SpaceRule {
-    /// The command adds user data, and is refused.
+    /// The command adds user data, and is refused when the metadata disks are nearly full.
     Adds,
-    /// The command may use the reserved space.
+    /// The command may use the space that is reserved on the metadata disks.
     NoAdds,
 }
 
 /// Whether the quota of a bucket can refuse a command. Usage is counted in both cases.
 #[derive(PartialEq)]
 enum QuotaRule {
-    /// The command is refused if it increases the usage beyond the quota.
+    /// The command is refused if it increases the bucket's usage beyond the quota.
     Limited,
     /// The command is accepted even above the quota.
     Exempt,
@@ -52,65 +53,67 @@ enum QuotaRule {
 /// How a bucket that is bound to a replication source treats a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BoundRule {
-    /// The command may change versions.
+    /// The command may change versions even in a bucket that is bound to a replication source.
     Allowed,
-    /// The command is refused if it changes versions.
+    /// In a bucket that is bound to a replication source, the command is refused if it changes versions.
     Guarded,
-    /// The command is refused, because it sets up later changes of versions.
+    /// A bucket that is bound to a replication source refuses the command, which sets up later changes of versions.
     Refused,
 }
 
 /// Whether the events of a command report the originating request.
 #[derive(PartialEq)]
 enum CauseRule {
-    /// [`Command::caused_by`] attaches the cause. The command must also be listed in `object_commands!`.
+    /// [`Command::caused_by`] attaches the originating request to the command, which must also be listed in
+    /// `object_commands!`.
     Caused,
-    /// The command never has a cause.
+    /// The command's events never report an originating request.
     NoCause,
 }
 
-/// Whether nodes react to a command.
+/// Whether a command notifies the tasks that watch documents and the placement table on each node.
 #[derive(PartialEq)]
 enum WatchRule {
     /// The command changes a watched document or the placement table.
     Watched,
-    /// No watcher is notified.
+    /// The command notifies no watcher of documents or of the placement table.
     Quiet,
 }
 
 /// How the events of a command are named.
 enum EventRule {
-    /// The name depends only on the change and on the [`Transfer`].
+    /// The event name depends only on the change and on the [`Transfer`].
     Plain,
-    /// Deletions are reported as lifecycle expirations.
+    /// Events report the command's deletions as lifecycle expirations.
     Expire,
-    /// A new version is reported as a completed upload.
+    /// Events report the command's new version as a completed multipart upload.
     Complete,
-    /// A new version is reported as a copy.
+    /// Events report the command's new version as a copy.
     Copy,
-    /// A new part is reported as a copy.
+    /// Events report the command's new part as a copy.
     CopyPart,
 }
 
 /// How a command interacts with the migration source of a shadow bucket.
 enum ShadowRule<'a> {
-    /// The command marks no key and is never refused because of a shadow.
+    /// The command changes no key's migration state, and is never refused because of a shadow.
     Unaffected,
     /// The command needs the complete contents of the bucket, and is refused if the bucket has a shadow.
     Needs(BucketId),
-    /// As `Needs`, for two buckets.
+    /// The command needs the complete contents of two buckets, and is refused if either has a shadow.
     NeedsBoth(BucketId, BucketId),
     /// A client changes the versions of the key, which is then no longer copied from the migration source.
     Writes(&'a str),
-    /// As `Writes`, for the source and the target.
+    /// A client renames an object, so neither of the two keys is copied from the migration source any more.
     Renames(&'a RenameObject),
-    /// As `Writes`. The deletion also hides an object that exists only in the migration source.
+    /// A client deletes the key, which is then no longer copied. The deletion also hides an object that exists only in
+    /// the migration source.
     Deletes(&'a DeleteObject),
     /// A delete marker is copied from the migration source. This is not a client's write.
     CopiesDeletion(&'a DeleteObject),
 }
 
-/// Returns the row of `command`. The columns are the fields of [`Properties`], in order.
+/// Returns the rules for `command` from a table whose columns are the fields of [`Properties`], in order.
 #[rustfmt::skip]
 fn properties(command: &Command) -> Properties<'_> {
     use self::{BoundRule::*, CauseRule::*, EventRule::*, QuotaRule::*, ReplayRule::*, ShadowRule::*};
@@ -250,7 +253,7 @@ fn properties(command: &Command) -> Properties<'_> {
             (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Watched, Plain,    Unaffected),
         C::SetDocuments(_) =>
             (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
-        // A node that decodes this command must be able to continue at the new level.
+        // `RaiseLevel` requires the level that it raises to: a node that decodes it must be able to continue there.
         C::RaiseLevel(it) =>
             (it.to.max(2),  Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
     };
@@ -287,7 +290,7 @@ impl Command {
         properties(self).bound
     }
 
-    /// Returns whether a cause can be attached to the command.
+    /// Returns whether the originating request can be attached to the command, for its events.
     pub(super) fn changes_objects(&self) -> bool {
         properties(self).cause == CauseRule::Caused
     }

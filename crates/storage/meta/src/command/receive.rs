@@ -12,14 +12,14 @@ use crate::view::BucketId;
 /// bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BindBucket {
-    /// The bucket, which must have neither lifecycle rules nor a shadow.
+    /// The bucket to bind or unbind, which must have neither lifecycle rules nor a shadow.
     pub bucket: BucketId,
-    /// The expected present binding.
+    /// The binding (fencing token) that the bucket must have now.
     pub expected: Option<FencingToken>,
-    /// The new binding; `None` makes it an ordinary bucket.
+    /// The bucket's new binding (fencing token); `None` makes it an ordinary bucket.
     pub binding: Option<FencingToken>,
-    /// The name of an undo snapshot to take of the present contents. Without one, only an empty bucket can get a new
-    /// source.
+    /// The name of an undo snapshot to take of the bucket's present contents. Without one, only an empty bucket can get
+    /// a new source.
     pub undo: Option<String>,
 }
 
@@ -36,7 +36,7 @@ pub struct ReceiveVersion {
     pub name: VersionName,
     /// The position of a null version among the version ids. `None` means newest, and is not valid for a delete marker.
     pub place: Option<Hlc>,
-    /// The state of the version at the source.
+    /// The state of the version at the replication source.
     pub received: Received,
     /// The idempotency key, which deduplicates replays of this command.
     pub write_id: WriteId,
@@ -45,11 +45,12 @@ pub struct ReceiveVersion {
 /// Pairs a bucket with a bucket of another site, or starts its next round. Clients can still write to it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PairBucket {
-    /// The bucket, which must not have a shadow.
+    /// The bucket to pair, which must not have a shadow.
     pub bucket: BucketId,
-    /// The expected present binding.
+    /// The binding (fencing token) that the bucket must have now.
     pub expected: Option<FencingToken>,
-    /// The new binding. The bucket's receipts are dropped unless only the lowest 16 bits of the round change.
+    /// The bucket's new binding (fencing token). Its receipts are dropped unless only the lowest 16 bits of the round
+    /// change.
     pub binding: FencingToken,
     /// The site number for the version ids that the bucket issues: neither 0 nor 65535.
     pub site: u16,
@@ -60,15 +61,16 @@ pub struct PairBucket {
 /// The versioning state of both buckets of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PairVersioning {
-    /// Only null versions. A bucket that has had versioning is refused.
+    /// The paired buckets have only null versions. A bucket that has had versioning is refused.
     Never,
     /// Versioning is enabled.
     Enabled,
-    /// Versioning and object lock are enabled.
+    /// Both paired buckets have versioning and object lock enabled.
     Locked,
 }
 
-/// A compare-and-swap of one version of a paired bucket. It stores a receipt, and is refused if the version has one.
+/// A compare-and-swap of one version of a paired bucket. It stores a receipt that the current pass has written the
+/// version, and is refused if the version has one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SwapVersion {
     /// The expected [fingerprint](crate::query::version_fingerprint) of the version; `None` if it must not exist.
@@ -77,12 +79,12 @@ pub struct SwapVersion {
     pub version: ReceiveVersion,
 }
 
-/// The state of a version at the source.
+/// The state of a version at the replication source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Received {
-    /// The version does not exist.
+    /// The version does not exist at the replication source.
     Nothing,
-    /// A delete marker with this timestamp.
+    /// The replicated version is a delete marker with this timestamp.
     Marker(Hlc),
     /// An object.
     Object(Box<ReceivedObject>),
@@ -91,8 +93,8 @@ pub enum Received {
 /// A replicated object, with its original timestamp and ETag.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReceivedObject {
-    /// The record. A body of [`Body::Apart`](crate::record::Body::Apart) means that the version already exists here,
-    /// and only its tags, lock and ACL are taken from this record.
+    /// The replicated object's record. A body of [`Body::Apart`](crate::record::Body::Apart) means that the version
+    /// already exists here, and only its tags, lock and ACL are taken from this record.
     pub record: ObjectRecord,
     /// For each segment, the intent epoch in which its write started.
     pub intent_epochs: Vec<IntentEpoch>,

@@ -30,9 +30,9 @@ pub enum ReplicaWrite {
 /// The attributes that a version had in the store that it comes from.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Replica {
-    /// When it was written, in milliseconds since 1970.
+    /// When the version was written in the other store, in milliseconds since 1970.
     pub modified_millis: u64,
-    /// Its ETag; `None` uses the one that is computed here.
+    /// The version's ETag in the other store; `None` uses the one that is computed here.
     pub etag: Option<Etag>,
     /// Set if a shadow copies the version from its migration source; `None` if a client writes it.
     pub fill: Option<Fill>,
@@ -43,11 +43,11 @@ pub struct Replica {
 /// later one is already copied.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Fill {
-    /// The start time of the shadow.
+    /// The start time of the shadow, which identifies it.
     pub shadow: Hlc,
     /// The position of the version in its key's history.
     pub position: HistoryPosition,
-    /// Whether it is the newest version of the key.
+    /// Whether the copied version is the newest of its key at the migration source.
     pub is_last: bool,
 }
 
@@ -62,7 +62,7 @@ impl ReplicaWrite {
         }
     }
 
-    /// Returns the bucket and key that it writes.
+    /// Returns the bucket and key that the command writes.
     pub(crate) fn target(&self) -> (BucketId, &str) {
         match self {
             Self::Put(put) => (put.bucket, &put.key),
@@ -72,7 +72,7 @@ impl ReplicaWrite {
     }
 }
 
-/// Starts, changes or ends the shadow of a bucket. Its two documents are opaque to this crate.
+/// Starts, changes or ends the shadow of a bucket. The documents with its source and progress are opaque to this crate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SetShadow {
     /// The bucket.
@@ -87,12 +87,12 @@ pub struct SetShadow {
     pub ends: bool,
 }
 
-/// Removes some of the marks of a shadow that has ended; repeated until none is left.
+/// Removes some of the per-key marks of a shadow that has ended; repeated until none is left.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DrainShadow {
-    /// The bucket, which may be deleted.
+    /// The bucket whose shadow has ended. It may have been deleted.
     pub bucket: BucketId,
-    /// The start time of the shadow.
+    /// The start time of the shadow, which identifies it.
     pub shadow: Hlc,
     /// Maximum number of records to remove in this step; 0 is treated as 1.
     pub limit: u32,

@@ -10,7 +10,7 @@ use crate::view::BucketId;
 pub const SNAPSHOT_COUNT_MAX: u64 = 2000;
 /// Maximum number of snapshots of all buckets. Each flush hashes their roots, and a node that catches up receives them.
 pub const SNAPSHOT_TOTAL_MAX: u64 = 10_000;
-/// The name of a fork's base snapshot.
+/// The name of a fork's base snapshot, which is taken when the fork is created.
 pub const FORK_BASE: &str = "forked";
 /// The lifetime of the undo snapshot that is taken before a restore or a merge: one week.
 const UNDO_MILLIS: u64 = 7 * 24 * 3_600_000;
@@ -25,11 +25,11 @@ pub struct TakeSnapshot {
     pub bucket: BucketId,
     /// The snapshot's name, unique within the bucket. The proposer has validated it.
     pub name: String,
-    /// Why it is taken.
+    /// Why the snapshot is taken.
     pub kind: SnapshotKind,
-    /// The time until it expires, in milliseconds; `None` means never.
+    /// The time until the snapshot expires, in milliseconds; `None` means never.
     pub expiry_millis: Option<u64>,
-    /// The time for which it cannot be deleted, in milliseconds.
+    /// The time for which the snapshot cannot be deleted, in milliseconds.
     pub lock_millis: Option<u64>,
 }
 
@@ -50,14 +50,14 @@ impl TakeSnapshot {
 pub struct DropSnapshot {
     /// The bucket id of the snapshot.
     pub snapshot: BucketId,
-    /// The reason. A locked snapshot is not deleted for any reason.
+    /// Why the snapshot is deleted. A locked snapshot is not deleted for any reason.
     pub reason: DropReason,
 }
 
 /// Why a snapshot is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DropReason {
-    /// A user requested it.
+    /// A user requested the deletion of the snapshot.
     Requested,
     /// The snapshot has expired.
     Expired,
@@ -73,7 +73,7 @@ pub enum DropReason {
 pub struct SetSnapshot {
     /// The bucket id of the snapshot.
     pub snapshot: BucketId,
-    /// The new lock or expiry.
+    /// The snapshot's new lock or expiry.
     pub term: SnapshotTerm,
 }
 
@@ -102,7 +102,7 @@ pub struct RestoreBucket {
 /// Creates a bucket with the objects and the versioning of a bucket or a snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ForkBucket {
-    /// The bucket or snapshot.
+    /// The bucket or snapshot to fork.
     pub from: BucketId,
     /// The new bucket.
     pub fork: CreateBucket,
@@ -111,14 +111,14 @@ pub struct ForkBucket {
 /// Copies the next batch of manifests from their records into the write index.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GatherManifests {
-    /// Maximum number of index entries to examine.
+    /// Maximum number of write index entries to examine.
     pub limit: u32,
 }
 
 /// Retires writes that a garbage collection scan found unreferenced.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RetireUnnamed {
-    /// The log clock of the scanned state.
+    /// The log clock of the state that the garbage collection scan read.
     pub seen: Hlc,
     /// The writes.
     pub writes: Vec<WriteId>,
@@ -127,6 +127,6 @@ pub struct RetireUnnamed {
 /// Ends a garbage collection scan: all writes that were unreferenced in the scanned state have been retired.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EndWalk {
-    /// The log clock of the scanned state.
+    /// The log clock of the state that the garbage collection scan read.
     pub seen: Hlc,
 }

@@ -11,9 +11,9 @@ use crate::view::BucketId;
 pub struct CreateUpload {
     /// The bucket.
     pub bucket: BucketId,
-    /// Key of the future object.
+    /// Key of the object that the upload will create.
     pub key: String,
-    /// The attributes of the future object.
+    /// The attributes of the object that the upload will create.
     pub upload: UploadRecord,
 }
 
@@ -22,13 +22,13 @@ pub struct CreateUpload {
 pub struct PutPart {
     /// The bucket.
     pub bucket: BucketId,
-    /// Key of the future object.
+    /// Key of the object that the upload will create.
     pub key: String,
     /// The upload.
     pub upload: UploadId,
     /// Part number, 1 to 10,000.
     pub number: u16,
-    /// The part; its `modified` and its exceptions' `since` are assigned by apply.
+    /// The part to store. Apply assigns its `modified` time, and the `since` time of its missing shards.
     pub part: PartRecord,
     /// The intent epoch in which the write started. Its shards carry this epoch.
     pub intent_epoch: IntentEpoch,
@@ -39,7 +39,7 @@ pub struct PutPart {
 pub struct CompleteUpload {
     /// The bucket.
     pub bucket: BucketId,
-    /// Key of the future object.
+    /// Key of the object that the upload creates.
     pub key: String,
     /// The upload.
     pub upload: UploadId,
@@ -53,14 +53,14 @@ pub struct CompleteUpload {
     pub precondition: Precondition,
 }
 
-/// One part that a completion lists.
+/// One part that a request to complete a multipart upload lists.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CompletedPart {
     /// Part number.
     pub number: u16,
     /// The ETag.
     pub etag: Etag,
-    /// Its checksum; compared only when given. Give it when `CompleteUpload::checksum` was computed from it.
+    /// The part's checksum; compared only when given. Give it when `CompleteUpload::checksum` was computed from it.
     pub checksum: Option<Checksum>,
 }
 

@@ -5,15 +5,15 @@ use crate::deleted;
 use crate::record::ConfigurationKind;
 use crate::view::BucketId;
 
-/// Catalog: bucket by name.
+/// Catalog key prefix: bucket ids by bucket name.
 const BUCKET_NAME: u8 = 0x01;
-/// Catalog: the record and configurations of a bucket.
+/// Catalog key prefix: the record and configurations of a bucket.
 const BUCKET: u8 = 0x02;
-/// Catalog: snapshot of a bucket by name.
+/// Catalog key prefix: the snapshots of a bucket, by name.
 const SNAPSHOT: u8 = 0x04;
-/// Catalog: fork by its origin.
+/// Catalog key prefix: forks, by their origin.
 const FORK: u8 = 0x05;
-/// Catalog: deleted bucket by name. A separate kind, so that ordinary listings do not include it.
+/// Catalog key prefix: deleted buckets by name. It is separate, so that ordinary listings do not include them.
 const DELETED_NAME: u8 = 0x06;
 
 /// Returns the key that maps a bucket name to its id.
@@ -21,7 +21,7 @@ pub(crate) fn bucket_name(name: &str) -> Vec<u8> {
     escaped(if name.starts_with(deleted::PREFIX) { DELETED_NAME } else { BUCKET_NAME }, name.as_bytes())
 }
 
-/// Returns the key of a bucket's record, which is document 0 of the bucket.
+/// Returns the catalog key of a bucket's record, which has the number 0 among the bucket's configurations.
 pub(crate) fn bucket(id: BucketId) -> Vec<u8> {
     let mut key = bucket_documents(id);
     key.push(0);
@@ -35,19 +35,19 @@ pub(crate) fn configuration(id: BucketId, kind: ConfigurationKind) -> Vec<u8> {
     key
 }
 
-/// Returns the key prefix of all documents of a bucket, including its record.
+/// Returns the key prefix of a bucket's record and all its configurations.
 pub(crate) fn bucket_documents(id: BucketId) -> Vec<u8> {
     let mut key = vec![BUCKET];
     key.extend_from_slice(&id.0.to_be_bytes());
     key
 }
 
-/// Returns the key prefix of all documents of all buckets.
+/// Returns the key prefix of the records and configurations of all buckets.
 pub(crate) fn buckets() -> Vec<u8> {
     vec![BUCKET]
 }
 
-/// Parses a key from [`bucket`]. Returns `None` for any other document.
+/// Parses a key from [`bucket`] into the bucket id. Returns `None` for the key of a configuration.
 pub(crate) fn parse_bucket(key: &[u8]) -> Option<BucketId> {
     let (id, rest) = key.strip_prefix(&[BUCKET])?.split_first_chunk()?;
     (rest == [0]).then(|| BucketId(u64::from_be_bytes(*id)))

@@ -5,14 +5,14 @@ use crate::codec::Value;
 use crate::record::{Hlc, Position, Queue};
 use crate::view::BucketId;
 
-/// The key prefix of all target queues.
+/// The key prefix of the event queues of all notification targets.
 pub(crate) const TARGET_QUEUES: u8 = 0x50;
 /// The key prefix of all change feeds.
 pub(crate) const FEEDS: u8 = 0x51;
-/// The key prefix of all pending restores.
+/// The key prefix of all bucket restores whose events are not all queued yet.
 pub(crate) const PENDING_RESTORES: u8 = 0x52;
 
-/// Returns the key of a queue's head, which is also the key prefix of its events.
+/// Returns the key of an event queue's head record, which is also the key prefix of its events.
 pub(crate) fn queue(queue: &Queue) -> Vec<u8> {
     match queue {
         Queue::Target(name) => [&escaped(TARGET_QUEUES, name.as_bytes())[..], &TERMINATOR].concat(),
@@ -20,7 +20,7 @@ pub(crate) fn queue(queue: &Queue) -> Vec<u8> {
     }
 }
 
-/// Parses a key from [`queue`].
+/// Parses a key from [`queue`] into the event queue that it identifies.
 pub(crate) fn parse_queue(key: &[u8]) -> Option<Queue> {
     match key.split_first()? {
         (&TARGET_QUEUES, name) => String::from_utf8(unescape(name)?.0).ok().map(Queue::Target),

@@ -1,4 +1,4 @@
-//! Keys of the internal tree.
+//! Keys of the internal tree, which holds the write and repair indexes, the retire list and cluster-wide state.
 
 use env::UnixMillis;
 use placement::GroupId;
@@ -8,33 +8,33 @@ use crate::lifecycle::Subject;
 use crate::record::{Hlc, RetiredId, UploadId, VersionId, VersionName, WriteId};
 use crate::view::BucketId;
 
-/// Internal: stripe that waits for repair.
+/// Key prefix in the internal tree: stripes that wait for repair.
 pub(super) const REPAIR: u8 = 0x40;
 /// Internal: retired segment.
 const RETIRED: u8 = 0x41;
-/// Internal: deleted bucket whose uploads are being retired.
+/// Key prefix in the internal tree: deleted buckets whose uploads are being retired.
 const DRAINING: u8 = 0x42;
 /// Internal: pinned write.
 const PINNED: u8 = 0x43;
 /// Internal: placement table.
 const TABLE: u8 = 0x44;
-/// Internal: fence of a placement group.
+/// Key prefix in the internal tree: the fences (accepted epochs) of placement groups.
 const FENCE: u8 = 0x45;
 /// Internal: remembered result.
 const RESULT: u8 = 0x46;
-/// Internal: ring of remembered results.
+/// Key prefix in the internal tree: the ring buffers of command results that are remembered for replays.
 const RESULT_SLOT: u8 = 0x47;
 /// Internal: write index.
 const WRITE: u8 = 0x48;
 /// Internal: document.
 const DOCUMENT: u8 = 0x49;
-/// Internal: the state record.
+/// Key in the internal tree: the global state record.
 const STATE: u8 = 0x4a;
-/// Internal: entry of a lifecycle index.
+/// Key prefix in the internal tree: the entries of lifecycle indexes.
 const DUE: u8 = 0x4b;
-/// Internal: usage of a bucket with a quota.
+/// Key prefix in the internal tree: the usage counters of buckets with a quota.
 const USAGE: u8 = 0x4d;
-/// Internal: state of a lifecycle index.
+/// Key prefix in the internal tree: the states of lifecycle indexes.
 const LIFECYCLE: u8 = 0x4c;
 
 /// Returns the key of a stripe in the repair index. Keys sort by spare shards, age, write and stripe.
@@ -47,7 +47,7 @@ pub(crate) fn repair(spare_shards: i16, since: Hlc, write_id: WriteId, stripe: u
     key
 }
 
-/// This bit is flipped in keys, so that negative numbers sort first.
+/// The sign bit of the spare shard count. It is flipped in repair keys, so that negative numbers sort first.
 const SIGN_BIT: u16 = 1 << 15;
 
 /// Parses a key from [`repair`] into that function's arguments.
@@ -76,7 +76,7 @@ pub(crate) fn retired(id: RetiredId) -> Vec<u8> {
     key
 }
 
-/// Parses a key from [`retired`].
+/// Parses a key from [`retired`] into the id of the retired segment.
 pub(crate) fn parse_retired(key: &[u8]) -> Option<RetiredId> {
     let (index, write_id) = key.strip_prefix(&[RETIRED])?.split_first_chunk()?;
     let write_id = WriteId(u128::from_be_bytes(write_id.try_into().ok()?));
@@ -95,13 +95,13 @@ pub(crate) fn draining(bucket: BucketId) -> Vec<u8> {
     key
 }
 
-/// Parses a key from [`draining`].
+/// Parses a key from [`draining`] into the id of the deleted bucket.
 pub(crate) fn parse_draining(key: &[u8]) -> Option<BucketId> {
     let id = key.strip_prefix(&[DRAINING])?.try_into().ok()?;
     Some(BucketId(u64::from_be_bytes(id)))
 }
 
-/// Returns the key prefix of all draining buckets.
+/// Returns the key prefix of all deleted buckets whose uploads are being drained.
 pub(crate) fn draining_buckets() -> Vec<u8> {
     vec![DRAINING]
 }
@@ -111,7 +111,7 @@ pub(crate) fn pinned(write_id: WriteId) -> Vec<u8> {
     write_key(PINNED, write_id)
 }
 
-/// Parses a key from [`pinned`].
+/// Parses a key from [`pinned`] into the id of the pinned write.
 pub(crate) fn parse_pinned(key: &[u8]) -> Option<WriteId> {
     parse_write_key(PINNED, key)
 }
@@ -126,7 +126,7 @@ pub(crate) fn write(write_id: WriteId) -> Vec<u8> {
     write_key(WRITE, write_id)
 }
 
-/// Parses a key from [`write`].
+/// Parses a key from [`write`] into the write id.
 pub(crate) fn parse_write(key: &[u8]) -> Option<WriteId> {
     parse_write_key(WRITE, key)
 }
@@ -181,7 +181,7 @@ pub(crate) fn result_slot(ring: u8, slot: u32) -> Vec<u8> {
     key
 }
 
-/// Returns the key of a document.
+/// Returns the key of a named document, such as the cluster configuration, in the internal tree.
 pub(crate) fn document(name: &str) -> Vec<u8> {
     escaped(DOCUMENT, name.as_bytes())
 }
@@ -192,12 +192,12 @@ pub(crate) fn parse_document(key: &[u8]) -> Option<String> {
     String::from_utf8(name).ok().filter(|_| rest.is_none())
 }
 
-/// Returns the key of the state record.
+/// Returns the key of the global state record.
 pub(crate) fn state() -> Vec<u8> {
     STATE_KEY.to_vec()
 }
 
-/// The key that [`state`] returns.
+/// The key of the global state record, which [`state`] returns.
 pub(crate) const STATE_KEY: [u8; 1] = [STATE];
 
 /// Returns the key of the state of a bucket's lifecycle index of this generation.

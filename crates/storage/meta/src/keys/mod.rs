@@ -36,7 +36,7 @@ pub(crate) use self::uploads::{
     is_part, is_upload, parse_part, parse_upload, part, parts_of, upload, upload_prefix, uploads_of, uploads_start,
 };
 
-/// Ends an escaped component. It sorts before every continuation of the component.
+/// Ends an escaped component of a tree key. It sorts before every continuation of the component.
 const TERMINATOR: [u8; 2] = [0x00, 0x01];
 
 /// Appends `bytes` with every 00 replaced by 00 FF. This preserves order, and the result cannot contain a terminator.
@@ -49,7 +49,8 @@ fn escape(bytes: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// Reads an escaped component. Returns it and, if it was terminated, the remaining bytes; `None` if it is malformed.
+/// Reads an escaped component of a tree key. Returns it and, if it was terminated, the remaining bytes; `None` if it is
+/// malformed.
 fn unescape(mut bytes: &[u8]) -> Option<(Vec<u8>, Option<&[u8]>)> {
     let mut component = Vec::with_capacity(bytes.len());
     loop {

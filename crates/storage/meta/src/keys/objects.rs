@@ -5,20 +5,20 @@ use std::ops::Range;
 use super::{TERMINATOR, escape, escaped, parse_stamp, push_stamp, unescape};
 use crate::record::{Hlc, VersionId, VersionName};
 
-/// Objects: current version of a key, unless it is a delete marker.
+/// Key prefix in an object tree: the current version of a key, unless it is a delete marker.
 pub(super) const OBJECT: u8 = 0x10;
-/// Objects: any other version of a key, and every delete marker.
+/// Key prefix in an object tree: noncurrent versions, and all delete markers.
 pub(super) const VERSION: u8 = 0x11;
-/// Objects: body of a small object.
+/// Key prefix in an object tree: the bodies of small objects.
 const BODY: u8 = 0x12;
-/// Objects: pointer to the null version of a key, while that is not current.
+/// Key prefix in an object tree: the pointer to the null version of a key, while that is not current.
 const NULL_VERSION: u8 = 0x13;
-/// Objects: annotation of a version.
+/// Key prefix in an object tree: the annotations of versions.
 pub(super) const ANNOTATION: u8 = 0x14;
-/// Objects: body of a small annotation.
+/// Key prefix in an object tree: the bodies of small annotations.
 const ANNOTATION_BODY: u8 = 0x15;
-/// The kinds whose records may reference writes. Garbage collection would delete shards that only another kind
-/// references.
+/// The key prefixes whose records may reference writes. Garbage collection would delete shards that only records under
+/// another prefix reference.
 const NAMING: [u8; 3] = [OBJECT, VERSION, ANNOTATION];
 
 /// Returns the tree key of an object key's current version. A prefix of object keys gives a prefix of tree keys.
@@ -138,7 +138,7 @@ pub(crate) fn names_writes(key: &[u8]) -> bool {
     key.first().is_some_and(|kind| NAMING.contains(kind))
 }
 
-/// Returns the ranges of the keys that [`names_writes`] accepts.
+/// Returns the tree key ranges whose records may reference writes: those that [`names_writes`] accepts.
 pub(crate) fn naming_ranges() -> [Range<Vec<u8>>; 3] {
     NAMING.map(|kind| vec![kind]..vec![kind + 1])
 }

@@ -1,4 +1,4 @@
-//! Keys of the tree of a paired bucket's receipts.
+//! Keys of a paired bucket's receipts, which record the versions that the current replication pass has written.
 
 use super::{TERMINATOR, escaped, push_stamp};
 use crate::record::VersionName;

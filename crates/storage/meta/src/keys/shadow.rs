@@ -1,4 +1,4 @@
-//! Keys of shadow marks, in the internal tree.
+//! Keys of shadow marks, which hold the migration state of each object key, in the internal tree.
 
 use super::escape;
 use crate::record::Hlc;
@@ -7,8 +7,8 @@ use crate::view::BucketId;
 /// The key prefix of all shadow marks.
 pub(crate) const SHADOW_MARKS: [u8; 1] = [0x60];
 
-/// Returns the key of an object key's mark. The mark of the empty key exists from the start of the shadow, and its key
-/// is a prefix of all others.
+/// Returns the tree key of an object key's shadow mark. The mark of the empty key exists from the start of the shadow,
+/// and its tree key is a prefix of all others.
 pub(crate) fn shadow_mark(bucket: BucketId, shadow: Hlc, key: &str) -> Vec<u8> {
     let mut tree_key = SHADOW_MARKS.to_vec();
     tree_key.extend_from_slice(&bucket.0.to_be_bytes());

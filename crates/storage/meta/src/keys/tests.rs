@@ -1,4 +1,4 @@
-//! Keys sort as documented, and can be parsed back.
+//! Tests that tree keys sort as documented, and can be parsed back.
 
 use env::UnixMillis;
 use placement::GroupId;

@@ -14,11 +14,11 @@ pub struct Annotations<'a> {
     pub key: &'a str,
     /// Its version.
     pub version: VersionName,
-    /// Lists only names that start with this prefix.
+    /// Lists only annotations whose names start with this prefix.
     pub prefix: &'a str,
-    /// Lists only names that sort after this one.
+    /// Lists only annotations whose names sort after this one.
     pub after: Option<&'a str>,
-    /// Maximum number of entries.
+    /// Maximum number of annotations to list.
     pub limit: usize,
 }
 

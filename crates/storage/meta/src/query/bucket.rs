@@ -1,4 +1,4 @@
-//! Buckets by name, by id and in order.
+//! Queries for buckets: by name, by id and as sorted listings.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub struct Bucket {
     pub record: BucketRecord,
 }
 
-/// One page of buckets.
+/// One page of a bucket listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BucketPage {
     /// The buckets, sorted by name.
@@ -163,7 +163,7 @@ pub fn nearest_relatives(view: &dyn View) -> Result<BTreeMap<TreeId, TreeId>> {
     cursor.seek(&prefix)?;
     let (mut newest, mut oldest, mut relatives) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     while let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
-        // Ids ascend with time.
+        // Bucket ids ascend with time, so the scan visits older buckets and snapshots first.
         let Some(id) = keys::parse_bucket(&key) else { continue };
         let record: BucketRecord = decode(TreeId::Catalog, &key, &value)?;
         let nearest = match record.snapshot_of {

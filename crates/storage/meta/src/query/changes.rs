@@ -14,14 +14,14 @@ use crate::keys;
 use crate::record::ObjectRecord;
 use crate::view::{BucketId, Difference, TreeId, View, decode};
 
-/// Which keys to compare.
+/// Which keys to compare between two buckets or snapshots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeySelection {
     /// A single key.
     Key(String),
-    /// One page of keys.
+    /// Compares one page of keys.
     Page {
-        /// The prefix that keys must have.
+        /// The prefix that the compared keys must have.
         prefix: String,
         /// The key after which the page starts.
         after: Option<String>,
@@ -30,21 +30,21 @@ pub enum KeySelection {
     },
 }
 
-/// A key that differs.
+/// A key that differs between two buckets or snapshots.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChangedKey {
     /// The key.
     pub key: String,
-    /// Its current object on the first side.
+    /// The key's current object in the first of the compared buckets.
     pub before: Option<ObjectBase>,
-    /// Its current object on the second side.
+    /// The key's current object in the second of the compared buckets.
     pub after: Option<ObjectBase>,
 }
 
-/// One page of keys that differ.
+/// One page of keys that differ between two buckets or snapshots.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChangePage {
-    /// The keys, in order. May be empty even if more follow.
+    /// The differing keys, in order. May be empty even if more follow.
     pub changes: Vec<ChangedKey>,
     /// The key after which to continue; `None` at the end.
     pub next: Option<String>,
@@ -60,7 +60,7 @@ pub fn differ(view: &dyn View, before: BucketId, after: BucketId) -> Result<bool
     Ok(differences.next().transpose()?.is_some())
 }
 
-/// Returns the selected keys that differ. A bucket that does not exist is treated as empty.
+/// Returns the selected keys that differ between two buckets. A bucket that does not exist is treated as empty.
 ///
 /// # Errors
 ///
@@ -81,7 +81,7 @@ pub fn changed_keys(view: &dyn View, sides: [BucketId; 2], selection: &KeySelect
     Ok(ChangePage { changes, next })
 }
 
-/// Returns whether a key is equal on both sides or absent from both.
+/// Returns whether a key is equal in two buckets or absent from both.
 ///
 /// # Errors
 ///
@@ -90,7 +90,8 @@ pub fn is_same_key(view: &dyn View, sides: [BucketId; 2], key: &str) -> Result<b
     Ok(compare(view, sides, key.to_owned(), None)?.is_none())
 }
 
-/// Returns the first `limit` keys whose current record or annotations differ, with the current records if those differ.
+/// Returns the first `limit` keys whose current record or annotations differ between two buckets, with the current
+/// records if those differ.
 fn touched_keys(
     view: &dyn View,
     sides: [BucketId; 2],

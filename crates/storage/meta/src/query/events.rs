@@ -11,7 +11,7 @@ use crate::keys;
 use crate::record::{Event, Hlc, PendingRestore, Position, Queue, QueueHead, StateRecord};
 use crate::view::{TreeId, View, decode, read};
 
-/// Returns the state of a queue; `None` if the queue does not exist.
+/// Returns the state of an event queue; `None` if the queue does not exist.
 ///
 /// # Errors
 ///
@@ -20,7 +20,7 @@ pub fn queue_head(view: &dyn View, queue: &Queue) -> Result<Option<QueueHead>> {
     read(view, TreeId::Events, &keys::queue(queue))
 }
 
-/// Returns the queues of all targets that a rule has ever specified.
+/// Returns the event queues of all targets that a notification rule has ever specified.
 ///
 /// # Errors
 ///
@@ -69,12 +69,12 @@ pub(crate) fn entries<'a>(
     Ok(std::iter::from_fn(move || next().transpose()))
 }
 
-/// Returns the first position in a queue that a pending restore may still fill.
+/// Returns the first position in an event queue that a pending bucket restore may still fill.
 pub(crate) fn horizon(view: &dyn View, queue: &Queue) -> Result<Option<Position>> {
     Ok(pending_restores(view)?.iter().find(|restore| restore.concerns(queue)).map(|restore| restore.next))
 }
 
-/// Returns the position after all events of this state and before those of all later commands.
+/// Returns the queue position after all events of this state and before those of all later commands.
 ///
 /// # Errors
 ///

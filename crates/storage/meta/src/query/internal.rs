@@ -18,7 +18,7 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// A stripe that waits for repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RepairEntry {
-    /// The number of further shards that it can lose; 0 is urgent, and negative means unreadable.
+    /// The number of further shards that the stripe can lose; 0 is urgent, and negative means unreadable.
     pub spare_shards: i16,
     /// When the first missing shard was reported.
     pub since: Hlc,
@@ -67,7 +67,7 @@ pub fn placement_table(view: &dyn View) -> Result<Option<DocumentRecord>> {
     read(view, TreeId::Internal, &keys::table())
 }
 
-/// Returns the range of epochs at which writes to a group may commit.
+/// Returns the range of epochs at which writes to a placement group may commit.
 ///
 /// # Errors
 ///

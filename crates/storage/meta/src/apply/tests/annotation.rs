@@ -1,4 +1,4 @@
-//! Annotations: cases that the random histories do not reach.
+//! Tests of annotations: cases that the random histories do not reach.
 
 use std::collections::BTreeMap;
 

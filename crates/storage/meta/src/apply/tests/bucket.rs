@@ -171,7 +171,8 @@ fn a_change_from_older_configurations_is_refused() {
         let read = query::bucket_configuration(&fixture.view, bucket, kind(1)).unwrap();
         assert_eq!(read.as_deref(), value.map(str::as_bytes));
     }
-    // A change to another configuration also fails the compare-and-swap, because this one may depend on it.
+    // A change to another configuration of the bucket also fails the compare-and-swap, because the swapped
+    // configuration may depend on it.
     let before = stamp(&fixture);
     fixture.apply(configure(bucket, 2, Some("other"))).unwrap();
     let refusal = Refusal::VersionChanged { version: stamp(&fixture).bits() };

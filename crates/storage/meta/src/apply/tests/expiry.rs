@@ -15,10 +15,10 @@ use crate::query;
 use crate::record::{BucketLock, Governance, Retention, RetentionMode, UnknownFields, VersionName, Versioning};
 
 const KEY: &str = "key";
-/// The length of a day in milliseconds. A fixture starts at midnight.
+/// The shortened length of a lifecycle day in these tests, in milliseconds. A fixture starts at midnight.
 const DAY: u64 = 20_000;
 
-/// Replaces the rules of the bucket, and indexes its objects.
+/// Replaces the lifecycle rules of the fixture's bucket, and indexes its objects.
 pub(super) fn set_rules(fixture: &mut Fixture, rules: Vec<LifecycleRule>) {
     let rules = LifecycleRules { day_millis: DAY, rules, unknown: UnknownFields::default() };
     let (bucket, lifecycle) = (fixture.bucket, Some(Lifecycle { document: b"document".to_vec(), rules }));
@@ -30,7 +30,7 @@ pub(super) fn set_rules(fixture: &mut Fixture, rules: Vec<LifecycleRule>) {
     }
 }
 
-/// Lets `millis` pass, and expires what is due then.
+/// Lets `millis` pass, and expires the lifecycle index entries that are due then.
 pub(super) fn expire_after(fixture: &mut Fixture, millis: u64) {
     fixture.time += millis;
     let bucket = fixture.bucket;

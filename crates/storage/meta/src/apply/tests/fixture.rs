@@ -24,14 +24,14 @@ use crate::view::{BucketId, Edit, TreeId, View};
 
 pub(super) const GROUP_COUNT: u32 = 4;
 pub(super) const SHARD_SIZE: u32 = 1 << 20;
-/// Data shards, then parity shards, of every striped sample.
+/// The numbers of data shards and parity shards of every striped test object.
 pub(super) const GEOMETRY: (u8, u8) = (4, 2);
 
 pub(super) struct Fixture {
     pub(super) view: MemoryView,
     pub(super) bucket: BucketId,
     pub(super) time: u64,
-    /// The confirmed time in log entries, from feature level 2 on.
+    /// The confirmed time that the fixture puts in log entries, from feature level 2 on.
     pub(super) confirmed: Option<u64>,
     index: u64,
     next_write: u128,
@@ -40,12 +40,12 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    /// Creates a state with one bucket, whose groups accept commits at epoch 1.
+    /// Creates a state with one bucket, whose placement groups accept commits at epoch 1.
     pub(super) fn new() -> Self {
         Self::at(level::HIGHEST)
     }
 
-    /// Creates the same state at this feature level.
+    /// Creates a state with one bucket, as `new` does, at the feature level `level`.
     pub(super) fn at(level: FeatureLevel) -> Self {
         let mut view = MemoryView::new();
         let stamp = LogStamp { index: 1, time: UnixMillis(0), confirmed: None };
@@ -210,7 +210,7 @@ pub(super) fn create_bucket(name: &str) -> Command {
     })
 }
 
-/// Builds a segment without exceptions, with its stripes spread over all groups.
+/// Builds a segment without missing or relocated shards, with its stripes spread over all placement groups.
 pub(super) fn segment(write_id: WriteId, size: u64) -> Segment {
     let (data, parity) = GEOMETRY;
     let stripe_count = size.div_ceil(u64::from(data) * u64::from(SHARD_SIZE));
@@ -249,13 +249,13 @@ struct Name {
     tree: TreeId,
     key: Bytes,
     segment: Segment,
-    /// Whether that record is in a snapshot, whose copy of the manifest may be outdated.
+    /// Whether the referencing record is in a snapshot, whose copy of the manifest may be outdated.
     is_snapshot: bool,
-    /// When its tree was last copied.
+    /// When the tree of the referencing record was last copied.
     copied: Option<Hlc>,
 }
 
-/// Returns all references in objects, annotations and parts.
+/// Returns all references to segments from objects, annotations and parts.
 fn names(view: &MemoryView) -> Vec<Name> {
     let mut names = Vec::new();
     let state = view.get(TreeId::Internal, &keys::state()).unwrap().unwrap();

@@ -1,4 +1,4 @@
-//! Epochs, pins, the table, documents, the retire list.
+//! Tests of internal commands: intent epochs, pinned writes, the placement table, documents and the retire list.
 
 use placement::{Epoch, GroupId};
 

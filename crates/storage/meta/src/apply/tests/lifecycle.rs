@@ -12,19 +12,19 @@ use crate::record::{Governance, Hlc, LegalHold, LifecycleIndex, ObjectRecord, Re
 use crate::testing::MemoryView;
 use crate::view::{BucketId, TreeId};
 
-/// The expected effect of expiring an index entry.
+/// The expected effect of expiring a lifecycle index entry.
 #[derive(Debug)]
 pub(super) enum End {
     Nothing,
-    /// The version is removed.
+    /// Expiry removes the version.
     Version,
-    /// The version is covered by a delete marker.
+    /// Expiry covers the version with a delete marker.
     Hidden,
-    /// The upload is aborted.
+    /// Expiry aborts the multipart upload.
     Upload,
 }
 
-/// Generates rules for a few keys, with days that last a few seconds.
+/// Generates lifecycle rules for a few keys, with days that last a few seconds.
 pub(super) fn rules() -> impl Strategy<Value = Vec<LifecycleRule>> {
     let expiration = prop_oneof![
         (1_u32..4).prop_map(Expiration::Days),
@@ -78,7 +78,7 @@ fn versions(view: &MemoryView, bucket: BucketId) -> Vec<Placed> {
     placed
 }
 
-/// Returns the due times of a version: those that the index must contain, and those that it may contain.
+/// Returns the expiry times of a version: those that the lifecycle index must contain, and those that it may contain.
 fn expirations(rules: &LifecycleRules, placed: &Placed) -> (Vec<UnixMillis>, Vec<UnixMillis>) {
     let Placed { key, version, is_newest, is_sole, above } = placed;
     match version {
@@ -118,13 +118,13 @@ fn rules_of(view: &MemoryView, bucket: BucketId) -> Option<(Hlc, LifecycleRules)
     Some((generation, query::lifecycle_rules(view, bucket).unwrap()))
 }
 
-/// Checks that a bucket's complete index has an entry for everything that expires under the rules, and no wrong entry.
+/// Checks that a bucket's complete lifecycle index has an entry for everything that expires, and no wrong entry.
 pub(super) fn check_index(view: &MemoryView, bucket: BucketId) {
     let [missing, wrong] = index_faults(view, bucket);
     assert!(missing.is_empty() && wrong.is_empty(), "missing {missing:?}, wrong {wrong:?}");
 }
 
-/// Returns the entries that a complete index lacks, and those that it should not have.
+/// Returns the entries that a complete lifecycle index lacks, and those that it should not have.
 pub(super) fn index_faults(view: &MemoryView, bucket: BucketId) -> [Vec<String>; 2] {
     let indexes = query::lifecycles(view).unwrap();
     let live: Vec<_> =
@@ -200,7 +200,8 @@ fn end_of_version(
         VersionRecord::Marker(marker) => marker.noncurrent_since,
     };
     if !placed.is_newest && since.is_none() {
-        // Its noncurrent time is not known yet, so it has no entry. This entry is from an earlier position.
+        // A version without a time of becoming noncurrent has no index entry yet. The due entry is from an earlier
+        // position of the version, so nothing expires.
         return End::Nothing;
     }
     let is_due = expirations(rules, placed).0.into_iter().any(|due| due <= now);

@@ -18,7 +18,7 @@ pub(super) struct Stored {
     pub(super) size: u64,
     /// The body, if it is small enough to be stored in the metadata.
     pub(super) body: Option<&'static str>,
-    /// The writes that hold the data otherwise.
+    /// The writes that hold the data of a body that is not stored in the metadata.
     pub(super) writes: Vec<WriteId>,
     pub(super) lock: VersionLock,
     /// Annotations by name.
@@ -38,7 +38,7 @@ pub(super) struct Note {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct ModelVersion {
     pub(super) name: VersionName,
-    /// `None` for a delete marker.
+    /// The version's object; `None` for a delete marker.
     pub(super) object: Option<Stored>,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct ModelUpload {
 
 #[derive(Debug, Default)]
 pub(super) struct ModelBucket {
-    /// The bucket that it descends from.
+    /// The origin: the bucket from which this one descends through snapshots and forks.
     pub(super) origin: Option<crate::view::BucketId>,
     pub(super) versioning: Option<Versioning>,
     pub(super) lock: Option<BucketLock>,
@@ -92,7 +92,7 @@ impl ModelBucket {
         (sizes.sum(), current.count() as u64)
     }
 
-    /// Checks whether one more object of `size` bytes may be put.
+    /// Checks whether the quota allows one more object of `size` bytes to be put.
     pub(super) fn check_quota(&self, key: &str, size: u64) -> Result<(), Refusal> {
         let Some(Quota { bytes, objects }) = self.quota else { return Ok(()) };
         let (held, count) = self.usage();
@@ -140,18 +140,18 @@ impl ModelBucket {
 }
 
 impl Stored {
-    /// Returns its size, including its annotations.
+    /// Returns the object's size, including its annotations.
     pub(super) fn bytes(&self) -> u64 {
         self.size + self.annotations.values().map(|note| note.size).sum::<u64>()
     }
 
-    /// Checks whether it may be removed.
+    /// Checks whether the object's lock allows its removal.
     pub(super) fn check_removal(&self, now: UnixMillis, governance: Governance) -> Result<(), Refusal> {
         let free = self.lock.hold != Some(LegalHold::On) && free_of(self.lock.retention, now, governance);
         if free { Ok(()) } else { Err(Refusal::Locked) }
     }
 
-    /// Checks whether its retention may be replaced.
+    /// Checks whether the object's retention may be replaced.
     pub(super) fn check_retention(
         &self,
         next: Option<Retention>,
@@ -184,12 +184,12 @@ pub(super) enum Subject<'a> {
 }
 
 impl<'a> Subject<'a> {
-    /// Returns the subject for a write, which treats a delete marker as absent.
+    /// Returns the version that a write's precondition tests. A write treats a delete marker as absent.
     pub(super) fn of_current(current: Option<&'a Stored>) -> Self {
         current.map_or(Self::Nothing, Self::Object)
     }
 
-    /// Returns the subject for a deletion.
+    /// Returns the version that a deletion's precondition tests.
     pub(super) fn of_version(version: Option<&'a ModelVersion>) -> Self {
         match version {
             None => Self::Nothing,

@@ -1,4 +1,4 @@
-//! Putting and deleting objects.
+//! Tests of putting and deleting objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -232,7 +232,7 @@ fn a_commit_at_a_fenced_epoch_is_refused() {
         let command = SetTable { based_on, table: vec![1], fences: vec![fence] };
         fixture.apply(Command::SetTable(command)).unwrap();
     };
-    // Two stripes, in groups 0 and 1, at epoch 1.
+    // An object of this size has two stripes, in placement groups 0 and 1, at epoch 1.
     let size = 8 << 20;
     let put = fixture.striped("moving", size);
     set(&mut fixture, 1, fence(2, 1));

@@ -42,7 +42,7 @@ fn binding(fixture: &Fixture) -> FencingToken {
     query::bucket_by_id(&fixture.view, fixture.bucket).unwrap().unwrap().binding.unwrap()
 }
 
-/// Advances to a later round of the same pass. 65,536 rounds advance to the next pass.
+/// Advances the paired bucket to a later replication round of the same pass. 65,536 rounds advance to the next pass.
 fn advance(fixture: &mut Fixture, rounds: u64) {
     let old = binding(fixture);
     claim(fixture, Some(old), FencingToken { round: old.round + rounds, ..old }, PairVersioning::Enabled).unwrap();
@@ -58,7 +58,7 @@ fn object(fixture: &mut Fixture, millis: u64) -> Received {
     Received::Object(Box::new(ReceivedObject { record, intent_epochs: vec![fixture.epoch()], annotations: [].into() }))
 }
 
-/// Builds a swap that expects the present state of the version.
+/// Builds a compare-and-swap of a version that expects the version's present state.
 fn swap(fixture: &mut Fixture, name: VersionName, received: Received) -> SwapVersion {
     let (bucket, key, binding) = (fixture.bucket, KEY.to_owned(), binding(fixture));
     let expected = query::version_fingerprint(&fixture.view, bucket, KEY, name).unwrap();
@@ -235,7 +235,8 @@ proptest! {
                 6 => any.into_iter().for_each(|name| remove(&mut fixture, name)),
                 _ => expire_after(&mut fixture, 3000 * number),
             }
-            // A delete marker from the other site is kept, and is not indexed again.
+            // The lifecycle index may lack only a sole delete marker from the other site, which is kept and not indexed
+            // again.
             let [missing, _] = index_faults(&fixture.view, fixture.bucket);
             let is_foreign_marker = names(&fixture).len() == 1 && fixture.object(KEY).is_none() && any_of_theirs(&fixture);
             prop_assert!(missing.is_empty() || is_foreign_marker, "{missing:?}");

@@ -1,4 +1,4 @@
-//! Missing and repaired shards.
+//! Tests of reporting shards as missing and as repaired.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -23,7 +23,7 @@ fn begin(fixture: &mut Fixture) -> Hlc {
     query::shadows(&fixture.view).unwrap()[0].1
 }
 
-/// Builds a put with this ETag, or a deletion.
+/// Builds a write of the test key: a put with this ETag, or a deletion if `etag` is `None`.
 fn write(fixture: &mut Fixture, etag: Option<&Etag>) -> ReplicaWrite {
     let Some(etag) = etag else { return ReplicaWrite::Delete(fixture.deletion("key")) };
     let mut put = fixture.striped("key", 100);

@@ -1,4 +1,4 @@
-//! Versioning: the effect of commands on earlier versions.
+//! Tests of versioning: the effect of commands on earlier versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ impl Fixture {
         }
     }
 
-    /// Puts a large object; returns its write.
+    /// Puts a large object, and returns its write id.
     fn put_striped(&mut self) -> WriteId {
         let put = self.striped("key", MIB);
         let write_id = put.write_id;
@@ -176,7 +176,7 @@ fn a_suspended_bucket_replaces_the_null_version_and_no_other() {
 #[test]
 fn the_names_of_deleted_versions_are_never_given_out_again() {
     let mut fixture = Fixture::new();
-    // The clock does not advance, so the timestamp of the null version gets ahead of it.
+    // Repeated puts without advancing the clock push the null version's timestamp ahead of the clock.
     for _ in 0..10 {
         fixture.put_version("null");
     }

@@ -1,4 +1,4 @@
-//! Annotations, against the model.
+//! Annotation steps of the random histories, checked against the reference model.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,8 @@ use crate::testing::MemoryView;
 use crate::view::BucketId;
 
 impl History {
-    /// Attaches an annotation to one of the versions of a key. If `stale`, the command has an outdated base.
+    /// Attaches an annotation to one of the versions of a key. If `stale`, the command expects the wrong timestamp of
+    /// that version.
     pub(super) fn annotate(
         &mut self,
         bucket: usize,

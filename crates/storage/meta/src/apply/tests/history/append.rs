@@ -1,4 +1,4 @@
-//! Appending, against the model.
+//! Append steps of the random histories, checked against the reference model.
 
 use super::super::fixture::segment;
 use super::super::model::{Subject, condition_on};
@@ -8,7 +8,7 @@ use crate::outcome::{ObjectPut, Refusal, Reply};
 use crate::record::{Body, Etag, Hlc, ObjectRecord, PartRecord, UnknownFields};
 
 impl History {
-    /// Appends `size` bytes to a key. If `stale`, the command has an outdated base.
+    /// Appends `size` bytes to a key. If `stale`, the command expects an outdated version of the object.
     pub(super) fn append(&mut self, bucket: usize, key: &str, size: u64, stale: bool, condition: usize) {
         let entered = self.enter(bucket);
         let may_change = entered.is_ok() && self.model(bucket).versioning.is_none();

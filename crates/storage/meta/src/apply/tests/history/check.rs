@@ -1,4 +1,4 @@
-//! Compares the results of all queries with the model.
+//! Compares the results of all metadata queries with the reference model.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ impl History {
         self.check_snapshots();
     }
 
-    /// Checks the keys and their current versions.
+    /// Checks a bucket's keys and their current versions against the model.
     pub(super) fn check_objects(&self, id: BucketId, model: &ModelBucket) {
         let view = &self.fixture.view;
         let request = ListObjects { limit: usize::MAX, ..ListObjects::default() };
@@ -52,7 +52,7 @@ impl History {
         }
     }
 
-    /// Checks all versions, listed in pages and read one by one.
+    /// Checks all versions of a bucket against the model, listed in pages and read one by one.
     pub(super) fn check_versions(&self, id: BucketId, model: &ModelBucket) {
         let view = &self.fixture.view;
         let limit = 1 + self.done.len() % 5;

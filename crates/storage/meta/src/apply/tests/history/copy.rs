@@ -1,4 +1,4 @@
-//! Copies of records and comparisons of buckets, against the model.
+//! Steps of the random histories that copy records and compare buckets, checked against the reference model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -112,7 +112,7 @@ impl History {
         true
     }
 
-    /// Checks that exactly the differing keys are found, with various page sizes.
+    /// Checks that a comparison of two buckets finds exactly the differing keys, with various page sizes.
     pub(super) fn compare(&self, first: usize, second: usize) {
         let limit = 1 + first % 3;
         let Some((first, second)) = self.pick_source(first).zip(self.pick_source(second)) else { return };
@@ -128,7 +128,7 @@ impl History {
         }
         let seen = |(id, model): &(BucketId, ModelBucket), key| {
             let Stored { etag, size, annotations, .. } = model.current(key)?.clone();
-            // The model has no tags.
+            // The model has no tags, so the expected tags are read from the real state.
             Some((etag, size, annotations, query::object(&self.fixture.view, *id, key).unwrap()?.tags))
         };
         let expected = BTreeSet::from(KEYS).into_iter().filter(|key| seen(&first, key) != seen(&second, key));

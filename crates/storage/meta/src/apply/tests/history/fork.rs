@@ -1,4 +1,4 @@
-//! Restores, forks and the removal of whole buckets, against the model.
+//! Steps of the random histories that restore, fork and remove buckets, checked against the reference model.
 
 use env::UnixMillis;
 

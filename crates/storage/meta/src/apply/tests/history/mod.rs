@@ -1,4 +1,4 @@
-//! Random histories against the model.
+//! Applies random histories of commands, and compares the state with a reference model.
 
 mod annotation;
 mod append;
@@ -36,7 +36,7 @@ use crate::record::{
 use crate::testing::MemoryView;
 use crate::view::BucketId;
 
-/// One step of a history. The numbers select among the existing buckets, keys and versions.
+/// One step of a random history of commands. The numbers select among the existing buckets, keys and versions.
 #[derive(Clone, Debug)]
 enum Step {
     CreateBucket(usize),
@@ -90,7 +90,7 @@ enum Step {
 type Term = (RetentionMode, u64);
 
 const BUCKETS: [&str; 3] = ["one", "two", "three"];
-/// The bodies differ in size or content, so that none is mistaken for another.
+/// The inline test bodies. They differ in size or content, so that none is mistaken for another.
 const BODIES: [&str; 4] = ["", "some body", "same size", "another body"];
 const NAMES: [&str; 4] = ["n", "n\0", "na", ""];
 const KEYS: [&str; 5] = ["a", "a/b", "a\0", "", "🦀/../"];
@@ -99,7 +99,7 @@ fn mode() -> impl Strategy<Value = RetentionMode> {
     prop::sample::select(vec![RetentionMode::Governance, RetentionMode::Compliance])
 }
 
-/// Generates retentions about as long as a step waits, so that some of them end.
+/// Generates retention periods about as long as the waits in a history, so that some of them end.
 fn term() -> impl Strategy<Value = Term> {
     (mode(), 0_u64..200)
 }
@@ -312,7 +312,7 @@ impl History {
         if has_lock { object.check_removal(self.fixture.now(), governance) } else { Ok(()) }
     }
 
-    /// Checks the id of a new version.
+    /// Checks that a new version's id matches the bucket's versioning state and was never used before.
     fn check_new(&mut self, bucket: usize, name: Option<VersionName>) -> VersionName {
         match (self.model(bucket).versioning, name) {
             (None, None) | (Some(Versioning::Suspended), Some(VersionName::Null)) => VersionName::Null,
@@ -423,7 +423,7 @@ impl History {
         }
     }
 
-    /// Expires some of the due entries, and updates the model.
+    /// Expires some of the due entries of the lifecycle index, and updates the model.
     fn expire(&mut self, count: usize) {
         for LifecycleState { bucket, generation, .. } in query::lifecycles(&self.fixture.view).unwrap() {
             for DueEntry { due, subject } in query::due(&self.fixture.view, bucket, generation, count).unwrap() {
@@ -566,7 +566,7 @@ impl History {
         let entered = self.enter(bucket);
         let versions = self.buckets[bucket].as_ref().and_then(|(_, model)| model.keys.get(key));
         let chosen = versions.and_then(|versions| versions.get(version % (versions.len() + 1)));
-        // Otherwise pick a version that the key may lack: one of another key, or the null version.
+        // If no version of the key was chosen, delete one that it may lack: one of another key, or the null version.
         let elsewhere = self.versions.iter().copied().nth(version % 7).map_or(VersionName::Null, VersionName::Id);
         let name = chosen.map_or(elsewhere, |chosen| chosen.name);
         let found = self.buckets[bucket].as_ref().and_then(|(_, model)| model.version(key, name));

@@ -1,4 +1,4 @@
-//! Renaming, against the model.
+//! Rename steps of the random histories, checked against the reference model.
 
 use super::super::model::{ModelVersion, Subject, condition_on};
 use super::{History, check_key};
@@ -40,7 +40,7 @@ impl History {
         let name = self.check_new(bucket, put.version);
         self.model(bucket).remove(source, moved.name);
         if let Some(versioning) = versioning {
-            // The delete marker has the same id as the new version.
+            // The delete marker at the old key has the same id as the new version at the target key.
             let name = if versioning == Versioning::Enabled { name } else { VersionName::Null };
             self.model(bucket).add(source, ModelVersion { name, object: None });
         }

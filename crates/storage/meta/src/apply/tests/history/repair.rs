@@ -1,4 +1,5 @@
-//! Lost shards, their repair, and the freeing of retired segments, against the model.
+//! Steps of the random histories that lose and repair shards and free retired segments, checked against the reference
+//! model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,14 +17,14 @@ impl History {
         let past = self.snapshots.iter().map(|snapshot| &snapshot.model);
         let mut models = self.buckets.iter().flatten().map(|(_, model)| model).chain(past);
         let is_live = models.any(|model| model.has_write(write_id));
-        // An unreferenced write stays in the index until a garbage collection scan finds it.
+        // An unreferenced write stays in the write index until a garbage collection scan finds it.
         let may_be = is_live || query::unreferenced_since(&self.fixture.view).unwrap().is_some();
         let expected = match outcome {
             Ok(Reply::Done) | Err(Refusal::NoSuchShard { stripe: 0 }) => may_be,
             Err(Refusal::NoSuchWrite) => !is_live,
             _ => false,
         };
-        // The parts of a deleted bucket live until they are drained.
+        // The upload parts of a deleted bucket stay referenced until `DrainUploads` retires them.
         let drains = !query::draining_buckets(&self.fixture.view, 1).unwrap().is_empty();
         assert!(expected || drains, "{outcome:?}, {is_live}");
     }

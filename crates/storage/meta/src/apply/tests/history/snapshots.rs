@@ -1,4 +1,4 @@
-//! Snapshots and garbage collection scans, against the model.
+//! Snapshot and garbage collection steps of the random histories, checked against the reference model.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ use crate::view::{BucketId, View};
 
 use super::super::model::ModelBucket;
 
-/// The batch size of a scan. It is small, so that most histories need several scans.
+/// The batch size of a garbage collection scan. It is small, so that most histories need several scans.
 const SCAN_SIZE: usize = 7;
 
 /// Generates steps that copy trees and records or delete the copies, and ordinary steps spread evenly over the buckets.
@@ -56,12 +56,13 @@ pub(super) fn snapshot_step() -> impl Strategy<Value = Step> {
 }
 
 impl History {
-    /// Checks whether trees and records can be copied.
+    /// Checks that all manifests are in the write index, which copying trees and records requires.
     pub(super) fn check_gathered(&self) -> Result<(), Refusal> {
         if query::are_manifests_gathered(&self.fixture.view).unwrap() { Ok(()) } else { Err(Refusal::Preparing) }
     }
 
-    /// Picks a bucket or snapshot, and returns the model of a copy of it. Returns `None` before the upgrade.
+    /// Picks a bucket or snapshot, and returns the model of a copy of it. Returns `None` before the history has raised
+    /// the feature level.
     pub(super) fn pick_source(&self, index: usize) -> Option<(BucketId, ModelBucket)> {
         let buckets = self.buckets.iter().flatten().map(|(id, model)| (*id, model));
         let all: Vec<_> = buckets.chain(self.snapshots.iter().map(|snapshot| (snapshot.id, &snapshot.model))).collect();
@@ -197,11 +198,11 @@ impl History {
         }
     }
 
-    /// Applies the commands of an earlier scan, again or for the first time.
+    /// Applies the commands of an earlier garbage collection scan, again or for the first time.
     pub(super) fn propose_late(&mut self, index: usize) {
         let Some(index) = index.checked_rem(self.late.len()) else { return };
         let found = self.late[..=index].to_vec();
-        // The command that ends a scan must follow those that retire its writes.
+        // The command that ends a garbage collection scan must follow those that retire its writes.
         for command in found {
             assert_eq!(self.fixture.apply(command), Ok(Reply::Done));
         }
@@ -211,7 +212,7 @@ impl History {
     pub(super) fn check_snapshots(&self) {
         let listed = query::list_buckets_and_deleted(&self.fixture.view, "", usize::MAX).unwrap().buckets;
         let expected = self.buckets.iter().flatten().map(|(id, _)| *id).chain(self.snapshots.iter().map(|it| it.of));
-        // The first bucket is the fixture's own.
+        // The first listed bucket is skipped: the fixture created it, and the model does not have it.
         assert_eq!(listed[1..].iter().map(|bucket| bucket.id).collect::<BTreeSet<_>>(), expected.collect());
         for ModelSnapshot { id, of, name, model, expires, .. } in &self.snapshots {
             let found = query::snapshot_by_name(&self.fixture.view, *of, name).unwrap().unwrap();

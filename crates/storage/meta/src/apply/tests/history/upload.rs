@@ -1,4 +1,4 @@
-//! Uploads, against the model.
+//! Multipart upload steps of the random histories, checked against the reference model.
 
 use std::collections::BTreeMap;
 
