@@ -1,4 +1,4 @@
-//! An in-memory state, for the unit tests of dependent crates.
+//! An in-memory metadata state, for the unit tests of dependent crates.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map;
@@ -24,7 +24,7 @@ pub struct MemoryView {
 }
 
 impl MemoryView {
-    /// Creates an empty state.
+    /// Creates an empty metadata state.
     pub fn new() -> Self {
         Self::default()
     }
@@ -61,7 +61,7 @@ impl MemoryView {
         }
     }
 
-    /// Accepts commits at epoch 1 of the groups below `count`, as a first placement table does.
+    /// Lets the placement groups below `count` accept commits at epoch 1, as a first placement table does.
     ///
     /// # Errors
     ///

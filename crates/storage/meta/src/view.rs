@@ -18,7 +18,7 @@ pub struct BucketId(pub u64);
 /// Identifies one ordered map of records. `docs/formats/metadata-keys.md` lists the keys of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TreeId {
-    /// Bucket names and bucket-level records.
+    /// The tree of bucket names and bucket-level records.
     Catalog,
     /// The objects of one bucket. Its keys do not contain the bucket id, so that a fork can share its pages.
     Objects(BucketId),
@@ -36,7 +36,8 @@ impl TreeId {
     /// Length of [`TreeId::encode`].
     pub const ENCODED_SIZE: usize = 9;
 
-    /// Returns a fixed-size, order-preserving encoding: the kind byte, then the bucket id (zero for trees without one).
+    /// Returns a fixed-size, order-preserving encoding of the tree id: the kind byte, then the bucket id (zero for
+    /// trees without one).
     pub fn encode(self) -> [u8; Self::ENCODED_SIZE] {
         let (kind, bucket) = match self {
             Self::Catalog => (1, 0),
@@ -67,7 +68,7 @@ impl TreeId {
     }
 }
 
-/// One consistent state: the overlay of recent changes over the trees. Immutable while it is held.
+/// One consistent state of the metadata: the overlay of recent changes over the trees. Immutable while it is held.
 ///
 /// Values are whole encoded records, wherever the implementation keeps them.
 pub trait View: Send + Sync {
@@ -78,7 +79,7 @@ pub trait View: Send + Sync {
     /// [`crate::Error::Storage`] when pages cannot be read.
     fn get(&self, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>>;
 
-    /// Does the same as [`View::get`], without reading from disk.
+    /// Returns the value under `key` as [`View::get`] does, but without reading from disk.
     ///
     /// # Errors
     ///
@@ -172,7 +173,7 @@ pub trait Cursor {
     fn next(&mut self) -> Result<Option<(Bytes, Bytes)>>;
 }
 
-/// One change of one tree.
+/// One change to one metadata tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Edit {
     /// Inserts or replaces a record.
@@ -205,8 +206,8 @@ pub enum Edit {
     },
 }
 
-/// The effect of one command. Each (tree, key) occurs at most once, so order matters only among tree copies: a tree is
-/// copied before it is replaced.
+/// The tree edits that one command makes. Each (tree, key) occurs at most once, so order matters only among tree
+/// copies: a tree is copied before it is replaced.
 pub type Edits = Vec<Edit>;
 
 impl Edit {
@@ -230,7 +231,7 @@ pub(crate) fn read<R: Record>(view: &dyn View, tree: TreeId, key: &[u8]) -> Resu
     view.get(tree, key)?.map(|value| decode(tree, key, &value)).transpose()
 }
 
-/// Decodes `value`. The tree and key are used for the error.
+/// Decodes `value` as a record. The tree and key only identify the record in an error.
 pub(crate) fn decode<R: Record>(tree: TreeId, key: &[u8], value: &Bytes) -> Result<R> {
     R::decode(value).map_err(|source| Error::Record { tree, key: key.to_owned(), source })
 }

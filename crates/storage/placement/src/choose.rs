@@ -7,7 +7,8 @@ use jumphash::CustomJumpHasher;
 use crate::identity::{DiskId, GroupId, StripeId};
 use crate::table::Table;
 
-/// The sorted list of groups that accept new stripes. It is computed once per table version and set of healthy disks.
+/// The sorted list of placement groups that accept new stripes. It is computed once per table version and set of
+/// healthy disks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WritableGroups {
     groups: Vec<GroupId>,
@@ -37,7 +38,7 @@ impl WritableGroups {
 }
 
 impl Table {
-    /// Returns the groups in which at least `live_min` slots have a write target that satisfies `is_writable`.
+    /// Returns the placement groups in which at least `live_min` slots write to a disk that satisfies `is_writable`.
     pub fn writable_groups(&self, live_min: usize, is_writable: impl Fn(DiskId) -> bool) -> WritableGroups {
         let live = |disk: &DiskId| is_writable(*disk);
         let groups = self.groups().filter(|(_, group)| {
@@ -70,7 +71,8 @@ mod tests {
 
     use super::*;
 
-    /// The reference implementation from figure 1 of the paper, with the paper's variable names.
+    /// The reference implementation of jump consistent hash, from figure 1 of Lamping and Veach (2014), with the
+    /// paper's variable names.
     fn jump_as_published(mut key: u64, buckets: i64) -> i64 {
         let (mut b, mut j) = (-1i64, 0i64);
         while j < buckets {
@@ -104,7 +106,7 @@ mod tests {
             let group = groups.choose(StripeId { write_id: u128::from(number % 7), number: number / 7 }).unwrap();
             counts[group.0 as usize] += 1;
         }
-        // 1000 each on average; five standard deviations are 158.
+        // Each placement group gets 1000 stripes on average. The test allows five standard deviations, which are 158.
         assert!(counts.iter().all(|&count| (842..=1158).contains(&count)), "{counts:?}");
     }
 

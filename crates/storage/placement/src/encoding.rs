@@ -7,10 +7,10 @@ use crate::identity::{DiskId, Epoch, GroupId};
 use crate::profile::Profile;
 use crate::table::{Group, Move, Plan, Slot, Table, check_distinct};
 
-/// Format version that this program writes and reads.
+/// The format version of placement tables and plans that this program writes and reads.
 const FORMAT_VERSION: u8 = 1;
 
-/// Limits on decoded counts, so that corrupt input cannot cause unbounded allocation.
+/// Limits on the decoded numbers of groups and splits, so that corrupt input cannot cause unbounded allocation.
 const GROUPS_MAX: u32 = 65536;
 const SPLITS_MAX: u8 = 16;
 

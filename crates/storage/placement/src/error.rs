@@ -22,10 +22,10 @@ pub enum Error {
     /// The plan puts a disk into a group twice, which is a bug in the planner. Report it and keep the table.
     #[error("plan assigns disk {disk} to group {group} twice")]
     DuplicateDisk { group: GroupId, disk: DiskId },
-    /// The format version is unsupported. Upgrade this program.
+    /// The format version of the encoded placement table or plan is unsupported. Upgrade this program.
     #[error("placement table has format version {found}, but this release supports version {known}")]
     UnknownFormat { found: u8, known: u8 },
-    /// The encoding is corrupt. Fetch the table from another copy.
+    /// The encoded placement table or plan is corrupt. Fetch the table from another copy.
     #[error("placement table is corrupt: {reason}")]
     Damaged { reason: &'static str },
 }

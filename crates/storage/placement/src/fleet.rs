@@ -1,4 +1,4 @@
-//! The disks that a plan may use.
+//! The fleet: the disks that a placement plan may use.
 
 use serde::{Deserialize, Serialize};
 
@@ -26,11 +26,11 @@ pub enum DiskState {
 pub struct DiskSpec {
     /// The ID of the disk.
     pub id: DiskId,
-    /// The node that it is attached to.
+    /// The node that the disk is attached to.
     pub node: NodeId,
-    /// The rack of that node.
+    /// The rack of the disk's node.
     pub rack: RackId,
-    /// Its share of the data relative to the other disks; usually its size in bytes.
+    /// The disk's share of the data relative to the other disks; usually its size in bytes.
     pub weight: u64,
     /// The state that the cluster has assigned to the disk.
     pub state: DiskState,

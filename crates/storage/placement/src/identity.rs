@@ -16,7 +16,7 @@ pub struct NodeId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId(pub u32);
 
-/// Version of the table; a group's epoch is the version of the table at the group's last change.
+/// Version of the placement table; a group's epoch is the version of the table at the group's last change.
 ///
 /// Epochs are therefore comparable across groups, and a manifest's epoch tells which splits came after it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub struct Epoch(pub u32);
 pub struct StripeId {
     /// Random identity of the write (an object, or a part of a multipart upload).
     pub write_id: u128,
-    /// Position of the stripe in that write.
+    /// Position of the stripe in its write.
     pub number: u32,
 }
 

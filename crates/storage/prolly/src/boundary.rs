@@ -8,37 +8,39 @@ use std::ops::Range;
 
 use crate::page::WEIGHT_MAX;
 
-/// Returns the maximum number of records in a page for the given `width`.
+/// Returns the maximum number of records in a page, given the `width` of the page boundary rule.
 pub(crate) fn count_max(width: usize) -> usize {
     16 * width + 8
 }
 
-/// Returns whether the record at `position` has `width` left neighbours and exceeds them all.
+/// Returns whether the record at `position` has `width` left neighbours and its hash exceeds all of theirs.
 pub(crate) fn exceeds_left(hashes: impl Fn(usize) -> u64, position: usize, width: usize) -> bool {
     let hash = hashes(position);
     width <= position && (position - width..position).all(|left| hashes(left) <= hash)
 }
 
-/// Returns whether there are `width` records from position `next` on, and `hash` exceeds them all.
+/// Returns whether there are `width` records from position `next` on, and `hash` exceeds all their hashes.
 pub(crate) fn exceeds_right(hash: u64, hashes: impl Fn(usize) -> u64, next: usize, width: usize, count: usize) -> bool {
     next + width <= count && (next..next + width).all(|right| hashes(right) < hash)
 }
 
-/// Returns the positions of the natural boundaries among `count` records. The records must start after a boundary or at
-/// the start of the level. The last `width` records lack right neighbours and are never returned.
+/// Returns the positions of the natural page boundaries (local maxima of the key hashes) among `count` records. The
+/// records must start after a boundary or at the start of the level. The last `width` records lack right neighbours and
+/// are never returned.
 pub(crate) fn natural_ends(hashes: impl Fn(usize) -> u64, count: usize, width: usize) -> Vec<usize> {
     let mut ends = Vec::new();
     let mut position = width;
     while position + width < count {
         let hash = hashes(position);
         match (position + 1..=position + width).find(|&right| hash <= hashes(right)) {
-            // The records in between are less than `position`, which is not a maximum itself.
+            // Skip to the record with the greater hash. The one at `position` is no page boundary, and neither are the
+            // smaller ones in between.
             Some(greater) => position = greater,
             None => {
                 if exceeds_left(&hashes, position, width) {
                     ends.push(position);
                 }
-                // The next `width` records are less than `position`, so none is a boundary.
+                // The next `width` records have smaller hashes than the one at `position`, so none is a page boundary.
                 position += width + 1;
             }
         }
@@ -46,14 +48,14 @@ pub(crate) fn natural_ends(hashes: impl Fn(usize) -> u64, count: usize, width: u
     ends
 }
 
-/// Returns whether a chunk has too many records or bytes for one page.
+/// Returns whether a chunk, the records between two natural boundaries, has too many records or bytes for one page.
 pub(crate) fn is_too_big(chunk: &Range<usize>, width: usize, weights: impl Fn(usize) -> usize) -> bool {
     let is_too_long = count_max(width) < chunk.len();
     is_too_long || (1 < chunk.len() && WEIGHT_MAX < chunk.clone().map(weights).sum())
 }
 
-/// Splits an oversized natural chunk, recursively, at the greatest hash in its middle half. Returns the ranges of the
-/// resulting pages in order.
+/// Splits a chunk of records that is too big for one page, recursively, at the greatest hash in its middle half.
+/// Returns the ranges of the resulting pages in order.
 pub(crate) fn fail_safe(
     chunk: Range<usize>,
     width: usize,
@@ -81,7 +83,7 @@ pub(crate) fn fail_safe(
 mod tests {
     use super::*;
 
-    /// Naive reference implementation of the boundary rule.
+    /// Naive reference implementation of the rule that decides where pages end.
     fn ends_by_definition(hashes: &[u64], width: usize) -> Vec<usize> {
         let exceeds = |i: usize, j: usize| (hashes[j], j) < (hashes[i], i);
         (width..hashes.len().saturating_sub(width))

@@ -11,9 +11,9 @@ use crate::path::read_page;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore};
 
-/// Copies all pages and blobs in `victims` that are reachable from `roots` into `sink`, in key order, and rewrites
-/// their ancestors. Returns the roots with their new locations; hashes do not change. The victims may be removed once
-/// the new roots are durable and no reader uses an older root.
+/// Copies all pages and blobs in the packs `victims` that are reachable from `roots` into `sink`, in key order, and
+/// rewrites their ancestors. Returns the roots with their new locations; hashes do not change. The victims may be
+/// removed once the new roots are durable and no reader uses an older root.
 ///
 /// # Errors
 ///
@@ -36,13 +36,13 @@ struct Copying<'a> {
     pages: &'a dyn PageStore,
     victims: &'a BTreeSet<PackId>,
     sink: &'a mut dyn PageSink,
-    /// The resulting location of each visited frame, moved or not. Shared subtrees are therefore copied once.
+    /// The resulting location of each visited page or blob, moved or not. Shared subtrees are therefore copied once.
     moved: BTreeMap<Location, Location>,
 }
 
 impl Copying<'_> {
-    /// Processes the subtree of a page, and returns the page's location. The page is rewritten if it is in a victim or
-    /// references a frame that moved.
+    /// Processes the subtree of a page, and returns the page's location. The page is rewritten if it is in a pack that
+    /// is being emptied, or references a page or blob that moved.
     fn copy(&mut self, link: Link, level: u8) -> Result<Location> {
         let is_victim = self.victims.contains(&self.pages.holder(link.location));
         let is_plain_leaf = level == 0 && !link.spills;

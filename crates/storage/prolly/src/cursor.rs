@@ -15,12 +15,12 @@ use crate::tree::load;
 pub struct Cursor {
     pages: Arc<dyn PageStore>,
     root: RootRef,
-    /// `None` until the first move, and for the empty tree.
+    /// The pages from the root to the cursor's leaf. `None` until the first move, and for the empty tree.
     path: Option<Path>,
-    /// Index of the next record in the path's leaf.
+    /// Index of the next record in the cursor's current leaf.
     index: usize,
     key: Vec<u8>,
-    /// Whether `key` begins with the prefix of the path's leaf.
+    /// Whether the cursor's `key` buffer begins with the common key prefix of the current leaf.
     has_prefix: bool,
 }
 
@@ -45,7 +45,7 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// Returns the value. A spilled value is read from its blob.
+    /// Returns the record's value. A value that is too long for its leaf is read from its blob.
     ///
     /// # Errors
     ///
@@ -54,7 +54,7 @@ impl<'a> Record<'a> {
         load(self.pages, self.leaf, self.leaf.stored(self.index))
     }
 
-    /// Returns the value without copying it, or `None` if it is spilled.
+    /// Returns the record's value without copying it, or `None` if it is stored in a separate blob.
     pub fn inline_value(&self) -> Option<&'a [u8]> {
         (!self.is_spilled).then_some(self.payload)
     }

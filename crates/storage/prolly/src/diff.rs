@@ -17,9 +17,9 @@ use crate::tree::{Tree, load};
 pub struct Change {
     /// The key.
     pub key: Bytes,
-    /// Its value in the first tree.
+    /// The changed key's value in the first tree.
     pub before: Option<Bytes>,
-    /// Its value in the second tree.
+    /// The changed key's value in the second tree.
     pub after: Option<Bytes>,
 }
 
@@ -31,12 +31,12 @@ pub struct Diff {
     after_key: Vec<u8>,
 }
 
-/// The next item of a traversal.
+/// The next item of a tree traversal in a diff.
 enum Next {
     End,
-    /// An unread page and its level.
+    /// The next item is an unread page, with its level in the tree.
     Page(Link, u8),
-    /// A record of a leaf.
+    /// The next item is a record of a leaf.
     Record,
 }
 
@@ -79,7 +79,7 @@ impl Walk {
             let (page, index) = self.steps.last_mut().expect("a page was entered");
             *index = page.search(key).0;
             if *index == page.count() {
-                // All keys of this page are less than `key`.
+                // All keys of this page are less than `key`, so the traversal continues after the page.
                 self.skip();
                 break;
             }
@@ -121,7 +121,7 @@ impl Diff {
         Diff { before, after, before_key: Vec::new(), after_key: Vec::new() }
     }
 
-    /// Skips the keys below `start`. Call it before the first step.
+    /// Makes the diff skip the keys below `start`. Call it before the first step.
     pub(crate) fn starting_at(mut self, start: &[u8]) -> Result<Self> {
         self.before.seek(start)?;
         self.after.seek(start)?;
@@ -169,7 +169,7 @@ impl Diff {
         while let (Some((left, i)), Some((right, j))) = (self.before.steps.last_mut(), self.after.steps.last_mut())
             && let count @ 1.. = left.count_equal(*i, right, *j)
         {
-            // Pass the last one with `skip`, because it may end a page.
+            // The last of the equal entries is passed with `skip`, because it may end a page.
             (*i, *j) = (*i + count - 1, *j + count - 1);
             self.before.skip();
             self.after.skip();
@@ -183,7 +183,8 @@ impl Diff {
         left.is_spilled(i) == right.is_spilled(j) && left.payload(i) == right.payload(j)
     }
 
-    /// Consumes the record with the lower key, or both if the keys are equal, and returns the change.
+    /// Advances the diff past the record with the lower key, or past both trees' records if the keys are equal, and
+    /// returns the change.
     fn take(&mut self, order: Ordering) -> Result<Change> {
         let mut key = Vec::new();
         let (mut before, mut after) = (None, None);

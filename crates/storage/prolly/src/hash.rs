@@ -20,7 +20,7 @@ impl Hash {
         Hash(blake3::derive_key(PAGE_CONTEXT, page))
     }
 
-    /// Hashes a spilled value.
+    /// Hashes a value that is stored in a separate blob.
     pub fn of_blob(value: &[u8]) -> Self {
         Hash(blake3::derive_key(BLOB_CONTEXT, value))
     }

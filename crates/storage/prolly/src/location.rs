@@ -14,7 +14,8 @@ impl fmt::Display for PackId {
     }
 }
 
-/// The address of a frame in a pack. No hash covers it, so the same page may be stored at several addresses.
+/// The address of a frame (a stored page or blob) in a pack. No hash covers it, so the same page may be stored at
+/// several addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Location {
     /// The pack.
@@ -50,7 +51,8 @@ impl Location {
     }
 }
 
-/// A frame's address and a prefix of its hash. The prefix detects a copy of the pack that has a different frame there.
+/// The address of a stored page or blob (a frame) and a prefix of its hash. The prefix detects a copy of the pack that
+/// has a different frame there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FrameRef {
     /// The frame's address.

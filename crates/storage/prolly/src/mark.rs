@@ -9,28 +9,32 @@ use crate::path::at_level;
 use crate::root::RootRef;
 use crate::store::PageStore;
 
-/// Number of slots in the direct-mapped cache of recently marked frames.
+/// Number of slots in the direct-mapped cache of the pages and blobs that garbage collection has recently marked as
+/// live.
 const RECENT_COUNT: usize = 1 << 14;
 
-/// The reachable frames in ascending order, grouped by the pack that holds them. Other packs hold nothing live.
+/// The reachable pages and blobs in ascending order, grouped by the pack that holds them. Other packs hold nothing
+/// live.
 pub type Live = BTreeMap<PackId, Vec<FrameRef>>;
 
-/// An incremental search for the frames that are reachable from a set of roots. It reads each inner page once, and only
-/// those leaves that have spilled values. It uses 16 to 32 bytes per live frame, and as much again per inner page.
+/// An incremental search for the pages and blobs (frames) that are reachable from a set of roots. It reads each inner
+/// page once, and only those leaves that reference blobs. It uses 16 to 32 bytes per live frame, and as much again per
+/// inner page.
 ///
 /// Trees derived from these roots during the search reach no additional frames in the packs that existed at its start.
 pub struct Marking {
-    /// Pages to visit, with their levels.
+    /// The pages that the mark phase has yet to visit, with their levels.
     pending: Vec<(Link, u8)>,
-    /// Pages already read. All their descendants are marked or pending.
+    /// The pages that the mark phase has read. All their descendants are marked or pending.
     entered: BTreeSet<Location>,
-    /// Marked frames, grouped by the pack in their address.
+    /// The pages and blobs that are marked as live, grouped by the pack in their address.
     frames: BTreeMap<PackId, Frames>,
-    /// Recently marked frames, indexed by hash. Inner pages of snapshots reference nearly the same children.
+    /// Recently marked pages and blobs, indexed by hash. They filter out repeats, because inner pages of snapshots
+    /// reference nearly the same children.
     recent: Vec<Option<FrameRef>>,
 }
 
-/// Live frames. The first `distinct` are deduplicated; the rest may contain duplicates.
+/// The live pages and blobs found in one pack. The first `distinct` are deduplicated; the rest may contain duplicates.
 #[derive(Default)]
 struct Frames {
     found: Vec<FrameRef>,
@@ -38,13 +42,13 @@ struct Frames {
 }
 
 impl Marking {
-    /// Starts a search from `roots`.
+    /// Starts a search for the pages and blobs that are reachable from `roots`.
     pub fn new(roots: &[RootRef]) -> Self {
         let pending = roots.iter().filter(|root| !root.is_empty()).map(|root| (root_link(root), root.level)).collect();
         Self { pending, entered: BTreeSet::new(), frames: BTreeMap::new(), recent: vec![None; RECENT_COUNT] }
     }
 
-    /// Reads at most `limit` more pages. Returns the live frames once the search is complete.
+    /// Reads at most `limit` more pages. Returns the live pages and blobs once the search is complete.
     ///
     /// # Errors
     ///
@@ -79,7 +83,8 @@ impl Marking {
         }
         let frames = self.frames.entry(frame.address.pack).or_default();
         frames.found.push(frame);
-        // Deduplicating whenever the list doubles keeps it within twice the live count, at a small amortized cost.
+        // Deduplicating the list of live frames whenever it doubles keeps it within twice the live count, at a small
+        // amortized cost.
         if 64 + 2 * frames.distinct < frames.found.len() {
             frames.deduplicate();
         }

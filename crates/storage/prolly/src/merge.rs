@@ -9,16 +9,16 @@ use crate::error::Result;
 use crate::store::{PageSink, Written};
 use crate::tree::{Edit, Tree};
 
-/// A key that the two sides changed to different values.
+/// A key that the two sides of a three-way merge changed to different values.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conflict {
     /// The key.
     pub key: Bytes,
-    /// Its value in the common ancestor.
+    /// The conflicting key's value in the common ancestor.
     pub base: Option<Bytes>,
-    /// Its value on our side.
+    /// The conflicting key's value in our tree, which the merge changes.
     pub ours: Option<Bytes>,
-    /// Its value on their side.
+    /// The conflicting key's value in their tree, whose changes are merged in.
     pub theirs: Option<Bytes>,
 }
 

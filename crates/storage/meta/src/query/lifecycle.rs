@@ -9,14 +9,14 @@ use crate::lifecycle::{LifecycleRules, Subject};
 use crate::record::{Hlc, LIFECYCLE_RULES, LifecycleIndex, LifecycleIndexRecord};
 use crate::view::{BucketId, TreeId, View, decode, read};
 
-/// The index of one generation of a bucket's rules.
+/// The lifecycle index of one generation of a bucket's rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LifecycleState {
-    /// The bucket, which may be deleted when the index is being removed.
+    /// The bucket of the lifecycle index. It may have been deleted if the index is being removed.
     pub bucket: BucketId,
-    /// The generation: the time at which the rules were set.
+    /// The generation of the lifecycle index: the time at which the rules were set.
     pub generation: Hlc,
-    /// The state of the index.
+    /// Whether the lifecycle index is being built, complete or being removed.
     pub index: LifecycleIndex,
 }
 
@@ -43,7 +43,7 @@ pub fn lifecycles(view: &dyn View) -> Result<Vec<LifecycleState>> {
     })
 }
 
-/// Returns up to `limit` entries of an index, earliest due time first.
+/// Returns up to `limit` entries of a lifecycle index, earliest due time first.
 ///
 /// # Errors
 ///

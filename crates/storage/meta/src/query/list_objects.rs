@@ -6,27 +6,28 @@ use crate::keys;
 use crate::record::ObjectHead;
 use crate::view::{BucketId, TreeId, View};
 
-/// The parameters of a listing. An empty string means no restriction.
+/// The parameters of an object listing. An empty string means no restriction.
 #[derive(Clone, Debug, Default)]
 pub struct ListObjects<'a> {
     /// Lists only keys that start with this prefix.
     pub prefix: &'a str,
-    /// Groups keys into common prefixes that end at its first occurrence after the prefix. May be any string.
+    /// The delimiter, which groups keys into common prefixes that end at its first occurrence after the prefix. May be
+    /// any string.
     pub delimiter: &'a str,
     /// Lists only keys and common prefixes after this marker, start-after key or [`ObjectPage::next`].
     pub after: &'a str,
-    /// Maximum number of entries, including common prefixes.
+    /// Maximum number of entries in a page of the listing, including common prefixes.
     pub limit: usize,
 }
 
-/// One entry of a listing.
+/// One entry of an object listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ObjectEntry {
     /// An object.
     Object {
         /// Its key.
         key: String,
-        /// The fields that a listing shows.
+        /// The fields of the object that a listing shows.
         head: ObjectHead,
     },
     /// A common prefix, including the delimiter. It stands for all keys that start with it.
@@ -43,7 +44,7 @@ impl ObjectEntry {
     }
 }
 
-/// One page of a listing.
+/// One page of an object listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObjectPage {
     /// Objects and common prefixes in one ascending order.
@@ -96,7 +97,7 @@ fn start(request: &ListObjects<'_>) -> Vec<u8> {
     }
 }
 
-/// Returns the smallest tree key after those of all keys that start with `common`.
+/// Returns the smallest tree key after those of all object keys that start with the common prefix `common`.
 fn behind(common: &str) -> Vec<u8> {
     keys::prefix_end(keys::object(common)).expect("the kind byte of objects is below 0xff")
 }

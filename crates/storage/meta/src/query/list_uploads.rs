@@ -6,27 +6,29 @@ use crate::keys;
 use crate::record::{UploadId, UploadRecord};
 use crate::view::{BucketId, TreeId, View, decode};
 
-/// The parameters of a listing. An empty string means no restriction.
+/// The parameters of a listing of multipart uploads. An empty string means no restriction.
 #[derive(Clone, Debug, Default)]
 pub struct ListUploads<'a> {
     /// Lists only keys that start with this prefix.
     pub prefix: &'a str,
-    /// Groups keys into common prefixes that end at its first occurrence after the prefix. May be any string.
+    /// The delimiter, which groups keys into common prefixes that end at its first occurrence after the prefix. May be
+    /// any string.
     pub delimiter: &'a str,
     /// Lists only keys and common prefixes that sort after this one.
     pub key_marker: &'a str,
-    /// Also lists the uploads of the marker key that were created after this one, unless a common prefix covers them.
+    /// Also lists the uploads of the key in `key_marker` that were created after this upload, unless a common prefix
+    /// covers them.
     pub upload_marker: Option<UploadId>,
-    /// Maximum number of entries, including common prefixes.
+    /// Maximum number of entries in a page of the listing, including common prefixes.
     pub limit: usize,
 }
 
-/// One entry of a listing.
+/// One entry of a listing of multipart uploads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UploadEntry {
     /// An upload.
     Upload {
-        /// Key of the future object.
+        /// Key of the object that the upload will create.
         key: String,
         /// The upload id, which contains the creation time.
         id: UploadId,
@@ -47,10 +49,10 @@ impl UploadEntry {
     }
 }
 
-/// One page of a listing.
+/// One page of a listing of multipart uploads.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UploadPage {
-    /// The entries, ordered by key and then by creation time.
+    /// The listed uploads and common prefixes, ordered by key and then by creation time.
     pub entries: Vec<UploadEntry>,
     /// The key marker and upload marker of the next page; `None` on the last page. A common prefix has no upload
     /// marker.
@@ -88,7 +90,7 @@ pub fn list_uploads(view: &dyn View, bucket: BucketId, request: &ListUploads<'_>
     Ok(page)
 }
 
-/// Returns the first tree key that may follow the markers.
+/// Returns the first tree key that may follow the listing's key marker and upload marker.
 fn start(request: &ListUploads<'_>) -> Vec<u8> {
     let marker = request.key_marker;
     match (common_prefix(marker, request.prefix, request.delimiter), request.upload_marker) {

@@ -12,22 +12,24 @@ use crate::keys;
 use crate::record::{Hlc, MarkerRecord, ObjectHead, VersionName, is_marker};
 use crate::view::{BucketId, Cursor, TreeId, View, decode};
 
-/// The parameters of a listing. An empty string means no restriction.
+/// The parameters of a version listing. An empty string means no restriction.
 #[derive(Clone, Debug, Default)]
 pub struct ListVersions<'a> {
     /// Lists only keys that start with this prefix.
     pub prefix: &'a str,
-    /// Groups keys into common prefixes that end at its first occurrence after the prefix. May be any string.
+    /// The delimiter, which groups keys into common prefixes that end at its first occurrence after the prefix. May be
+    /// any string.
     pub delimiter: &'a str,
     /// Lists only keys and common prefixes that sort after this one.
     pub key_marker: &'a str,
-    /// Also lists the versions of the marker key that are older than this one, unless a common prefix covers them.
+    /// Also lists the versions of the key in `key_marker` that are older than this version, unless a common prefix
+    /// covers them.
     pub version_marker: Option<VersionName>,
-    /// Maximum number of entries, including common prefixes.
+    /// Maximum number of entries in a page of the listing, including common prefixes.
     pub limit: usize,
 }
 
-/// One entry of a listing.
+/// One entry of a version listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionEntry {
     /// A version of a key.
@@ -36,7 +38,7 @@ pub enum VersionEntry {
         key: String,
         /// The version id.
         name: VersionName,
-        /// Whether it is the newest of its key.
+        /// Whether the listed version is the newest of its key.
         is_latest: bool,
         /// The object or delete marker.
         version: ListedVersion,
@@ -67,10 +69,10 @@ impl VersionEntry {
     }
 }
 
-/// One page of a listing.
+/// One page of a version listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VersionPage {
-    /// The entries, ordered by key and then newest first.
+    /// The listed versions and common prefixes, ordered by key and then newest first.
     pub entries: Vec<VersionEntry>,
     /// The key marker and version marker of the next page; `None` on the last page. A common prefix has no version
     /// marker.
@@ -106,22 +108,22 @@ pub fn list_versions(view: &dyn View, bucket: BucketId, request: &ListVersions<'
     Ok(page)
 }
 
-/// The two ranges, and the next record of each.
+/// Merges two ranges of a bucket's tree for a version listing: the current versions, and all other versions.
 struct Merge<'a> {
     tree: TreeId,
     current: Range<'a>,
     others: Range<'a>,
-    /// The last key whose newest version has been passed.
+    /// The last key whose newest version the listing has passed. Its further versions are not the latest.
     begun: Option<String>,
 }
 
-/// A record that was found, still encoded.
+/// A version record that the listing found, still encoded.
 struct Found {
     tree_key: Bytes,
     value: Bytes,
 }
 
-/// A cursor over one of the two ranges.
+/// A cursor over one range of a bucket's tree: either the current versions or all other versions.
 struct Range<'a> {
     cursor: Box<dyn Cursor + 'a>,
     prefix: Vec<u8>,
@@ -230,12 +232,12 @@ impl<'a> Merge<'a> {
     }
 }
 
-/// The start positions in the two ranges.
+/// The tree keys at which a version listing starts, among the current versions and among all other versions.
 #[derive(Default)]
 struct Start {
     current: Vec<u8>,
     others: Vec<u8>,
-    /// Whether newer versions of the marker key precede these positions.
+    /// Whether newer versions of the key in `key_marker` precede the start of the listing.
     is_within: bool,
 }
 
@@ -250,7 +252,7 @@ impl Start {
         Self { current, others, is_within: false }
     }
 
-    /// Starts after a version that existed when the previous page was read, but may have been deleted since.
+    /// Starts a listing after a version that existed when the previous page was read, but may have been deleted since.
     fn behind_version(view: &dyn View, bucket: BucketId, key: &str, marker: VersionName) -> Result<Self> {
         let tree = TreeId::Objects(bucket);
         let mut start = Self { current: keys::object(key), others: keys::versions_of(key), is_within: false };
@@ -271,8 +273,8 @@ impl Start {
         let is_passed = match current {
             None => false,
             Some(VersionName::Id(current)) => keys::version(key, current) <= tree_key,
-            // A current null version is newer than all existing versions, but perhaps not newer than a deleted marker
-            // version.
+            // A current null version is newer than all existing versions, but perhaps not newer than the version at
+            // which the listing resumes, if that was deleted.
             Some(VersionName::Null) => view.get(tree, &tree_key)?.is_some(),
         };
         start.others = keys::just_above(tree_key);

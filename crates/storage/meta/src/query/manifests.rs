@@ -27,7 +27,7 @@ pub struct Manifests<'a> {
 }
 
 impl<'a> Manifests<'a> {
-    /// Creates a lookup for `view`.
+    /// Creates a manifest lookup for `view`.
     pub fn of(view: &'a dyn View) -> Self {
         Self { view, indexed: None, owners: BTreeMap::new(), held: 0 }
     }

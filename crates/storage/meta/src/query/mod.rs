@@ -1,4 +1,4 @@
-//! Read-only queries on a view.
+//! Read-only queries on a view of the metadata.
 
 mod annotation;
 mod bucket;

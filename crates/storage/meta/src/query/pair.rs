@@ -1,4 +1,5 @@
-//! Queries for paired buckets: the fingerprints that a compare-and-swap checks, and the receipts that it stores.
+//! Queries for paired buckets: the version fingerprints that a compare-and-swap checks, and the receipts that record
+//! the versions it wrote.
 
 use std::ops::Bound;
 

@@ -22,20 +22,20 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// For a snapshot or fork, the scan reads only the records that differ from a relative that it has already scanned.
 pub struct ReferenceScan {
     seen: Hlc,
-    /// The candidate writes, in ascending order.
+    /// The writes that the scan checks for references, in ascending order.
     writes: Vec<WriteId>,
-    /// For each write, whether a reference was found.
+    /// For each candidate write, whether the scan has found a reference to it.
     is_referenced: Vec<bool>,
     is_last: bool,
-    /// The ranges that remain to be read.
+    /// The key ranges that the scan has yet to read.
     stretches: VecDeque<Stretch>,
 }
 
-/// A range of one tree.
+/// A key range of one tree that a garbage collection scan reads.
 struct Stretch {
     tree: TreeId,
     keys: Range<Vec<u8>>,
-    /// A related tree that is scanned before this one.
+    /// A related tree that is scanned before this one, so that the records they share can be skipped.
     relative: Option<TreeId>,
 }
 
@@ -43,8 +43,8 @@ struct Stretch {
 type Records<'a> = Box<dyn Iterator<Item = Result<(Bytes, Option<Bytes>)>> + 'a>;
 
 impl Stretch {
-    /// Iterates over the range, skipping records that the relative has too. Keys that only the relative has are
-    /// returned without a value.
+    /// Iterates over the key range, skipping records that the related tree has too. Keys that only the related tree has
+    /// are returned without a value.
     fn records<'a>(&self, view: &'a dyn View) -> Result<Records<'a>> {
         if let Some(relative) = self.relative {
             let differences = view.diff(relative, self.tree, self.keys.clone())?;
@@ -59,7 +59,7 @@ impl Stretch {
 }
 
 impl ReferenceScan {
-    /// Starts a scan for up to `limit` writes after `after`. All steps must be given the same state.
+    /// Starts a garbage collection scan for up to `limit` writes after `after`. All steps must be given the same state.
     ///
     /// # Errors
     ///
@@ -77,7 +77,7 @@ impl ReferenceScan {
             }
             let record: WriteRecord = decode(TreeId::Internal, &key, &value)?;
             let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
-            // A retired write is already known to be unreferenced.
+            // A retired write is no candidate for the scan: it is already known to be unreferenced.
             if !record.is_retired() {
                 writes.push(write_id);
             }
@@ -111,7 +111,7 @@ impl ReferenceScan {
         Ok(false)
     }
 
-    /// Marks the writes that one record references.
+    /// Marks the candidate writes that one record references as still in use.
     fn read(&mut self, tree: TreeId, key: &[u8], value: &Bytes) -> Result<()> {
         match tree {
             TreeId::Objects(_) if Bug::AnnotationsNotWalked.is_injected() && keys::is_annotation(key) => {}
@@ -140,7 +140,8 @@ impl ReferenceScan {
         self.seen
     }
 
-    /// Returns the last write of this batch; `None` if the batch reaches the end of the write index.
+    /// Returns the last write in this scan's batch of candidates; `None` if the batch reaches the end of the write
+    /// index.
     pub fn last(&self) -> Option<WriteId> {
         self.writes.last().copied().filter(|_| !self.is_last)
     }
@@ -172,7 +173,8 @@ fn stretches_with_references(view: &dyn View) -> Result<VecDeque<Stretch>> {
         let Some(bucket) = keys::parse_bucket(&key) else { continue };
         let _: BucketRecord = decode(TreeId::Catalog, &key, &value)?;
         let tree = TreeId::Objects(bucket);
-        // Any tree that is scanned earlier is a correct base, so a poorly chosen relative only costs time.
+        // It is correct to skip the records shared with any tree that is scanned earlier, so a poorly chosen related
+        // tree only costs time.
         let relative = relatives.get(&tree).copied().filter(|relative| earlier.contains(relative));
         earlier.insert(tree);
         stretches.extend(keys::naming_ranges().map(|keys| Stretch { tree, keys, relative }));

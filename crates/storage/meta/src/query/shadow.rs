@@ -6,7 +6,7 @@ use crate::keys;
 use crate::record::{Hlc, ShadowMark};
 use crate::view::{BucketId, TreeId, View, read};
 
-/// Returns the mark of a key; `None` if the bucket has no shadow.
+/// Returns the migration state (mark) of a key; `None` if the bucket has no shadow.
 ///
 /// # Errors
 ///
@@ -26,7 +26,7 @@ pub fn is_unmarked(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<bo
     Ok(scan(view, TreeId::Internal, &keys::shadow_mark(bucket, shadow, prefix), None, 1, |_, _| Ok(()))?.is_empty())
 }
 
-/// Returns all shadows that are active or still have marks.
+/// Returns all shadows of buckets that are active or still have per-key marks.
 ///
 /// # Errors
 ///

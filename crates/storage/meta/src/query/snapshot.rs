@@ -14,9 +14,9 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// A snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The read-only bucket that holds its objects.
+    /// The read-only bucket that holds the snapshot's objects.
     pub bucket: Bucket,
-    /// Its kind, expiry and lock.
+    /// The snapshot's kind, expiry and lock.
     pub record: SnapshotRecord,
 }
 
@@ -90,7 +90,7 @@ pub fn exclusive_bytes(
     Ok(exclusive.map(|exclusive| exclusive.values().sum()))
 }
 
-/// Identifies a body independently of its key.
+/// Identifies an object's body independently of its key, to find the bodies that snapshots share.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum BodyId {
     Write(WriteId),
@@ -98,7 +98,7 @@ enum BodyId {
     Small(Hlc, u64),
 }
 
-/// Returns the bodies of a record, and their sizes.
+/// Returns the ids and sizes of the object bodies that a record holds or references.
 fn bodies(tree: TreeId, key: &[u8], value: Option<Bytes>) -> Result<Vec<(BodyId, u64)>> {
     let version = value.map(|value| decode_version(tree, key, &value)).transpose()?;
     let Some(object) = version.and_then(|version| version.object()) else { return Ok(Vec::new()) };

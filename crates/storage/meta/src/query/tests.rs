@@ -75,7 +75,7 @@ fn rolled_up(key: &str, prefix: &str, delimiter: &str) -> Option<String> {
     Some(format!("{prefix}{before}{delimiter}"))
 }
 
-/// Returns every entry after `after`: whether it is a common prefix, and its name.
+/// Lists naively every entry after `after`: whether it is a common prefix, and its name.
 fn naive(keys: &BTreeSet<String>, prefix: &str, delimiter: &str, after: &str) -> Vec<(bool, String)> {
     let keys = keys.iter().filter(|key| key.starts_with(prefix));
     let entries: BTreeSet<(String, bool)> = keys
@@ -217,7 +217,7 @@ fn segment(write_id: WriteId) -> Segment {
 fn an_object_of_many_segments_is_read_once_for_all_of_them() {
     const PIECES: u64 = 100;
     let mut view = MemoryView::new();
-    // Two objects that were appended to in turn.
+    // Two objects are appended to in turn, so that their write ids alternate.
     for (name, first) in [("a", 0), ("b", 1)] {
         let writes: Vec<WriteId> = (0..PIECES).map(|piece| WriteId((2 * piece + first).into())).collect();
         let (tree, key) = (TreeId::Objects(BUCKET), Bytes::from(keys::object(name)));

@@ -1,4 +1,4 @@
-//! One upload and its parts.
+//! Queries for one multipart upload and its parts.
 
 use super::scan;
 use crate::error::{Error, Result};
@@ -25,7 +25,7 @@ pub fn upload(view: &dyn View, bucket: BucketId, key: &str, id: UploadId) -> Res
     read(view, TreeId::Uploads(bucket), &keys::upload(key, id))
 }
 
-/// Returns the result of completing an upload, for as long as it is remembered.
+/// Returns the result of completing an upload, for as long as it is remembered for replays.
 ///
 /// # Errors
 ///

@@ -93,7 +93,7 @@ pub(crate) fn locate_null_version(
     Ok(Some((tree_key, found)))
 }
 
-/// Returns the position of the null version, if it is not current.
+/// Returns the position of the null version among the versions of its key, if it is not current.
 pub(super) fn null_version_place(view: &dyn View, bucket: BucketId, key: &str) -> Result<Option<VersionId>> {
     let note: Option<NullVersionRecord> = read(view, TreeId::Objects(bucket), &keys::null_version(key))?;
     Ok(note.map(|note| note.place))

@@ -8,7 +8,7 @@ use crate::keys;
 use crate::record::{VersionId, VersionName, VersionRecord};
 use crate::view::{BucketId, Difference, TreeId, View};
 
-/// Maximum size of the records in a page, in bytes, unless a single version is larger.
+/// Maximum size of the records in a page of version changes, in bytes, unless a single version is larger.
 const PAGE_SIZE_MAX: usize = 2 << 20;
 
 /// A key, and one of its versions.
@@ -19,14 +19,14 @@ pub type VersionKey = (String, VersionName);
 pub struct PlacedVersion {
     /// The version.
     pub record: VersionRecord,
-    /// Its id, or the position of the null version; `None` means newest.
+    /// The version's id, or the position of a null version; `None` means newest.
     pub place: Option<VersionId>,
 }
 
 /// One page of versions whose record or annotations differ.
 #[derive(Debug, Default)]
 pub struct VersionChanges {
-    /// The state of each version on both sides.
+    /// Each differing version as it is in the two compared states of the bucket.
     pub changes: BTreeMap<VersionKey, [Option<PlacedVersion>; 2]>,
     /// The first differing version after this page.
     pub rest: Option<VersionKey>,
@@ -47,7 +47,7 @@ impl PlacedVersion {
     }
 }
 
-/// Returns a version and its position, without its body.
+/// Returns a version and its position among the versions of its key, without its body.
 ///
 /// # Errors
 ///
@@ -61,7 +61,8 @@ pub fn placed_version(
     Ok(locate_version(view, bucket, key, name)?.map(|(tree_key, record)| PlacedVersion::at(&tree_key, record)))
 }
 
-/// Returns up to `limit` changes after `after` and up to `until`. A bucket that does not exist is treated as empty.
+/// Returns up to `limit` versions that differ between two buckets, after `after` and up to `until`. A bucket that does
+/// not exist is treated as empty.
 ///
 /// Versions are stored in three ranges of the tree, each sorted by key but not by version id. Each page therefore reads
 /// all differences of its first and its last key.
@@ -95,7 +96,7 @@ pub fn changed_versions(
             }
         }
     }
-    // For these versions only annotations differ, so their records have not been read yet.
+    // The versions that differ only in their annotations have not had their records read yet, so read them now.
     for ((key, name), found) in page.changes.iter_mut().filter(|(_, found)| matches!(found, [None, None])) {
         *found = [placed_version(view, sides[0], key, *name)?, placed_version(view, sides[1], key, *name)?];
     }
@@ -103,7 +104,8 @@ pub fn changed_versions(
 }
 
 impl VersionChanges {
-    /// Records one side of a change, and drops the last changes if the page is then too full.
+    /// Records a changed version as one of the two compared buckets has it, and drops the last changes if the page is
+    /// then too full.
     fn insert(&mut self, name: VersionKey, (side, version): (usize, Option<PlacedVersion>), size: usize, limit: usize) {
         *self.sizes.entry(name.clone()).or_default() += size;
         self.size += size;

@@ -16,7 +16,7 @@ use crate::view::BucketId;
 
 const BUCKET: BucketId = BucketId(0);
 
-/// A bucket whose keys have versions.
+/// A test bucket whose keys have versions.
 #[derive(Debug)]
 struct Built {
     view: MemoryView,
@@ -39,7 +39,7 @@ impl Built {
 
     fn apply(&mut self, command: Command) {
         self.index += 1;
-        // Several commands in each millisecond.
+        // The test clock advances slowly, so that several commands share each millisecond.
         let stamp = LogStamp { index: self.index, time: UnixMillis(1000 + self.index / 3), confirmed: None };
         self.view.apply(&command, stamp).unwrap().unwrap();
     }
@@ -161,7 +161,7 @@ proptest! {
             assert_eq!(page.next.is_some(), 0 < limit && limit < expected.len());
         };
         let above: Vec<_> = entries.iter().filter(|entry| name(entry) > key_marker).cloned().collect();
-        // A marker within a common prefix skips that whole prefix.
+        // A listing whose key marker lies within a common prefix skips that whole prefix.
         if common_prefix(&key_marker, &prefix, &delimiter).is_none_or(|common| common == key_marker) {
             check(&key_marker, None, &above);
         }
@@ -200,7 +200,8 @@ proptest! {
         let listed: Vec<_> = built.list(&request).entries.iter().map(VersionEntry::marker).collect();
         let rest: Vec<_> = all[position + 1..].iter().map(VersionEntry::marker).collect();
         // The position of a deleted null version is unknown, so the key is listed again from its newest version. It is
-        // also unknown whether a current null version was newer than the deleted marker version, so it is listed again.
+        // also unknown whether a current null version was newer than the deleted version at which the listing resumes,
+        // so it is listed again.
         let newer = all[..position].iter().map(VersionEntry::marker).filter(|(other, _)| *other == key);
         let hides = |entry: &VersionEntry| {
             matches!(entry, VersionEntry::Version { version: ListedVersion::Marker { .. }, .. })
@@ -228,7 +229,8 @@ fn a_page_costs_the_same_at_10_and_at_10_000_versions_of_a_key() {
         let all = built.list_all();
         assert_eq!(all.len(), count + 2);
         let view = CountingView::new(built.view);
-        // The first page, one from within the versions of the key, one that ends with them, and one of prefixes.
+        // The cost is measured for the first page, one from within the versions of the key, one that ends with them,
+        // and one of prefixes.
         let within = all[count / 2 - 1].marker();
         let near_end = all[count - 2].marker();
         let first = (String::new(), None);

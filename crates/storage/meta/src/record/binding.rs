@@ -11,14 +11,14 @@ use crate::error::CodecError;
 /// A fencing token: identifies the source and replication round that may send versions to a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingToken {
-    /// A random id that the source chose and stores.
+    /// A random id that the replication source chose for itself and stores.
     pub source: u128,
     /// The replication round. It changes with each state that the source starts to send, and fences earlier rounds.
     pub round: u64,
 }
 
 impl FencingToken {
-    /// Returns the part of the token that all rounds of one pass share, in a paired bucket.
+    /// Returns the part of the fencing token that all rounds of one replication pass share, in a paired bucket.
     pub(crate) fn pass(self) -> (u128, u64) {
         (self.source, self.round >> 16)
     }

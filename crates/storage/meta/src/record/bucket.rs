@@ -15,39 +15,40 @@ use crate::view::BucketId;
 pub struct BucketRecord {
     /// Its name.
     pub name: String,
-    /// When it was created; assigned by apply.
+    /// When the bucket was created; assigned by apply.
     pub created: Hlc,
     /// The owner.
     pub owner: String,
-    /// The location constraint that it was created with; `None` is the default region.
+    /// The location constraint that the bucket was created with; `None` is the default region.
     pub region: Option<String>,
-    /// When any of its configurations was last set or removed, or zero if never; assigned by apply. Cached
+    /// When any of the bucket's configurations was last set or removed, or zero if never; assigned by apply. Cached
     /// configurations stay valid while this is unchanged.
     pub configured: Hlc,
     /// The versioning state; `None` if versioning was never configured.
     pub versioning: Option<Versioning>,
-    /// Object lock; `None` if its versions cannot be locked.
+    /// The bucket's object lock configuration; `None` if its versions cannot be locked.
     pub lock: Option<BucketLock>,
-    /// The quota; `None` means unlimited.
+    /// The bucket's quota; `None` means unlimited.
     pub quota: Option<Quota>,
-    /// When its lifecycle rules were set, which is the generation of their index; `None` if no rule is enabled.
+    /// When the bucket's lifecycle rules were set, which is the generation of their index; `None` if no rule is
+    /// enabled.
     pub lifecycle: Option<Hlc>,
-    /// When it started to shadow a bucket in a migration source; `None` if it has no shadow. The keys of its shadow
-    /// marks contain this time.
+    /// When the bucket started to shadow a migration source; `None` if it has no shadow. The keys of its shadow marks
+    /// contain this time.
     pub shadow: Option<Hlc>,
-    /// Whether it has notification rules or a change feed.
+    /// Whether the bucket has notification rules or a change feed.
     pub has_consumers: bool,
-    /// When its objects were last copied to or from a tree that may still exist.
+    /// When the bucket's objects were last copied to or from a tree that may still exist.
     pub copied: Option<Hlc>,
     /// The bucket that this is a snapshot of, if it is one. A snapshot never changes.
     pub snapshot_of: Option<BucketId>,
-    /// The bucket from which it descends through snapshots and forks, which may be deleted; `None` if it was created
-    /// empty. Buckets with the same origin are *relatives*.
+    /// The bucket from which this one descends through snapshots and forks, which may be deleted; `None` if this one
+    /// was created empty. Buckets with the same origin are *relatives*.
     pub origin: Option<BucketId>,
-    /// The source from which it accepts replicated versions; `None` for an ordinary bucket.
+    /// The source from which the bucket accepts replicated versions; `None` for an ordinary bucket.
     pub binding: Option<FencingToken>,
-    /// Set if the bucket is *paired*: it has a binding, and clients write to it too. The ids of the versions that
-    /// clients write contain this site number.
+    /// The site number of a *paired* bucket, which accepts replicated versions and clients' writes. The ids of the
+    /// versions that clients write contain this number.
     pub site: Option<u16>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
@@ -201,7 +202,7 @@ pub(crate) const LIFECYCLE_RULES: ConfigurationKind = ConfigurationKind::new(22)
 /// One configuration of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ConfigurationRecord {
-    /// The content, in a format that the owner of the kind defines.
+    /// The content of the bucket configuration, in a format that the owner of its kind defines.
     pub(crate) value: Bytes,
     /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
@@ -227,7 +228,7 @@ impl Record for ConfigurationRecord {
 /// Maps a bucket name to its id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BucketNameRecord {
-    /// The bucket of this name.
+    /// The id of the bucket that has this name.
     pub(crate) id: BucketId,
     /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,

@@ -31,7 +31,7 @@ pub enum ChecksumAlgorithm {
 }
 
 impl ChecksumAlgorithm {
-    /// All algorithms, in the order of their stored numbers.
+    /// All checksum algorithms, in the order of their stored numbers.
     pub const ALL: [Self; 10] = [
         Self::Crc32,
         Self::Crc32c,
@@ -63,7 +63,7 @@ impl ChecksumAlgorithm {
 pub enum ChecksumKind {
     /// The bytes themselves.
     FullObject,
-    /// The concatenated checksums of a multipart object's parts.
+    /// The checksum covers the concatenated checksums of a multipart object's parts.
     Composite,
 }
 
@@ -76,7 +76,7 @@ pub struct Checksum {
 }
 
 impl Checksum {
-    /// Returns `None` when `value` does not have the algorithm's length.
+    /// Creates a checksum. Returns `None` when `value` does not have the algorithm's length.
     pub fn new(algorithm: ChecksumAlgorithm, kind: ChecksumKind, value: Bytes) -> Option<Self> {
         (value.len() == algorithm.value_size()).then_some(Self { algorithm, kind, value })
     }
@@ -91,7 +91,7 @@ impl Checksum {
         self.kind
     }
 
-    /// Returns the value in big-endian order, which is the form that S3 encodes in base64.
+    /// Returns the checksum's value in big-endian order, which is the form that S3 encodes in base64.
     pub fn value(&self) -> &[u8] {
         &self.value
     }

@@ -17,8 +17,8 @@ pub enum Etag {
         /// Number of parts.
         part_count: u16,
     },
-    /// Any other text of up to 255 bytes. Only [`Etag::parse`] creates this variant, so it never holds a text that has
-    /// one of the other forms.
+    /// An ETag in neither MD5 form: any text of up to 255 bytes. Only [`Etag::parse`] creates this variant, so it never
+    /// holds a text that has one of the other forms.
     Opaque(OpaqueEtag),
 }
 
@@ -89,7 +89,7 @@ impl fmt::Display for Etag {
     }
 }
 
-/// Writes all digits in one call, because a listing formats up to a thousand ETags.
+/// Writes all hex digits of an MD5 in one call, because a listing formats up to a thousand ETags.
 fn write_hex(formatter: &mut fmt::Formatter<'_>, bytes: &[u8; 16]) -> fmt::Result {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = [0; 32];

@@ -9,7 +9,7 @@ use super::{Etag, Hlc, ObjectRecord, Record, UnknownFields, VersionName};
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
 
-/// Declares [`EventKind`]. The numbers are stored.
+/// Declares [`EventKind`]. The numbers of the kinds are part of the stored format.
 macro_rules! event_kinds {
     ($($number:literal $variant:ident $name:literal,)*) => {
         /// The type of an event.
@@ -17,7 +17,7 @@ macro_rules! event_kinds {
         pub enum EventKind { $(#[doc = concat!("`s3:", $name, "`.")] $variant = $number,)* }
 
         impl EventKind {
-            /// All kinds, in the order of their numbers.
+            /// All event kinds, in the order of their numbers.
             pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
             /// Returns the event name in Amazon S3, without `s3:`.
@@ -64,7 +64,7 @@ impl EventKind {
         }
     }
 
-    /// Returns the bit that represents this kind in a bit set.
+    /// Returns the bit that represents this event kind in a bit set.
     pub fn bit(self) -> u64 {
         1 << self as u8
     }
@@ -77,15 +77,15 @@ pub struct Event {
     pub kind: EventKind,
     /// The object key.
     pub key: String,
-    /// The affected version or part.
+    /// The version or part that the event describes.
     pub object: EventObject,
     /// The key's current object after the change.
     pub current: Current,
-    /// The time, bucket and requester.
+    /// The time, bucket and requester of the event.
     pub source: EventSource,
     /// The id of the notification rule that selected the event; empty in a change feed.
     pub rule: String,
-    /// Whether that rule requests MinIO's event names.
+    /// Whether the notification rule that selected the event requests MinIO's event names.
     pub is_minio: bool,
 }
 
@@ -94,7 +94,7 @@ pub struct Event {
 pub struct EventObject {
     /// The version id; `None` in an unversioned bucket.
     pub version: Option<VersionName>,
-    /// The size, in bytes.
+    /// The size of the version or part that the event describes, in bytes.
     pub size: Option<u64>,
     /// The ETag.
     pub etag: Option<Etag>,
@@ -111,7 +111,7 @@ pub struct EventObject {
 }
 
 impl EventObject {
-    /// Describes an existing version.
+    /// Describes an existing version for an event.
     pub(crate) fn of(object: &ObjectRecord) -> Self {
         Self {
             size: Some(object.size),
@@ -122,7 +122,7 @@ impl EventObject {
         }
     }
 
-    /// Describes a delete marker or a removed version.
+    /// Describes a delete marker or a removed version for an event.
     pub(crate) fn named(version: VersionName) -> Self {
         Self { version: Some(version), ..Self::default() }
     }
@@ -131,26 +131,26 @@ impl EventObject {
 /// The current object of a key after an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Current {
-    /// The same as before.
+    /// The event left the key's current object unchanged.
     Unchanged,
-    /// The object that the event describes.
+    /// The object that the event describes is now the key's current object.
     New,
     /// The key has no current object.
     Absent,
-    /// An older version, which became current when a newer one was removed.
+    /// The key's current object is an older version, which became current when a newer one was removed.
     Uncovered(Box<EventObject>),
 }
 
 /// The fields that all events of one command share.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EventSource {
-    /// The timestamp of the command.
+    /// The timestamp of the command that caused the event.
     pub time: Hlc,
     /// The name of the bucket.
     pub bucket: String,
     /// Its owner.
     pub owner: String,
-    /// Its region; `None` is the default one.
+    /// The bucket's region; `None` is the default one.
     pub region: Option<String>,
     /// The sender of the request; `None` if the store acted on its own.
     pub requester: Option<Requester>,
@@ -159,15 +159,15 @@ pub struct EventSource {
 /// The sender of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requester {
-    /// The access key, or `Anonymous`.
+    /// The access key of the request's sender, or `Anonymous`.
     pub principal: String,
-    /// The IP address; empty if it is not known.
+    /// The IP address of the request's sender; empty if it is not known.
     pub address: String,
     /// The `x-amz-request-id` of the response.
     pub request_id: String,
 }
 
-// These records are never rewritten, so unknown fields need not be kept.
+// Event records are never rewritten, so their unknown fields need not be kept.
 impl Record for Event {
     const KIND: u8 = 0x51;
 

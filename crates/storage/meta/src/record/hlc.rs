@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::codec::{Input, Value};
 use crate::error::CodecError;
 
-/// Bits that count events within one millisecond.
+/// The number of timestamp bits that count events within one millisecond.
 const COUNTER_BITS: u32 = 16;
 
 /// A hybrid logical clock timestamp: 48 bits of milliseconds since 1970, followed by a 16-bit counter.
@@ -37,7 +37,7 @@ impl Hlc {
         self.0
     }
 
-    /// Returns the wall-clock component.
+    /// Returns the wall-clock component of the timestamp.
     pub const fn millis(self) -> UnixMillis {
         UnixMillis(self.0 >> COUNTER_BITS)
     }

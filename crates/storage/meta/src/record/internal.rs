@@ -1,4 +1,4 @@
-//! Records of the internal tree.
+//! Records of the internal tree, which holds the write and repair indexes, the retire list and cluster-wide state.
 
 use std::collections::BTreeSet;
 
@@ -21,11 +21,11 @@ pub struct IntentEpoch(pub u64);
 pub struct StateRecord {
     /// The log clock: the time of the last command that changed anything.
     pub clock: Hlc,
-    /// Id of the next bucket.
+    /// The id that the next created bucket gets.
     pub next_bucket: u64,
-    /// The epoch that new writes carry.
+    /// The intent epoch that new writes carry.
     pub intent_epoch: IntentEpoch,
-    /// Commits of older epochs are refused, unless their write is pinned.
+    /// The oldest intent epoch that may commit. Writes of older epochs are refused, unless they are pinned.
     pub intent_epoch_min: IntentEpoch,
     /// Total number of write results ever remembered for replays.
     pub write_results: u64,
@@ -69,20 +69,21 @@ impl Default for StateRecord {
 pub struct GroupFence {
     /// The group.
     pub group: GroupId,
-    /// Its epoch in the placement table.
+    /// The placement group's current epoch in the placement table.
     pub epoch: Epoch,
-    /// The oldest accepted epoch. A writer with an older epoch may have written to a disk that has lost its slot.
+    /// The oldest epoch of the placement group at which writes may commit. A writer with an older epoch may have
+    /// written to a disk that has lost its slot.
     pub accepted_from: Epoch,
 }
 
 /// A small named value with a version: the placement table, cluster configuration, credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DocumentRecord {
-    /// Starts at 1 and increases by one with each change.
+    /// The document's version, which starts at 1 and increases by one with each change.
     pub version: u64,
-    /// When it was last set; assigned by apply.
+    /// When the document was last set; assigned by apply.
     pub modified: Hlc,
-    /// The content, in a format that the document's owner defines.
+    /// The document's content, in a format that its owner defines.
     pub value: Bytes,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
@@ -91,11 +92,11 @@ pub struct DocumentRecord {
 /// An uncommitted write whose shards are protected from garbage collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinnedWrite {
-    /// The intent epoch that its shards carry.
+    /// The intent epoch that the pinned write's shards carry.
     pub intent_epoch: IntentEpoch,
     /// The process that is writing. Its pins are void once it has exited.
     pub holder: u128,
-    /// When it was pinned; assigned by apply.
+    /// When the write was pinned; assigned by apply.
     pub pinned: Hlc,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
@@ -106,12 +107,13 @@ pub struct PinnedWrite {
 pub struct WriteRecord {
     /// The tree of the record that last referenced the write.
     pub tree: TreeId,
-    /// The key of that record, which is an object, an annotation, a part or a retired segment.
+    /// The key of the record that last referenced the write: an object, an annotation, a part or a retired segment.
     pub key: Bytes,
-    /// The manifest. `None` if only that record has it: for writes from before [`level::OWN_MANIFESTS`], and for
-    /// retired writes.
+    /// The write's manifest. `None` if only the referencing record has it: for writes from before
+    /// [`level::OWN_MANIFESTS`], and for retired writes.
     pub manifest: Option<Segment>,
-    /// When the write was first referenced, on the log clock; `None` for writes from before that feature level.
+    /// When the write was first referenced, on the log clock; `None` for writes from before the feature level
+    /// `OWN_MANIFESTS`.
     pub first_referenced: Option<Hlc>,
     /// Whether a record that references the write was ever copied individually. If so, any tree may reference the
     /// write, any number of times.
@@ -121,7 +123,7 @@ pub struct WriteRecord {
 }
 
 impl WriteRecord {
-    /// Creates an entry with only the referencing record, which is all that the first feature levels store.
+    /// Creates a write index entry with only the referencing record, which is all that the first feature levels store.
     pub(crate) fn referenced_by(tree: TreeId, key: impl Into<Bytes>) -> Self {
         Self {
             tree,
@@ -160,7 +162,7 @@ pub struct RetiredRecord {
 /// Identifies a retired segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RetiredId {
-    /// Index of the log entry that retired it. Views at or after this index do not reference it.
+    /// Index of the log entry that retired the segment. Views at or after this index do not reference the segment.
     pub index: u64,
     /// The write.
     pub write_id: WriteId,
@@ -220,12 +222,12 @@ impl Record for StateRecord {
     }
 }
 
-/// The value under a group's fence key.
+/// The stored fence of a placement group: the range of epochs at which writes to it may commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FenceRecord {
     /// The group's epoch.
     pub(crate) epoch: Epoch,
-    /// Oldest epoch that may commit.
+    /// The oldest epoch of the placement group at which writes may commit.
     pub(crate) accepted_from: Epoch,
     /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,

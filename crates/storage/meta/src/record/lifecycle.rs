@@ -50,7 +50,7 @@ const NONCURRENT: u64 = 1 << 5;
 const ABORT: u64 = 1 << 6;
 
 impl LifecycleRule {
-    /// Returns a bitmap of the terms that are present, and their values in order.
+    /// Returns a bitmap of the optional settings that a lifecycle rule has, and their values in order.
     fn terms(&self) -> (u64, Vec<u64>) {
         let mut terms = Vec::with_capacity(6);
         let mut present = 0;
@@ -132,15 +132,15 @@ fn read_tags(input: &mut Input<'_>) -> Result<BTreeMap<String, String>, CodecErr
 /// The state of a bucket's lifecycle index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LifecycleIndex {
-    /// Records that predate the rules are being indexed. All records up to this tree key are done.
+    /// The lifecycle index is being built for records that predate the rules. All records up to this tree key are done.
     Building(Bytes),
-    /// The index is complete.
+    /// The lifecycle index is complete.
     Complete,
-    /// The rules were removed or replaced, and the index is being deleted.
+    /// The lifecycle rules were removed or replaced, and their index is being deleted.
     Draining,
 }
 
-/// The state of the index of one generation of a bucket's rules.
+/// The state of the lifecycle index of one generation of a bucket's rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LifecycleIndexRecord {
     /// The state.

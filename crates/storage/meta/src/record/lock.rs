@@ -12,9 +12,9 @@ const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 /// The mode of a retention, which determines whether it can be ended early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetentionMode {
-    /// Callers with permission to bypass governance can end it early.
+    /// Callers with permission to bypass governance can end the retention early.
     Governance,
-    /// It cannot be ended early.
+    /// The retention cannot be ended early.
     Compliance,
 }
 
@@ -37,19 +37,19 @@ pub struct Retention {
     pub until: UnixMillis,
 }
 
-/// Protects a version from removal while it is on.
+/// A legal hold, which protects a version from removal while it is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LegalHold {
-    /// The hold is lifted.
+    /// The legal hold is lifted.
     Off,
-    /// The hold is in effect.
+    /// The legal hold is in effect.
     On,
 }
 
 /// The object lock settings of a version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct VersionLock {
-    /// The retention, if any.
+    /// The version's retention, if any.
     pub retention: Option<Retention>,
     /// The legal hold, if one was ever set or lifted.
     pub hold: Option<LegalHold>,
@@ -71,12 +71,12 @@ pub struct DefaultRetention {
     pub period: RetentionPeriod,
 }
 
-/// A span of time.
+/// The length of a bucket's default retention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetentionPeriod {
-    /// Days of 24 hours.
+    /// A retention period in days of 24 hours.
     Days(u32),
-    /// Calendar years, in UTC.
+    /// A retention period in calendar years, in UTC.
     Years(u32),
 }
 
@@ -177,7 +177,7 @@ impl Value for LegalHold {
     }
 }
 
-/// The encoding is empty without a default retention, so this value must occupy a whole field.
+/// The encoding of a bucket's lock configuration is empty without a default retention, so it must occupy a whole field.
 impl Value for BucketLock {
     fn write(&self, out: &mut Vec<u8>) {
         let Some(DefaultRetention { mode, period }) = self.default else { return };

@@ -29,7 +29,7 @@ pub struct ObjectRecord {
     pub tags: BTreeMap<String, String>,
     /// The parts of a multipart object in order; empty for a single-part object.
     pub parts: Vec<ObjectPart>,
-    /// The location of the data.
+    /// The location of the object's data.
     pub body: Body,
     /// The version id; `None` for the null version. Assigned by apply.
     pub version: Option<VersionId>,
@@ -38,7 +38,7 @@ pub struct ObjectRecord {
     pub acl: Option<String>,
     /// How the body is encrypted; `None` if it is not.
     pub encryption: Option<EncryptionRecord>,
-    /// The retention and legal hold.
+    /// The version's retention and legal hold.
     pub lock: VersionLock,
     /// When the version became noncurrent. Absent for current versions, and if the bucket had no lifecycle rules then.
     /// For a null version that is current in a replica but not at its source, this holds its position instead.
@@ -55,18 +55,19 @@ pub struct ObjectRecord {
 /// The location of an object's data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// In this value. Used for small objects in commands and in the result of [`query::object`](crate::query::object).
+    /// The data is in this value. Used for small objects in commands and in the result of
+    /// [`query::object`](crate::query::object).
     Inline(Bytes),
-    /// In a separate record, so that listings and HEAD do not read it. Trees store small objects this way.
+    /// The data is in a separate record, so that listings and HEAD do not read it. Trees store small objects this way.
     Apart,
-    /// On the disks, as consecutive segments. A multipart object has one segment per part, in part order.
+    /// The data is on the disks, as consecutive segments. A multipart object has one segment per part, in part order.
     Striped(Vec<Segment>),
 }
 
 /// One part of a multipart object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectPart {
-    /// The number that the client chose.
+    /// The part number that the client chose.
     pub number: u16,
     /// Its size.
     pub size: u64,
@@ -94,7 +95,7 @@ const MODIFIED: u8 = 1;
 const ETAG: u8 = 2;
 const STORAGE_CLASS: u8 = 3;
 const CHECKSUM: u8 = 4;
-// The head ends here: listings read no further.
+// The fields that listings show (`ObjectHead`) end here: listings read no further.
 const HEADERS: u8 = 5;
 const USER_METADATA: u8 = 6;
 const TAGS: u8 = 7;
@@ -195,7 +196,7 @@ impl Record for ObjectRecord {
 }
 
 impl ObjectHead {
-    /// Reads the head of an encoded [`ObjectRecord`], and nothing after it.
+    /// Reads the fields that a listing shows from the start of an encoded [`ObjectRecord`], and nothing after them.
     ///
     /// # Errors
     ///
@@ -204,7 +205,8 @@ impl ObjectHead {
         Self::take(&mut FieldReader::open(ObjectRecord::KIND, encoded)?)
     }
 
-    /// Reads the head and the id of an encoded [`ObjectRecord`], and skips what is between them.
+    /// Reads the fields that a listing shows and the version id of an encoded [`ObjectRecord`], and skips what is
+    /// between them.
     ///
     /// # Errors
     ///
@@ -232,7 +234,7 @@ impl ObjectHead {
 /// The body of a small object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BodyRecord {
-    /// The bytes; as many as the object's record says.
+    /// The bytes of the small object's body; as many as the object's record says.
     pub(crate) bytes: Bytes,
     /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,

@@ -12,7 +12,7 @@ use crate::view::BucketId;
 
 /// The notification configuration of a bucket, as a GET returns it.
 pub const NOTIFICATION_DOCUMENT: ConfigurationKind = ConfigurationKind::new(42).expect("not zero");
-/// The configuration that holds a bucket's [`Consumers`].
+/// The kind of the bucket configuration that holds the bucket's event [`Consumers`].
 pub(crate) const CONSUMERS: ConfigurationKind = ConfigurationKind::new(43).expect("not zero");
 
 /// Identifies a queue.
@@ -27,9 +27,9 @@ pub enum Queue {
 /// The position of an event in the total order of the cluster's events: S3's `sequencer`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
-    /// The time of its command.
+    /// The time of the command that caused the event.
     pub time: Hlc,
-    /// Its number among the events of that command.
+    /// The event's number among the events of its command.
     pub number: u32,
 }
 
@@ -39,7 +39,7 @@ impl Position {
         Self { time, number: u32::MAX }
     }
 
-    /// Parses the output of `Display`.
+    /// Parses an event position from the output of `Display`.
     pub fn parse(text: &str) -> Option<Self> {
         let is_hexadecimal = text.len() == 24 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
         let (time, number) = is_hexadecimal.then(|| text.split_at(16))?;
@@ -54,33 +54,33 @@ impl fmt::Display for Position {
     }
 }
 
-/// The state of a queue.
+/// The state of an event queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueueHead {
-    /// The last event that was removed.
+    /// The position of the last event that was removed from the queue.
     pub trimmed: Position,
-    /// For a feed: the time of the command since which it has recorded every change.
+    /// For a change feed: the time of the command since which it has recorded every change.
     pub begun: Hlc,
-    /// For a feed: when a reader last renewed it; `None` once it is closed.
+    /// For a change feed: when a reader last renewed it; `None` once it is closed.
     pub renewed: Option<Hlc>,
-    /// For a target: the error of the last delivery attempt.
+    /// For a notification target's queue: the error of the last delivery attempt.
     pub error: Option<String>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
 
-/// Selects events of a bucket for a target.
+/// Selects events of a bucket for a notification target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotificationRule {
     /// Its `Id`.
     pub id: String,
-    /// The target, as `NAME:kind`.
+    /// The notification target, as `NAME:kind`, such as `orders:kafka`.
     pub target: String,
-    /// The prefix that keys must have.
+    /// The prefix that a key must have for the rule to select its events.
     pub prefix: String,
-    /// The suffix that keys must have.
+    /// The suffix that a key must have for the rule to select its events.
     pub suffix: String,
-    /// The [bits](super::EventKind::bit) of the kinds.
+    /// The event kinds that the rule selects, as a set of [bits](super::EventKind::bit).
     pub kinds: u64,
     /// Whether the rule specifies the target by a MinIO ARN, and so expects MinIO's event names.
     pub is_minio: bool,
@@ -108,12 +108,12 @@ pub(crate) struct PendingRestore {
     /// from garbage collection.
     pub(crate) sides: [BucketId; 2],
     pub(crate) source: EventSource,
-    /// The consumers at the time of the restore.
+    /// The consumers of the bucket's events at the time of the restore.
     pub(crate) consumers: Consumers,
     pub(crate) is_versioned: bool,
-    /// The last key that was compared.
+    /// The last key that was compared between the trees before and after the restore.
     pub(crate) after: String,
-    /// The position of the next event.
+    /// The queue position of the restore's next event.
     pub(crate) next: Position,
     pub(crate) unknown: UnknownFields,
 }

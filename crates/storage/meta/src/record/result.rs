@@ -7,10 +7,10 @@ use crate::codec::{FieldReader, FieldWriter};
 use crate::error::CodecError;
 use crate::outcome::{ObjectDeleted, ObjectPut, Reply};
 
-/// The result of a write or of a completed upload.
+/// The result of a write or of a completed upload, remembered for replays.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ResultRecord {
-    /// The reply to the first proposal.
+    /// The reply to the first proposal of the command, which replays return too.
     pub(crate) reply: RememberedReply,
     /// A digest of the request, for commands whose idempotency key a client may reuse by mistake.
     pub(crate) fingerprint: Option<u128>,
@@ -18,7 +18,7 @@ pub(crate) struct ResultRecord {
     pub(crate) unknown: UnknownFields,
 }
 
-/// The replies that are remembered.
+/// The kinds of command replies that are remembered for replays.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum RememberedReply {
     /// [`Reply::ObjectPut`].
@@ -94,10 +94,10 @@ impl Record for ResultRecord {
     }
 }
 
-/// One slot in a ring buffer of remembered results.
+/// One slot in a ring buffer of the command results that are remembered for replays.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ResultSlotRecord {
-    /// Key of the [`ResultRecord`].
+    /// Key of the [`ResultRecord`] that occupies this slot of the ring buffer.
     pub(crate) result_key: Bytes,
     /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,

@@ -21,7 +21,7 @@ pub struct WriteId(pub u128);
 pub struct StripeSlot {
     /// The placement group chosen at write time.
     pub group: GroupId,
-    /// The group's epoch at write time.
+    /// The placement group's epoch at write time.
     pub epoch: Epoch,
 }
 
@@ -30,7 +30,7 @@ pub struct StripeSlot {
 pub struct StripeException {
     /// Indices of the shards that are known to be missing. Non-empty if and only if the repair index has an entry.
     pub missing: BTreeSet<u8>,
-    /// When the first of them was reported; zero when none is missing. Assigned by apply.
+    /// When the stripe's first missing shard was reported; zero when none is missing. Assigned by apply.
     pub since: Hlc,
     /// Shards that were written to a handoff disk instead of their slot's disk.
     pub overrides: BTreeMap<u8, DiskId>,
@@ -60,7 +60,7 @@ pub struct Segment {
 }
 
 impl Segment {
-    /// Minimum encoded size: write id, size, three bytes of geometry, shard size and two counts.
+    /// Minimum encoded size of a segment, in bytes: write id, size, three bytes of geometry, shard size and two counts.
     pub(crate) const ENCODED_SIZE_MIN: usize = 23;
 
     /// Returns the number of data bytes in a full stripe.
@@ -156,8 +156,8 @@ impl Segment {
     }
 }
 
-/// Writes each stripe's group, then the epochs run-length encoded. The stripes of a write are spread over all groups,
-/// but mostly share one epoch.
+/// Encodes each stripe's placement group, then the groups' epochs run-length encoded. The stripes of a write are spread
+/// over all groups, but mostly share one epoch.
 fn write_slots(slots: &[StripeSlot], out: &mut Vec<u8>) {
     write_varint(slots.len() as u64, out);
     for slot in slots {
@@ -192,7 +192,8 @@ fn read_slots(input: &mut Input<'_>) -> Result<Vec<StripeSlot>, CodecError> {
 }
 
 impl StripeException {
-    /// Minimum encoded size: one byte for the distance from the previous stripe number, the timestamp, and two counts.
+    /// Minimum encoded size of a stripe exception, in bytes: one byte for the distance from the previous stripe number,
+    /// the timestamp, and two counts.
     const ENCODED_SIZE_MIN: usize = 11;
 }
 

@@ -7,9 +7,9 @@ use super::{ConfigurationKind, Hlc, Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
 
-/// The configuration that holds the location of a shadow's migration source.
+/// The kind of the bucket configuration that holds the location of a shadow's migration source.
 pub const SHADOW_SOURCE: ConfigurationKind = ConfigurationKind::new(40).expect("not zero");
-/// The configuration that holds the progress of the migration. It is kept after the shadow ends.
+/// The kind of the bucket configuration that holds the progress of a migration. It is kept after the shadow ends.
 pub const SHADOW_PROGRESS: ConfigurationKind = ConfigurationKind::new(41).expect("not zero");
 
 /// The position of a version in its key's history at the migration source. It does not change when older versions
@@ -18,16 +18,16 @@ pub const SHADOW_PROGRESS: ConfigurationKind = ConfigurationKind::new(41).expect
 pub struct HistoryPosition {
     /// The latest timestamp among this version and all older ones, in milliseconds since 1970.
     pub millis: u64,
-    /// The number of older versions that have the same `millis`.
+    /// The number of older versions of the key that have the same `millis` timestamp.
     pub rank: u64,
 }
 
 /// The migration state of one key since the shadow started. The default means neither copied nor written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShadowMark {
-    /// The last version that was copied.
+    /// The last version of the key that was copied from the migration source.
     pub copied: Option<HistoryPosition>,
-    /// Whether that was the newest one.
+    /// Whether the last copied version was the key's newest at the migration source.
     pub is_complete: bool,
     /// When a client first wrote or deleted the key here.
     pub written: Option<Hlc>,

@@ -14,11 +14,11 @@ use crate::view::BucketId;
 pub struct SnapshotRecord {
     /// The id of the read-only bucket that holds the snapshot's objects.
     pub id: BucketId,
-    /// Why it was taken.
+    /// Why the snapshot was taken.
     pub kind: SnapshotKind,
-    /// When it is deleted, unless it is locked then.
+    /// When the snapshot is deleted, unless it is locked then.
     pub expires: Option<UnixMillis>,
-    /// The time until which it cannot be deleted.
+    /// The time until which the snapshot cannot be deleted.
     pub locked_until: Option<UnixMillis>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
@@ -27,13 +27,14 @@ pub struct SnapshotRecord {
 /// Why a snapshot was taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotKind {
-    /// Requested by a user.
+    /// A user requested the snapshot.
     Manual,
-    /// Taken by the bucket's schedule, which also deletes it.
+    /// The bucket's schedule took the snapshot, and also deletes it.
     Scheduled,
-    /// Taken before a restore or a merge, so that it can be undone.
+    /// The snapshot was taken before a restore or a merge, so that the operation can be undone.
     Undo,
-    /// Taken when the bucket was created as a fork. It is the base for merges, and is deleted with the bucket.
+    /// The snapshot was taken when the bucket was created as a fork. It is the base for merges, and is deleted with the
+    /// bucket.
     ForkBase,
 }
 
@@ -93,7 +94,7 @@ impl Value for SnapshotKind {
     }
 }
 
-/// Marks a fork that exists.
+/// The catalog record that lists an existing fork under its origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ForkRecord {
     /// Unknown fields from a newer release, which are preserved.

@@ -49,7 +49,7 @@ fn with_field(encoded: &[u8], number: u8, bytes: &[u8]) -> Bytes {
     newer.into()
 }
 
-/// One changed, inserted or removed byte.
+/// Damage to an encoded record: one changed, inserted or removed byte.
 #[derive(Clone, Copy, Debug)]
 struct Damage {
     position: prop::sample::Index,
@@ -205,7 +205,7 @@ fn a_missing_field_is_named() {
     assert_eq!(BucketNameRecord::decode(&encoded), Err(CodecError::Missing(0)));
 }
 
-/// Every future release must decode these bytes.
+/// Pins the encoding of an object record. Every future release must decode these bytes.
 #[test]
 fn golden_object() {
     let record = ObjectRecord {
@@ -463,7 +463,7 @@ fn golden_records() {
     check_golden(&unreferenced, &golden);
 }
 
-/// Checks the records that versioning added.
+/// Checks the fixed encodings of the records that versioning added.
 fn check_golden_versions(time: Hlc, etag: Etag) {
     let unknown = UnknownFields::default;
     let id = VersionId { committed: time, site: 1 };
@@ -497,7 +497,7 @@ fn check_golden_versions(time: Hlc, etag: Etag) {
     check_golden(&deleted, "4601 70 0100 00 00");
 }
 
-/// Checks the records that lifecycle rules added.
+/// Checks the fixed encodings of the records that lifecycle rules added.
 fn check_golden_lifecycle() {
     let filter = Filter {
         prefix: "p".to_owned(),
@@ -524,7 +524,7 @@ fn check_golden_lifecycle() {
     check_golden(&DueRecord::default(), "4b01 00");
 }
 
-/// Checks the records that object lock added.
+/// Checks the fixed encodings of the records that object lock added.
 fn check_golden_locks(object: ObjectRecord) {
     let retention = Retention { mode: RetentionMode::Compliance, until: UnixMillis(300) };
     let lock = VersionLock { retention: Some(retention), hold: Some(LegalHold::On) };

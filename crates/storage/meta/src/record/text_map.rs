@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use crate::codec::{Collection, Input, Value, write_prefixed, write_varint};
 use crate::error::CodecError;
 
-/// Common names, which are encoded as their index in this table. 0 stands for any other name. Append only.
+/// Common names in string maps such as headers, which are encoded as their index in this table. 0 stands for any other
+/// name. Append only.
 const KNOWN_NAMES: [&str; 8] = [
     "",
     "cache-control",

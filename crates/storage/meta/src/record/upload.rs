@@ -23,14 +23,14 @@ pub const PART_SIZE_MIN: u64 = 5 << 20;
 /// use the form that clients see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct UploadId {
-    /// The creation time. Unique within the site.
+    /// The upload's creation time. Unique within the site.
     pub initiated: Hlc,
     /// The site that created the upload.
     pub site: u16,
 }
 
 impl UploadId {
-    /// Parses the output of `Display`. Returns `None` for any other text.
+    /// Parses an upload id from the output of `Display`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         parse_stamp(text).map(|(initiated, site)| Self { initiated, site })
     }
@@ -45,7 +45,7 @@ impl fmt::Display for UploadId {
 /// A multipart upload that is neither completed nor aborted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UploadRecord {
-    /// Storage class of the object to be; `None` is `STANDARD`.
+    /// Storage class of the object that the upload will create; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// The checksum that the client announced for parts and object.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumKind)>,
@@ -59,7 +59,7 @@ pub struct UploadRecord {
     pub acl: Option<String>,
     /// How the parts and the future object are encrypted; `None` if they are not.
     pub encryption: Option<EncryptionRecord>,
-    /// Lock of the future object.
+    /// The retention and legal hold of the object that the upload will create.
     pub lock: VersionLock,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,

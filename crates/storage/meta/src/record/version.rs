@@ -17,9 +17,9 @@ const SITE: u16 = 0;
 /// clients see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionId {
-    /// The commit time. Unique within the site.
+    /// The version's commit time. Unique within the site.
     pub committed: Hlc,
-    /// The site that committed it.
+    /// The site that committed the version.
     pub site: u16,
 }
 
@@ -33,24 +33,24 @@ pub enum VersionName {
 }
 
 impl VersionId {
-    /// Returns the id for this commit time with the default site number.
+    /// Returns the version id for this commit time with the default site number.
     pub(crate) const fn at(committed: Hlc) -> Self {
         Self { committed, site: SITE }
     }
 
-    /// Returns the id for this commit time in a bucket that may have a site number.
+    /// Returns the version id for this commit time in a bucket that may have a site number.
     pub(crate) fn at_site(committed: Hlc, site: Option<u16>) -> Self {
         Self { committed, site: site.unwrap_or(SITE) }
     }
 
-    /// Parses the output of `Display`. Returns `None` for any other text.
+    /// Parses a version id from the output of `Display`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         parse_stamp(text).map(|(committed, site)| Self { committed, site })
     }
 }
 
 impl VersionName {
-    /// Parses the output of `Display`. Returns `None` for any other text.
+    /// Parses a version id or `null` from the output of `Display`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         if text == "null" { Some(Self::Null) } else { VersionId::parse(text).map(Self::Id) }
     }
@@ -96,7 +96,7 @@ impl Value for VersionId {
     }
 }
 
-/// The encoding is ten bytes, or empty for the null version, so this value must occupy a whole field.
+/// A version name is encoded as ten bytes, or as none for the null version, so it must occupy a whole field.
 impl Value for VersionName {
     fn write(&self, out: &mut Vec<u8>) {
         if let Self::Id(id) = self {
@@ -114,10 +114,10 @@ impl Value for VersionName {
 pub struct MarkerRecord {
     /// The commit timestamp.
     pub modified: Hlc,
-    /// Its id; `None` if it is the null version.
+    /// The delete marker's version id; `None` if it is the null version.
     pub version: Option<VersionId>,
-    /// When it stopped being the newest version. Absent while it is the newest, and if the bucket had no lifecycle
-    /// rules then.
+    /// When the delete marker stopped being the newest version. Absent while it is the newest, and if the bucket had no
+    /// lifecycle rules then.
     pub noncurrent_since: Option<Hlc>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
@@ -155,7 +155,7 @@ pub enum VersionRecord {
 }
 
 impl VersionRecord {
-    /// Returns its version id as requests specify it.
+    /// Returns the version's id as requests specify it.
     pub fn name(&self) -> VersionName {
         let version = match self {
             Self::Object(object) => object.version,
@@ -206,7 +206,7 @@ pub(crate) fn is_marker(encoded: &[u8]) -> bool {
 /// Points to the null version of a key among its noncurrent versions and delete markers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NullVersionRecord {
-    /// Its position in version order.
+    /// The null version's position among the versions of its key.
     pub(crate) place: VersionId,
     /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,

@@ -1,4 +1,4 @@
-//! Commands and replies carry records in their canonical form.
+//! Serde support for records, which commands and replies carry in their canonical encoding.
 
 use std::fmt;
 

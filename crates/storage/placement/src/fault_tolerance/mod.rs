@@ -6,12 +6,12 @@ use crate::fleet::RackId;
 use crate::identity::{DiskId, NodeId};
 use crate::table::{Slot, Table};
 
-/// A reachable disk. Unreachable disks are omitted from the input of the calculation.
+/// A reachable disk, as input to the calculation of fault tolerance. Unreachable disks are omitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LiveDisk {
-    /// The node that it is attached to.
+    /// The node that the disk is attached to.
     pub node: NodeId,
-    /// The rack of that node.
+    /// The rack of the disk's node.
     pub rack: RackId,
     /// The underlying device. Storage directories on the same file system of a node share a number and fail together.
     pub device: u64,
@@ -40,7 +40,7 @@ pub struct Voters {
 /// The number of failures tolerated in the worst case, for each kind of failure domain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
-    /// Disks. Storage directories on one file system count as one disk.
+    /// The number of disks that may fail. Storage directories on one file system count as one disk.
     pub disks: usize,
     /// Nodes.
     pub nodes: usize,
@@ -64,7 +64,7 @@ impl Losses {
 /// lost. A moving slot is lost if either of its disks fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultTolerance {
-    /// Failures after which every stripe is still readable. `None` if that is already not guaranteed.
+    /// The further failures after which every stripe is still readable. `None` if that is already not guaranteed.
     pub reads: Option<Losses>,
     /// A lower bound on the failures after which new stripes can still be written. `None` if writes already fail.
     pub writes: Option<Losses>,
@@ -81,7 +81,7 @@ impl FaultTolerance {
     }
 }
 
-/// Returns the failures that leave a quorum of voters, or `None` if quorum is already lost.
+/// Returns how many failures still leave a quorum of voters, or `None` if quorum is already lost.
 fn losses_of_voters(voters: &Voters) -> Option<Losses> {
     let spare = voters.live.len().checked_sub(voters.count / 2 + 1)?;
     let mut mirrors: Vec<usize> = voters.live.iter().map(|voter| voter.mirrors).collect();
@@ -91,10 +91,11 @@ fn losses_of_voters(voters: &Voters) -> Option<Losses> {
     Some(Losses { disks: fatal.saturating_sub(1), nodes: spare, racks: bearable(racks, spare) })
 }
 
-/// The index of a counted item (a slot or a write target), and a disk whose failure loses that item.
+/// An item that fault tolerance counts (a slot or a write target) by its index, and a disk whose failure loses that
+/// item.
 type Holder = (usize, LiveDisk);
 
-/// Returns the failures that leave every group with enough shards to decode its stripes.
+/// Returns how many failures still leave every placement group with enough shards to decode its stripes.
 fn losses_of_readers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Option<Losses> {
     let data = usize::from(table.profile().data());
     let mut least: Option<Losses> = None;
@@ -123,8 +124,8 @@ fn add_holders(index: usize, slot: Slot, disks: &BTreeMap<DiskId, LiveDisk>, hol
     }
 }
 
-/// Returns the failures that leave a write quorum of writable disks, at least `k` of them in one group. Only the group
-/// with the most writable disks is considered, so the result is a lower bound.
+/// Returns how many failures still leave a write quorum of writable disks, at least `k` of them in one group. Only the
+/// group with the most writable disks is considered, so the result is a lower bound.
 fn losses_of_writers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Option<Losses> {
     let profile = table.profile();
     let takers: Vec<LiveDisk> = disks.values().filter(|disk| disk.takes_shards).copied().collect();
@@ -145,7 +146,8 @@ fn losses_of_writers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Optio
     Some(losses_of(&each(takers), spare).and(losses_of(&each(most), spare_in_group)))
 }
 
-/// Returns the failures that lose at most `spare` of the items in `holders`.
+/// Returns how many disks, nodes or racks may fail without losing more than `spare` of the slots or write targets in
+/// `holders`.
 fn losses_of(holders: &[Holder], spare: usize) -> Losses {
     Losses {
         disks: bearable(holders.iter().map(|(thing, disk)| ((disk.node, disk.device), *thing)).collect(), spare),
@@ -154,8 +156,8 @@ fn losses_of(holders: &[Holder], spare: usize) -> Losses {
     }
 }
 
-/// Returns how many failure domains may fail, in the worst case, without losing more than `spare` items. `members`
-/// lists the items of each domain.
+/// Returns how many failure domains may fail, in the worst case, without losing more than `spare` items (slots or write
+/// targets). `members` lists the items of each domain.
 fn bearable<Domain: Ord>(mut members: Vec<(Domain, usize)>, spare: usize) -> usize {
     members.sort_unstable();
     members.dedup();

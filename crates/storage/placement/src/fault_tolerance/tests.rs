@@ -1,5 +1,5 @@
-//! Compares the calculation with a brute-force model for every set of missing disks in a small cluster, and tests
-//! individual cases.
+//! Compares the calculated fault tolerance with a brute-force model for every set of missing disks in a small cluster,
+//! and tests individual cases.
 
 use super::*;
 use crate::fleet::{DiskSpec, DiskState};
@@ -10,7 +10,7 @@ use crate::table::{Group, Move, Plan};
 const NODES: u32 = 4;
 const DISKS_PER_NODE: u32 = 4;
 const DISKS: u32 = NODES * DISKS_PER_NODE;
-/// Nodes 0 to 2 vote, as in every cluster of three or four.
+/// The number of voters. Nodes 0 to 2 vote, as in every cluster of three or four nodes.
 const VOTERS: u32 = 3;
 
 /// A set of disks, as a bitmask.
@@ -68,7 +68,7 @@ fn bearable_by_trial(domains: &[Disks], is_served: impl Fn(Disks) -> bool) -> Ve
     bearable
 }
 
-/// Runs `bearable_by_trial` for disks, nodes and racks.
+/// Computes the tolerated failures of disks, nodes and racks by brute force, with `bearable_by_trial`.
 fn losses_by_trial(is_served: impl Fn(Disks) -> bool + Copy) -> [Vec<i8>; 3] {
     [
         bearable_by_trial(&(0..DISKS).map(|disk| 1 << disk).collect::<Vec<_>>(), is_served),

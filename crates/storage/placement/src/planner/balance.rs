@@ -1,5 +1,5 @@
-//! Rebalancing: moves slots from disks above their target to disks below it, fixes cap violations, and empties draining
-//! disks.
+//! Rebalancing: moves slots from disks above their target slot count to disks below it, fixes groups with too many
+//! shards on one node or rack, and empties draining disks.
 
 use std::collections::BTreeSet;
 
@@ -8,16 +8,18 @@ use crate::identity::GroupId;
 use super::draft::Draft;
 use super::fill::{best, neediest, rotated};
 
-/// Maximum number of receiving disks compared for one move.
+/// Maximum number of receiving disks that rebalancing compares for one slot move.
 const RECEIVERS_MAX: usize = 16;
 
-/// Maximum number of disks visited in the search for an alternating path.
+/// Maximum number of disks that rebalancing visits in the search for an alternating path of slot moves.
 const VISITED_MAX: usize = 32;
 
-/// Maximum number of rounds. Shedding slots may enable a cap fix and vice versa. More rounds were never seen to help.
+/// Maximum number of rebalancing rounds. Moving slots off overfull disks may make it possible to fix an exceeded node
+/// or rack cap, and vice versa. More rounds were never seen to help.
 const ROUNDS_MAX: usize = 4;
 
-/// Brings every disk to its target, as far as caps and moves in progress allow. Uses one move per slot where possible.
+/// Brings every disk to its target slot count, as far as the node and rack caps and moves in progress allow. Uses one
+/// move per slot where possible.
 pub(crate) fn balance(draft: &mut Draft<'_>) {
     for _ in 0..ROUNDS_MAX {
         let shed = shed(draft);
@@ -29,7 +31,7 @@ pub(crate) fn balance(draft: &mut Draft<'_>) {
     }
 }
 
-/// Moves slots until no disk exceeds its target or no move is possible. Returns whether any slot moved.
+/// Moves slots until no disk exceeds its target slot count or no move is possible. Returns whether any slot moved.
 fn shed(draft: &mut Draft<'_>) -> bool {
     let mut changed = false;
     loop {
@@ -94,7 +96,7 @@ fn unload(draft: &mut Draft<'_>, giver: usize, visited: &mut BTreeSet<usize>) ->
     false
 }
 
-/// Moves the best of `giver`'s slots to a disk below its target.
+/// Moves the best-scoring slot of the disk `giver` to a disk below its target slot count.
 fn give_direct(draft: &mut Draft<'_>, giver: usize) -> bool {
     let receivers = neediest(draft, RECEIVERS_MAX);
     let mut best: Option<(f64, GroupId, usize, usize)> = None;
@@ -111,7 +113,7 @@ fn give_direct(draft: &mut Draft<'_>, giver: usize) -> bool {
     true
 }
 
-/// Moves one of `giver`'s slots to a disk that passes one of its own on to a disk below its target.
+/// Moves a slot of the disk `giver` to a disk that passes one of its own on to a disk below its target slot count.
 fn give_through(draft: &mut Draft<'_>, giver: usize) -> bool {
     let slots: Vec<(GroupId, usize)> = movable_slots(draft, giver).collect();
     let Some(&(group, index)) = slots.first() else { return false };
@@ -133,7 +135,8 @@ fn give_through(draft: &mut Draft<'_>, giver: usize) -> bool {
     true
 }
 
-/// Swaps slot holders until no group exceeds a cap or no swap is possible. Returns whether any slot moved.
+/// Swaps slots between disks until no group exceeds a node or rack cap or no swap is possible. Returns whether any slot
+/// moved.
 fn repair(draft: &mut Draft<'_>) -> bool {
     let mut changed = false;
     for group in draft.groups() {

@@ -13,22 +13,23 @@ use super::mix;
 /// to balancing the slot counts.
 const COMPANY_WEIGHT: f64 = 0.8;
 
-/// Weight of giving every disk its share of data positions (even reads).
+/// The planner's scoring weight for giving every disk its share of data shards, which spreads reads evenly.
 const DATA_WEIGHT: f64 = 0.5;
 
-/// Penalty for each shard beyond an even spread over nodes or racks.
+/// The planner's score penalty for each shard of a group beyond an even spread over nodes or racks.
 const SOFT_CAP_WEIGHT: f64 = 0.5;
 
-/// Bonus for fixing a group that exceeds a node or rack cap.
+/// The planner's score bonus for fixing a group that has too many shards on one node or rack.
 const REPAIR_WEIGHT: f64 = 4.0;
 
 /// An assignment of slots to disks. Disks are identified by their position in the fleet.
 pub(crate) struct Draft<'a> {
     fleet: &'a Fleet,
     shards: usize,
-    /// Holder of each slot, group by group.
+    /// The disk that the draft assigns to each slot, group by group.
     holders: Vec<Option<usize>>,
-    /// The surviving holder of each slot in the current table. Its shards must be copied if the slot moves.
+    /// The disk that holds each slot in the current table, unless it is lost. Its shards must be copied if the slot
+    /// moves.
     origins: Vec<Option<usize>>,
     /// Source disks of moves in progress. Such a disk may not take another slot of the same group.
     leaving: BTreeSet<(GroupId, usize)>,
@@ -38,7 +39,7 @@ pub(crate) struct Draft<'a> {
     busy: Vec<bool>,
     /// Groups in which each disk holds a slot.
     held: Vec<BTreeSet<GroupId>>,
-    /// Data positions among the slots of each disk.
+    /// For each disk, the number of its slots that hold data shards rather than parity.
     data_counts: Vec<u64>,
     /// How many groups each pair of disks shares.
     company: Vec<u32>,
@@ -88,7 +89,7 @@ impl<'a> Draft<'a> {
         draft
     }
 
-    /// Returns each slot for which no replacement was found to its suspect disk.
+    /// Gives each slot for which no replacement disk was found back to its suspect disk.
     pub(crate) fn return_unreplaced(&mut self) {
         for (group, index, disk) in std::mem::take(&mut self.replaced) {
             if self.holder(group, index).is_none() {
@@ -143,12 +144,12 @@ impl<'a> Draft<'a> {
         self.targets[disk].cast_signed() - self.count(disk).cast_signed()
     }
 
-    /// Returns the deficit as a fraction of the target.
+    /// Returns the number of slots that `disk` should gain, as a fraction of its target slot count.
     pub(crate) fn need(&self, disk: usize) -> f64 {
         self.deficit(disk) as f64 / self.targets[disk].max(1) as f64
     }
 
-    /// Returns whether the slot may move: either it has no surviving holder, or its group has no move in progress.
+    /// Returns whether the slot may move: either it has no surviving disk, or its group has no move in progress.
     ///
     /// A group with a vacant slot is not rebalanced either. The source of a move may not take another slot of the
     /// group, but might be needed to fill the vacancy.
@@ -156,12 +157,12 @@ impl<'a> Draft<'a> {
         self.is_free(group, index) || !(self.busy[group.0 as usize] || self.row(group).contains(&None))
     }
 
-    /// Returns whether the slot has no surviving holder, so that moving it requires no copying.
+    /// Returns whether the slot has no surviving disk, so that moving it requires no copying.
     pub(crate) fn is_free(&self, group: GroupId, index: usize) -> bool {
         self.origins[self.slot(group, index)].is_none()
     }
 
-    /// Returns the current and the planned holder of the slot, if the plan moves it.
+    /// Returns the current and the planned disk of the slot, if the plan moves it.
     pub(crate) fn taken(&self, group: GroupId, index: usize) -> Option<(usize, usize)> {
         let slot = self.slot(group, index);
         let (former, receiver) = (self.origins[slot]?, self.holders[slot]?);
@@ -200,7 +201,8 @@ impl<'a> Draft<'a> {
         self.fleet.disk(disk).state == DiskState::Draining
     }
 
-    /// Returns whether the slot's holder exceeds a node or rack cap together with other disks of the group.
+    /// Returns whether the slot's disk, together with other disks of the group, exceeds the cap on shards per node or
+    /// rack.
     pub(crate) fn breaks_cap(&self, group: GroupId, index: usize) -> bool {
         self.holder(group, index).is_some_and(|disk| !self.is_within_caps(group, index, disk))
     }
@@ -223,11 +225,13 @@ impl<'a> Draft<'a> {
     pub(crate) fn score(&self, group: GroupId, index: usize, disk: usize) -> f64 {
         let target = self.targets[disk].max(1) as f64;
 
-        // Indexes the matrix by the other holders' rows, which stay in the CPU cache while successive disks are scored.
+        // The matrix of shared groups is indexed by the rows of the group's other disks, which stay in the CPU cache
+        // while successive disks are scored.
         let others = self.row(group).iter().enumerate().filter(|(other, _)| *other != index);
         let shared: u32 =
             others.filter_map(|(_, holder)| holder.map(|other| self.company[self.pair(other, disk)])).sum();
-        // The expected value of `shared` if groups were spread evenly over all pairs of disks.
+        // The number of groups that `disk` would share with the group's other disks if groups were spread evenly over
+        // all pairs of disks.
         let even = target * ((self.shards - 1) * (self.shards - 1)) as f64 / (self.disks().max(2) - 1) as f64;
         let company = f64::from(shared) / even.max(1.0);
 

@@ -1,11 +1,12 @@
-//! Assigns vacant slots, preferring disks that are below their target.
+//! Assigns vacant slots, preferring disks that are below their target slot count.
 
 use crate::identity::GroupId;
 
 use super::draft::Draft;
 use super::mix;
 
-/// Maximum number of disks compared for one slot in the first attempt. Those furthest below their target are used.
+/// Maximum number of disks compared in the first attempt to fill a vacant slot. Those furthest below their target slot
+/// count are used.
 const CANDIDATES_MAX: usize = 64;
 
 /// Fills every vacant slot for which a disk exists. The order of preference is:
@@ -43,7 +44,7 @@ fn fill_slot(draft: &mut Draft<'_>, group: GroupId, index: usize) {
     draft.set(group, index, choice);
 }
 
-/// Fills the vacancy with the holder of another slot, which a disk below its target takes over.
+/// Fills a vacant slot with the disk of another slot, which a disk below its target slot count takes over.
 fn exchange(draft: &mut Draft<'_>, group: GroupId, index: usize) -> bool {
     let needy = neediest(draft, CANDIDATES_MAX);
     if needy.is_empty() {
@@ -76,7 +77,8 @@ pub(crate) fn rotated(draft: &Draft<'_>, group: GroupId, index: usize) -> impl I
     free.chain(all().filter(|&(group, index)| !draft.is_free(group, index)))
 }
 
-/// Returns up to `limit` disks that are below their target, preferring those with the largest relative deficit.
+/// Returns up to `limit` disks that are below their target slot count, preferring those with the largest relative
+/// deficit.
 pub(crate) fn neediest(draft: &Draft<'_>, limit: usize) -> Vec<usize> {
     let mut disks: Vec<(f64, usize)> =
         (0..draft.disks()).filter(|&disk| 0 < draft.deficit(disk)).map(|disk| (draft.need(disk), disk)).collect();
@@ -90,7 +92,7 @@ pub(crate) fn neediest(draft: &Draft<'_>, limit: usize) -> Vec<usize> {
     disks.into_iter().map(|(_, disk)| disk).collect()
 }
 
-/// Returns the disk with the highest score. Ties go to the first.
+/// Returns the candidate disk with the highest score for a slot. Ties go to the first.
 pub(crate) fn best(
     draft: &Draft<'_>,
     group: GroupId,

@@ -12,7 +12,7 @@ pub(crate) struct Fleet {
     /// Position of each disk's node in `nodes`, and of its rack in `racks`.
     node_of: Vec<usize>,
     rack_of: Vec<usize>,
-    /// Disks of each node; nodes of each rack.
+    /// The disks of each node (`nodes`), and the nodes of each rack (`racks`).
     nodes: Vec<Vec<usize>>,
     racks: Vec<Vec<usize>>,
     profile: Profile,
@@ -45,7 +45,8 @@ impl Fleet {
             members.iter().flat_map(|&node| &nodes[node]).for_each(|&disk| rack_of[disk] = rack);
         }
 
-        // Draining disks are not counted, because they cannot help a group to satisfy a cap.
+        // Draining disks do not count towards the caps on shards per node and rack, because they cannot help a group to
+        // satisfy them.
         let useful = |node: &Vec<usize>| node.iter().filter(|&&disk| disks[disk].state != DiskState::Draining).count();
         let disks_per_node: Vec<usize> = nodes.iter().map(useful).collect();
         let node_cap = smallest_cap(profile, &disks_per_node);
@@ -63,7 +64,7 @@ impl Fleet {
         &self.disks[position]
     }
 
-    /// Returns the position of `disk`, or `None` if it is lost.
+    /// Returns the position of `disk` in the planner's list of disks, or `None` if it is lost.
     pub(crate) fn position(&self, disk: DiskId) -> Option<usize> {
         self.disks.binary_search_by_key(&disk, |spec| spec.id).ok()
     }
@@ -103,18 +104,19 @@ impl Fleet {
         self.rack_cap
     }
 
-    /// Returns the shards of a group per node in an even spread. Exceeding this is allowed but penalized.
+    /// Returns the number of a group's shards per node in an even spread. Exceeding this is allowed but penalized.
     pub(crate) fn node_soft_cap(&self) -> usize {
         self.profile.shards().div_ceil(self.nodes.len().max(1))
     }
 
-    /// Returns the shards of a group per rack in an even spread.
+    /// Returns the number of a group's shards per rack in an even spread.
     pub(crate) fn rack_soft_cap(&self) -> usize {
         self.profile.shards().div_ceil(self.racks.len().max(1))
     }
 }
 
-/// Returns the smallest cap of at least `m` that still allows as many shards to be placed as no cap would.
+/// Returns the smallest cap on a group's shards per failure domain that is at least `m` and still allows as many shards
+/// to be placed as no cap would.
 ///
 /// With a cap above `m`, losing one failure domain loses data. [`FaultTolerance`](crate::FaultTolerance) reports this.
 fn smallest_cap(profile: Profile, disks_per_domain: &[usize]) -> usize {

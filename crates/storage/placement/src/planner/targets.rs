@@ -1,11 +1,12 @@
-//! Computes the target slot count of each disk by weighted water-filling under nested caps.
+//! Computes the target slot count of each disk by weighted water-filling, within the capacities of its node and rack.
 
 use crate::fleet::DiskState;
 
 use super::draft::Draft;
 use super::fleet::Fleet;
 
-/// Number of bisection steps for finding the water level. It exceeds the number of mantissa bits of an `f64`.
+/// Number of bisection steps for finding the water level, which is the slots per unit of disk weight. It exceeds the
+/// number of mantissa bits of an `f64`.
 const BISECTIONS: usize = 64;
 
 /// Tolerance for floating-point error in sums of shares that should be whole numbers.
@@ -15,7 +16,7 @@ const TOLERANCE: f64 = 1e-6;
 struct Domain {
     /// Maximum number of slots that the domain can hold.
     capacity: u64,
-    /// Slots that it holds now.
+    /// The number of slots that the failure domain holds now.
     held: u64,
     content: Content,
 }
@@ -62,7 +63,7 @@ fn join(parts: impl Iterator<Item = Domain>, cap: u64) -> Domain {
 }
 
 impl Domain {
-    /// Returns the domain's exact share when a disk of weight one gets `level` slots.
+    /// Returns the failure domain's exact share of the slots when a disk of weight one gets `level` slots.
     fn share(&self, level: f64) -> f64 {
         let wanted = match &self.content {
             Content::Disk { weight, .. } => weight * level,
@@ -84,7 +85,7 @@ impl Domain {
     }
 }
 
-/// Splits `slots` among `parts` by rounding their exact shares so that the sum is preserved.
+/// Splits `slots` among the failure domains `parts` by rounding their exact shares so that the sum is preserved.
 fn portions(parts: &[Domain], slots: u64) -> Vec<u64> {
     let level = level(parts, slots);
     let shares: Vec<f64> = parts.iter().map(|part| part.share(level)).collect();
@@ -106,11 +107,13 @@ fn portions(parts: &[Domain], slots: u64) -> Vec<u64> {
     portions
 }
 
-/// Finds by bisection the water level at which `parts` together hold `slots`.
+/// Finds by bisection the water level (slots per unit of disk weight) at which the failure domains `parts` together
+/// hold `slots`.
 fn level(parts: &[Domain], slots: u64) -> f64 {
     let taken = |level: f64| parts.iter().map(|part| part.share(level)).sum::<f64>();
     let enough = |level: f64| slots as f64 - TOLERANCE <= taken(level);
-    // The smallest positive weight is 2^-64, so the doubling ends before the level overflows.
+    // The search for an upper bound ends before the water level overflows, because the smallest positive disk weight is
+    // 2^-64.
     let mut high = 1.0;
     while !enough(high) && high < 1e40 {
         high *= 2.0;

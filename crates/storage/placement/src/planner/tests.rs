@@ -1,4 +1,5 @@
-//! Tests properties I10 and I11 (`docs/internals/design.md`) on random fleets, and small cases individually.
+//! Tests the planner's invariants I10 and I11 (distinct disks, minimal movement and balance;
+//! `docs/internals/design.md`) on random fleets, and small cases individually.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,7 +83,7 @@ fn imbalance(table: &Table, disks: &[DiskSpec]) -> (f64, f64) {
     (disks.iter().map(ratio).fold(0.0, f64::max), disks.iter().map(rounding).fold(0.0, f64::max))
 }
 
-/// I10: every group has distinct disks, and at most `m` on one node if any placement can satisfy that.
+/// Checks invariant I10: every group has distinct disks, and at most `m` on one node if any placement can satisfy that.
 fn check_caps(table: &Table, disks: &[DiskSpec]) {
     let node_of: BTreeMap<DiskId, NodeId> = disks.iter().map(|disk| (disk.id, disk.node)).collect();
     let parity = usize::from(table.profile().parity()).max(1);
@@ -137,7 +138,7 @@ fn six_disks_share_reads_evenly() {
             *data_positions.entry(target).or_default() += 1;
         }
     }
-    // 256 groups, 4 of 6 positions: 170.7 each.
+    // Data shards take 4 of the 6 slots in each of 256 groups, which is 170.7 per disk.
     assert!(data_positions.values().all(|&count| (168..=173).contains(&count)), "{data_positions:?}");
 }
 
@@ -254,7 +255,7 @@ fn one_more_disk_gets_its_share_and_nothing_else_moves() {
         disks.push(disk(99, node, 100));
         let (next, change) = replan(&table, &disks);
         check_caps(&next, &disks);
-        // A seventeenth of 3072 slots.
+        // The added disk is the seventeenth, so it gets a seventeenth of the 3072 slots.
         assert_eq!(change.moves.len(), 180, "on node {node}");
         assert!(change.moves.iter().all(|step| step.after.write_target() == Some(DiskId(99))), "on node {node}");
     }
@@ -380,7 +381,8 @@ fn cases() -> u32 {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(cases()))]
 
-    /// I11: data movement is near the lower bound and the disks are balanced, if the node cap allows both.
+    /// Checks invariant I11: data movement is near the lower bound and the disks are balanced, if the node cap allows
+    /// both.
     #[test]
     fn movement_is_near_the_minimum(
         (nodes, disks_per_node) in (5usize..9, 2u64..6),
@@ -404,7 +406,7 @@ proptest! {
                 let slots = (next.groups().len() * 6) as f64;
                 let bound = lower_bound(&table, &before, &disks, slots);
                 let moved = done.moves.len() as f64;
-                // A share is rounded up to whole slots on every disk.
+                // The bound on moves has some slack, because a disk's share is rounded up to whole slots.
                 prop_assert!(moved <= 1.05 * bound + 2.0, "{moved} moves, bound {bound}");
                 let (ratio, rounding) = imbalance(&next, &disks);
                 prop_assert!(ratio <= rounding.max(1.05), "imbalance {ratio}, rounding {rounding}");
@@ -413,7 +415,8 @@ proptest! {
         }
     }
 
-    /// I10 and idempotence hold for any fleet, including uneven weights, uneven nodes and too few disks.
+    /// Invariant I10 (distinct disks, node cap) and the planner's idempotence hold for any fleet, including uneven
+    /// weights, uneven nodes and too few disks.
     #[test]
     fn any_fleet_is_placed_legally(
         disks in proptest::collection::vec((0u64..5, 1u64..40, 0u32..2), 1..24),

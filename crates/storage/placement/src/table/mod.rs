@@ -6,31 +6,32 @@ use crate::error::{Error, Result};
 use crate::identity::{DiskId, Epoch, GroupId, StripeId};
 use crate::profile::Profile;
 
-/// Bounds of the number of groups; powers of two.
+/// Bounds of the number of placement groups; powers of two.
 const GROUPS_MIN: u64 = 256;
 const GROUPS_MAX: u64 = 65536;
 
 /// Target number of slots per disk. About 32 are enough to spread a rebuild over the other disks.
 const SLOTS_PER_DISK: u64 = 32;
 
-/// The groups are split when the number of slots per disk falls below this.
+/// The placement groups are split when the number of slots per disk falls below this.
 const SLOTS_PER_DISK_MIN: u64 = 16;
 
 /// The disk assignment for one shard index of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Slot {
-    /// No disk is assigned, because there are too few disks. Stripes lack this shard.
+    /// The slot has no disk, because there are too few disks. Stripes lack this shard.
     Vacant,
     /// This disk holds all shards of the slot.
     Stable(DiskId),
-    /// New shards go to `to`; older ones are found at `from` until they have been copied.
+    /// The slot is moving: new shards go to `to`, and older ones are found at `from` until they have been copied.
     Moving {
-        /// Holds the shards written before the move began.
+        /// The disk that holds the slot's shards from before the move began.
         from: DiskId,
-        /// Receives new shards and the copies.
+        /// The disk that receives the slot's new shards and the copies of older ones.
         to: DiskId,
     },
-    /// New shards go to this disk. Older shards are missing until they are rebuilt here from the other slots.
+    /// The slot is being rebuilt on this disk, which receives its new shards. Older shards are missing until they are
+    /// rebuilt from the other slots.
     Rebuilding(DiskId),
 }
 
@@ -92,7 +93,7 @@ pub struct Group {
 pub struct Table {
     pub(crate) version: Epoch,
     pub(crate) profile: Profile,
-    /// Version at each doubling of the groups, ascending.
+    /// The table version at each doubling of the placement groups, ascending.
     pub(crate) splits: Vec<Epoch>,
     pub(crate) groups: Vec<Group>,
 }
@@ -100,7 +101,7 @@ pub struct Table {
 /// One change of one slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
-    /// The group, numbered as after the plan's splits.
+    /// The placement group of the changed slot, numbered as after the plan's splits.
     pub group: GroupId,
     /// The slot's position.
     pub index: u8,
@@ -110,14 +111,14 @@ pub struct Move {
     pub after: Slot,
 }
 
-/// A set of changes that take effect together, in one log entry.
+/// A set of changes to the placement table that take effect together, in one log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     /// The version of the table that the plan was made for; it applies to no other.
     pub based_on: Epoch,
-    /// How many times the number of groups doubles before the moves.
+    /// How many times the number of placement groups doubles before the plan's slot changes apply.
     pub splits: u8,
-    /// Changes, ordered by group and index.
+    /// The plan's slot changes, ordered by group and index.
     pub moves: Vec<Move>,
 }
 
@@ -220,7 +221,7 @@ impl Table {
         Ok(())
     }
 
-    /// Raises the version, and the epoch of every group. No slot changes.
+    /// Raises the table version, and the epoch of every placement group. No slot changes.
     pub fn raise_epochs(&mut self) {
         self.version = Epoch(self.version.0 + 1);
         for group in &mut self.groups {

@@ -1,4 +1,4 @@
-//! Tests of the table, its changes and its encoding.
+//! Tests of the placement table, its changes and its encoding.
 
 use proptest::prelude::*;
 

@@ -16,9 +16,9 @@ use crate::tree::Edit;
 enum Outcome {
     /// No page changed.
     Unchanged,
-    /// No record is left.
+    /// No record is left, so the edited tree is empty.
     Empty,
-    /// The level below has one page, which is the root.
+    /// The level below has one page, which is the root of the edited tree.
     Root(Child),
     /// The edits to apply to the next higher level of the old tree.
     Edits(Vec<ChildEdit>),
@@ -98,7 +98,7 @@ fn grow(level: u8, mut children: Vec<Child>, output: &mut Output<'_>) -> Result<
     }
 }
 
-/// Recuts the runs of a level that `edits` touch.
+/// Divides the parts of a tree level that `edits` touch into pages again.
 fn recut_level<E: LevelEdit>(old: OldLevel<'_>, edits: &[E], output: &mut Output<'_>) -> Result<Outcome> {
     let mut changes = Changes::new(
         old,
@@ -141,7 +141,8 @@ fn recut_level<E: LevelEdit>(old: OldLevel<'_>, edits: &[E], output: &mut Output
     Ok(changes.outcome())
 }
 
-/// Restarts `run` at the natural chunk that would hold `key`, and moves `path` to the chunk's first page.
+/// Restarts `run` at the natural chunk (the records between two hash-defined boundaries) that would hold `key`, and
+/// moves `path` to the chunk's first page.
 fn seek_chunk(run: &mut Run<'_>, path: &mut Path, key: &[u8]) -> Result<()> {
     path.seek(key)?;
     run.restart(path.separator_before());
@@ -153,7 +154,8 @@ fn seek_chunk(run: &mut Run<'_>, path: &mut Path, key: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Extends `run` by the natural chunk that starts at `path`, merged with its edits. Returns the remaining edits.
+/// Extends `run` by the records from `path` to the next natural page boundary, merged with their edits. Returns the
+/// remaining edits.
 fn pull_edited<'e, E: LevelEdit>(
     run: &mut Run<'_>,
     path: &mut Path,
@@ -196,7 +198,7 @@ fn merge_page<'e, E: LevelEdit>(
     Ok(edits)
 }
 
-/// Collects the recuts of one level.
+/// Collects the changed pages of one tree level, as input for the level above.
 struct Changes {
     is_top: bool,
     #[cfg(test)]
@@ -220,7 +222,8 @@ impl Changes {
         #[cfg(test)]
         let recut = self.forget_kept(recut);
         match self.is_top {
-            // The old root may reappear unchanged as one of several children, so kept pages are included.
+            // The old root may reappear unchanged as one of several children of a new level, so unchanged pages are
+            // included.
             true => push_all(recut, &mut self.children),
             false => push_changes(recut, &mut self.edits),
         }

@@ -70,7 +70,7 @@ fn finish(mut levels: Vec<Level>, output: &mut Output<'_>) -> Result<RootRef> {
     }
 }
 
-/// The records of one level since its last boundary.
+/// The records of one level of the tree under construction, since its last page boundary.
 struct Level {
     pending: Records,
     has_cut: bool,
@@ -81,7 +81,7 @@ impl Level {
         Level { pending: Records::new(level), has_cut: false }
     }
 
-    /// Cuts the pending chunk if the newest record confirms a boundary `width` records earlier.
+    /// Cuts the pending records into pages if the newest record confirms a page boundary `width` records earlier.
     fn cut_settled(&mut self, output: &mut Output<'_>) -> Result<Vec<Cut>> {
         let width = output.schema.width(self.pending.level());
         let count = self.pending.len();

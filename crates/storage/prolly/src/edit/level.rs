@@ -1,4 +1,4 @@
-//! The edits of one level, and the edits that its changed pages cause in the parent level.
+//! The edits of one tree level, and the edits that its changed pages cause in the parent level.
 
 use super::output::{Child, Output};
 use super::records::{Cut, Records, is_inline};
@@ -7,7 +7,7 @@ use crate::error::Result;
 use crate::path::OldPage;
 use crate::tree::Edit;
 
-/// An edit of one level.
+/// An edit of one level of a tree.
 pub(super) trait LevelEdit {
     fn key(&self) -> &[u8];
 
@@ -61,11 +61,11 @@ impl LevelEdit for Edit<'_> {
     }
 }
 
-/// One edit of an inner level.
+/// One edit of an inner (non-leaf) level of a tree.
 pub(super) enum ChildEdit {
-    /// Removes the child with this last key.
+    /// Removes the reference to the child page that ends with this key.
     Remove(Vec<u8>),
-    /// Inserts this child, replacing any child with the same last key.
+    /// Inserts a reference to this child page, replacing any child with the same last key.
     Put(Child),
 }
 
@@ -93,8 +93,8 @@ impl LevelEdit for ChildEdit {
     }
 }
 
-/// Appends the parent level's edits for a recut: removals of replaced pages and insertions of new ones. Unchanged pages
-/// are omitted.
+/// Appends the parent level's edits after records were divided into pages again: removals of replaced pages and
+/// insertions of new ones. Unchanged pages are omitted.
 pub(super) fn push_changes(recut: Recut, edits: &mut Vec<ChildEdit>) {
     let mut is_kept = vec![false; recut.old.len()];
     let mut fresh = Vec::with_capacity(recut.cuts.len());
@@ -116,7 +116,8 @@ pub(super) fn push_changes(recut: Recut, edits: &mut Vec<ChildEdit>) {
     edits.extend(removed.map(ChildEdit::Remove));
 }
 
-/// Appends every page of a recut, kept or new, for a parent level that is built from scratch.
+/// Appends every page that results from dividing records again, kept or new, for a parent level that is built from
+/// scratch.
 pub(super) fn push_all(recut: Recut, children: &mut Vec<Child>) {
     children.extend(recut.cuts.into_iter().map(|cut| match cut {
         Cut::Kept { child, .. } | Cut::Fresh(child) => child,

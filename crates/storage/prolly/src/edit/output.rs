@@ -10,7 +10,7 @@ use crate::store::{PageSink, Written};
 use crate::summary::Summary;
 use crate::tree::Tree;
 
-/// A parent's reference to a page.
+/// A parent page's reference to one of its child pages.
 #[derive(Clone, Debug)]
 pub(super) struct Child {
     pub(super) last_key: Vec<u8>,
@@ -18,13 +18,13 @@ pub(super) struct Child {
     pub(super) summary: Summary,
 }
 
-/// The payload and location of a spilled value, ready for insertion into a leaf.
+/// The payload and location of a value that is stored in a separate blob, ready for insertion into a leaf.
 pub(super) struct Placed {
     pub(super) payload: Vec<u8>,
     pub(super) place: Place,
 }
 
-/// A sink with its counters.
+/// The destination of new pages and blobs, with counters of what was written.
 pub(super) struct Output<'a> {
     pub(super) schema: &'a Schema,
     sink: &'a mut dyn PageSink,
@@ -93,7 +93,7 @@ pub(super) fn check_lengths(key: &[u8], value: Option<&[u8]>) -> Result<()> {
 }
 
 impl Child {
-    /// Returns the child's entry for its parent's trailer.
+    /// Returns the child page's entry for the trailer of its parent page, which holds the locations of the children.
     pub(super) fn place(&self) -> Place {
         let location: Location = self.link.location;
         Place { location, spills: self.link.spills }

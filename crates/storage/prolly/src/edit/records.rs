@@ -29,13 +29,13 @@ struct Entry {
 
 #[derive(Clone)]
 enum Source {
-    /// Unchanged: a record of `pages[page]`.
+    /// An unchanged record, which is still in the old page `pages[page]`.
     Old { page: usize, index: usize },
-    /// New or changed: a range of `payloads`.
+    /// A new or changed record, whose payload is a range of `payloads`.
     New { payload: Range<usize>, spilled: bool, place: Option<Place> },
 }
 
-/// One page that results from a cut.
+/// One page that results from dividing a level's records into pages.
 pub(super) enum Cut {
     /// An unchanged old page, identified by its index in [`Records::pages`].
     Kept { page: usize, child: Child },
@@ -194,13 +194,13 @@ impl Records {
         }
     }
 
-    /// Returns a record's weight: its key and payload bytes. The fail-safe split limits the weight of a page.
+    /// Returns a record's weight: its key and payload bytes. A page whose records weigh too much is split.
     fn weight(&self, position: usize) -> usize {
         self.entries[position].key.len() + self.payload(position).len()
     }
 
-    /// Cuts the first `count` records into pages, and writes those that are new. The records must be whole natural
-    /// chunks, with boundaries at the positions in `ends` and at the last record.
+    /// Cuts the first `count` records into pages, and writes those that are new. The records must have natural page
+    /// boundaries just before them, at the positions in `ends` and at the last record.
     pub(super) fn cut(&self, count: usize, ends: &[usize], output: &mut Output<'_>) -> Result<Vec<Cut>> {
         let width = output.schema.width(self.level);
         let mut cuts = Vec::new();
@@ -267,7 +267,7 @@ impl Records {
         .fold(Summary::EMPTY, |sum, summary| sum.plus(&summary))
     }
 
-    /// Returns the child referenced by the only record. The level must be an inner one.
+    /// Returns the child page that the only buffered record references. The tree level must be an inner one.
     pub(super) fn only_child(&self) -> Child {
         assert!(self.len() == 1 && 0 < self.level, "exactly one child");
         let raw = self.raw(0);

@@ -15,8 +15,8 @@ use crate::path::{OldPage, Path};
 use crate::root::RootRef;
 use crate::store::PageStore;
 
-/// Number of buffered records at which a run emits its finished pages. The value does not affect the resulting pages.
-/// Tests use a small one, so that short histories exercise this path.
+/// Number of buffered records at which a run of edited records emits its finished pages. The value does not affect the
+/// resulting pages. Tests use a small one, so that short histories exercise this path.
 const SETTLE_AT: usize = if cfg!(test) { 64 } else { 2048 };
 
 /// One level of an existing tree.
@@ -33,19 +33,21 @@ impl OldLevel<'_> {
     }
 }
 
-/// A run under construction.
+/// A run under construction: consecutive records of one tree level, with edits merged in, to be divided into pages
+/// again.
 pub(super) struct Run<'a> {
     pub(super) schema: &'a Schema,
     pub(super) records: Records,
-    /// Last key of the level before the run, or `None` if the run starts the level.
+    /// The last key of the tree level before this run of records, or `None` if the run starts the level.
     pub(super) left: Option<Vec<u8>>,
-    /// Whether the level continues after the run.
+    /// Whether the tree level has more records after this run of records.
     pub(super) is_open: bool,
-    /// Whether the last record pushed is the boundary that ends the last old chunk.
+    /// Whether the last record pushed is a natural page boundary of the old tree, which ends the last old chunk.
     pub(super) has_last_boundary: bool,
 }
 
-/// The output of a run: the old pages and the pages that replace them, both in order.
+/// The result of dividing a run of records into pages again: the old pages and the pages that replace them, both in
+/// order.
 pub(super) struct Recut {
     pub(super) old: Vec<OldPage>,
     pub(super) cuts: Vec<Cut>,
@@ -56,7 +58,7 @@ impl<'a> Run<'a> {
         Run { schema, records: Records::new(level), left: None, is_open: false, has_last_boundary: false }
     }
 
-    /// Empties the run and restarts it after the key `left`.
+    /// Empties the run of records and restarts it after the key `left`.
     pub(super) fn restart(&mut self, left: Option<Vec<u8>>) {
         self.records.clear();
         self.left = left;
@@ -67,7 +69,8 @@ impl<'a> Run<'a> {
         self.schema.width(self.records.level())
     }
 
-    /// Returns the width used to check old boundaries. It differs from the schema's only under an injected bug.
+    /// Returns the width of the boundary rule for checking old page boundaries. It differs from the schema's only under
+    /// an injected bug.
     fn believed_width(&self) -> usize {
         #[cfg(test)]
         if self.schema.mutation == Some(crate::testing::Mutation::WidthOffByOne) {
@@ -76,7 +79,7 @@ impl<'a> Run<'a> {
         self.width()
     }
 
-    /// Returns which ends of an old page are natural boundaries.
+    /// Returns which ends of an old page are natural boundaries, that is, local maxima of the key hashes.
     pub(super) fn natural(&self, old: &Page) -> Natural {
         #[cfg(test)]
         if self.schema.mutation == Some(crate::testing::Mutation::DropNaturalEnd) {
@@ -85,8 +88,8 @@ impl<'a> Run<'a> {
         old.natural()
     }
 
-    /// Returns whether the run's last record is still a boundary, judging by the run's own records. The records after
-    /// it are unchanged, or the caller pulls them in first.
+    /// Returns whether the run's last record is still a page boundary, judging by the run's own records. The records
+    /// after it are unchanged, or the caller pulls them in first.
     pub(super) fn last_stands(&self) -> bool {
         if !self.is_open {
             return true;
@@ -99,12 +102,14 @@ impl<'a> Run<'a> {
         if width <= last {
             return boundary::exceeds_left(|i| self.records.hash(i), last, width);
         }
-        // The record before the run is a boundary, so it exceeds all neighbours further left.
+        // Records further left need no comparison: the record before the run is a page boundary, so its hash exceeds
+        // theirs.
         let exceeds_own = boundary::exceeds_left(|i| self.records.hash(i), last, last);
         exceeds_own && self.left_hash().is_some_and(|left| left <= self.records.hash(last))
     }
 
-    /// Returns whether the record before the run is still a boundary. Call it only once [`Run::last_stands`] is true.
+    /// Returns whether the record before the run is still a page boundary. Call it only once [`Run::last_stands`] is
+    /// true.
     pub(super) fn left_stands(&self) -> bool {
         let Some(left) = self.left_hash() else { return true };
         let (count, width) = (self.records.len(), self.believed_width());
@@ -115,7 +120,8 @@ impl<'a> Run<'a> {
         self.left.as_ref().map(|key| self.schema.boundary_hash(self.records.level(), key))
     }
 
-    /// Extends the run by the natural chunk before it. `path` is any path on the level.
+    /// Extends the run of records to the left, up to the previous natural page boundary. `path` is any path on the
+    /// level.
     pub(super) fn pull_left(&mut self, path: &mut Path) -> Result<()> {
         let mut chunk = Vec::new();
         while let Some(left) = &self.left {
@@ -133,7 +139,8 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Extends the run by the unchanged natural chunk after `path`, which must be at the run's last old page.
+    /// Extends the run by the unchanged records after `path`, up to the next natural page boundary. `path` must be at
+    /// the run's last old page.
     pub(super) fn pull_right(&mut self, path: &mut Path) -> Result<()> {
         while path.advance()? {
             let page = path.old_page();
@@ -154,7 +161,8 @@ impl<'a> Run<'a> {
         SETTLE_AT <= self.records.len()
     }
 
-    /// Emits the pages up to the last boundary that no further record can change. The run continues after it.
+    /// Emits the pages up to the last page boundary that no further record can change. The run of records continues
+    /// after it.
     pub(super) fn settle(&mut self, output: &mut Output<'_>) -> Result<Recut> {
         let ends = boundary::natural_ends(|i| self.records.hash(i), self.records.len(), self.width());
         let Some(&last) = ends.last() else { return Ok(Recut { old: Vec::new(), cuts: Vec::new() }) };
@@ -167,7 +175,7 @@ impl<'a> Run<'a> {
         Ok(Recut { old, cuts })
     }
 
-    /// Emits all remaining pages. The run must then be restarted.
+    /// Cuts all remaining records of the run into pages and emits them. The run must then be restarted.
     pub(super) fn finish(&mut self, output: &mut Output<'_>) -> Result<Recut> {
         let count = self.records.len();
         let ends = boundary::natural_ends(|i| self.records.hash(i), count, self.width());
@@ -175,7 +183,7 @@ impl<'a> Run<'a> {
         Ok(Recut { old: self.records.take_pages(), cuts })
     }
 
-    /// Returns whether the run covers its whole level.
+    /// Returns whether the run of records covers its whole tree level.
     pub(super) fn is_whole_level(&self) -> bool {
         self.left.is_none() && !self.is_open
     }

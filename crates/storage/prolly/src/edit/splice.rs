@@ -1,4 +1,5 @@
-//! Splits a tree at a key, and joins two trees. On each level, only one run at the seam is recut.
+//! Splits a tree at a key, and joins two trees. On each level, only the records around the seam are divided into pages
+//! again.
 
 use std::sync::Arc;
 
@@ -12,17 +13,17 @@ use crate::path::Path;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore, Written};
 
-/// The records of a tree that remain on one side of the seam, at one level.
+/// The records of a tree that remain on one side of the seam of a split or join, at one level.
 #[derive(Clone)]
 enum Side {
     Nothing,
-    /// On the left, the records up to and including this key. On the right, those after it.
+    /// Left of the seam, the records up to and including this key remain. Right of the seam, those after it remain.
     Until(Vec<u8>),
     /// All records.
     Everything,
 }
 
-/// One tree at the seam.
+/// The tree on one side of the seam of a split or join.
 struct Half<'a> {
     pages: &'a Arc<dyn PageStore>,
     root: &'a RootRef,
@@ -76,7 +77,7 @@ fn last_below(pages: &Arc<dyn PageStore>, root: &RootRef, key: &[u8]) -> Result<
     })
 }
 
-/// Recuts the seam level by level, until a single page remains as the root.
+/// Rebuilds the pages around the seam of a split or join level by level, until a single page remains as the root.
 fn splice(mut left: Half<'_>, mut right: Half<'_>, output: &mut Output<'_>) -> Result<RootRef> {
     let mut children: Vec<Child> = Vec::new();
     let mut level = 0;
@@ -93,7 +94,8 @@ fn splice(mut left: Half<'_>, mut right: Half<'_>, output: &mut Output<'_>) -> R
     }
 }
 
-/// Recuts one level around the seam. Afterwards each half's `side` covers only the untouched pages of this level.
+/// Rebuilds the pages of one level around the seam of a split or join. Afterwards each half's `side` covers only the
+/// untouched pages of this level.
 fn recut_seam(
     level: u8,
     left: &mut Half<'_>,
@@ -129,7 +131,7 @@ fn recut_seam(
 }
 
 impl Half<'_> {
-    /// Returns a path on `level`, or `None` if nothing of this half remains.
+    /// Returns a path to a page on `level`, or `None` if nothing remains of the tree on this side of the seam.
     fn path(&self, level: u8) -> Result<Option<Path>> {
         match self.side {
             Side::Nothing => Ok(None),
@@ -137,7 +139,7 @@ impl Half<'_> {
         }
     }
 
-    /// Starts `run` with the left side's last natural chunk, up to the seam.
+    /// Starts `run` with the left tree's records from its last natural page boundary up to the seam.
     fn pull_seam_chunk(&self, run: &mut Run<'_>, path: &mut Path) -> Result<()> {
         match &self.side {
             Side::Until(last) => path.seek(last)?,
@@ -155,7 +157,7 @@ impl Half<'_> {
         if begins { Ok(()) } else { run.pull_left(path) }
     }
 
-    /// Ends `run` with the right side's first natural chunk, from the seam on.
+    /// Ends `run` with the right tree's records from the seam up to its first natural page boundary.
     fn push_seam_chunk(&self, run: &mut Run<'_>, path: &mut Path) -> Result<()> {
         let mut start = 0;
         match &self.side {

@@ -18,14 +18,14 @@ use crate::page::Page;
 const SHARD_COUNT: usize = 16;
 const LEAF_LIVES: u8 = 1;
 const INNER_LIVES: u8 = 4;
-/// Approximate memory overhead of an entry, in bytes.
+/// Approximate memory overhead of an entry of the page cache, in bytes.
 const ENTRY_OVERHEAD: usize = 96;
 
 /// A cached page or blob.
 #[derive(Clone)]
 pub(super) enum Cached {
     Page(Arc<Page>),
-    /// Boxed to keep entries small, because the index is larger than the CPU caches.
+    /// A cached blob. It is boxed to keep entries small, because the cache's index is larger than the CPU caches.
     Blob(Arc<Bytes>),
 }
 
@@ -46,7 +46,7 @@ impl Cached {
     }
 }
 
-/// The cache, sharded by location. Each shard has its own lock and share of the memory budget.
+/// The cache of pages and blobs, sharded by location. Each shard has its own lock and share of the memory budget.
 pub(super) struct Cache {
     shards: Vec<Mutex<Shard>>,
 }
@@ -56,7 +56,7 @@ type Index = std::collections::HashMap<u64, Entry, BuildHasherDefault<LocationHa
 
 struct Shard {
     index: Index,
-    /// Keys in the order in which the clock hand visits them.
+    /// The cache keys in the order in which the hand of the CLOCK eviction algorithm visits them.
     clock: VecDeque<u64>,
     bytes: usize,
     bytes_max: usize,
@@ -155,7 +155,8 @@ impl Shard {
         }
     }
 
-    /// Advances the clock hand by one entry, and updates that entry's lives or evicts it.
+    /// Advances the hand of CLOCK eviction by one cache entry, and updates the number of visits that the entry
+    /// survives, or evicts it.
     fn turn(&mut self) {
         let number = self.clock.pop_front().expect("a cache with a nonzero size has entries");
         let entry = self.index.get_mut(&number).expect("every clock entry is in the index");
