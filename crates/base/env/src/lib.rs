@@ -46,7 +46,8 @@ use tokio::sync::oneshot;
 
 type Erased = Box<dyn Any + Send>;
 
-/// The process's environment. `server` builds it and passes it to the other crates.
+/// The process's access to clocks, randomness, files, the network and tasks. `server` builds it and passes it to the
+/// other crates.
 #[derive(Clone)]
 pub struct Env {
     /// Wall clock, monotonic clock and timers.
@@ -59,7 +60,7 @@ pub struct Env {
     pub net: Arc<dyn Net>,
     /// Tasks and workers.
     pub spawn: Arc<dyn Spawn>,
-    /// Memory for bodies and transfers.
+    /// The pool of buffers for object bodies and I/O transfers.
     pub buffers: Buffers,
 }
 
@@ -108,12 +109,12 @@ impl Env {
         *result.downcast().expect("`work` returns a `T`")
     }
 
-    /// Starts `work`. The result's type is erased, so that the channel is compiled once and not for each of the
-    /// several hundred callers of [`Env::blocking`].
+    /// Starts the blocking `work`. The result's type is erased, so that the channel is compiled once and not for each
+    /// of the several hundred callers of [`Env::blocking`].
     fn start_blocking(&self, work: Box<dyn FnOnce() -> Erased + Send>) -> oneshot::Receiver<Erased> {
         let (sender, receiver) = oneshot::channel();
         self.spawn.blocking(Box::new(move || {
-            // The caller may have stopped waiting.
+            // A failure to send the result is ignored, because the caller may have stopped waiting.
             let _ = sender.send(work());
         }));
         receiver

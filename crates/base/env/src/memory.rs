@@ -31,7 +31,8 @@ fn installed(lines: &str) -> Option<u64> {
 #[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
 fn allowed(root: &Path) -> Option<u64> {
     let groups = fs::read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
-    // Lines are `number:controllers:/path`; version 2 has the number 0 and no controllers.
+    // The lines of `/proc/self/cgroup` are `number:controllers:/path`. Cgroup version 2 has the number 0 and no
+    // controllers.
     let own = groups.lines().filter_map(|line| {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
         let is_version_2 = controllers.is_empty();
@@ -41,16 +42,16 @@ fn allowed(root: &Path) -> Option<u64> {
         let mounts = MOUNTS.into_iter().filter(move |(_, file)| (*file == "memory.max") == is_version_2);
         mounts.flat_map(move |(mount, file)| limits(root.join(mount), path, file))
     });
-    // Version 1 represents "no limit" as a number near 2^63.
+    // Cgroup version 1 represents "no limit" as a number near 2^63.
     limits.min().filter(|limit| *limit < 1 << 62)
 }
 
-/// Returns the limits in `file` for the group at `path` and its ancestors. In a container, `path` may be the host's
-/// path, while only the container's own group is visible, at the mount point itself.
+/// Returns the memory limits in `file` for the cgroup at `path` and its ancestors. In a container, `path` may be the
+/// host's path, while only the container's own group is visible, at the mount point itself.
 #[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
 fn limits(mount: PathBuf, path: &str, file: &'static str) -> impl Iterator<Item = u64> {
     let ancestors: Vec<PathBuf> = Path::new(path.trim_start_matches('/')).ancestors().map(Path::to_path_buf).collect();
-    // Version 2 represents "no limit" as "max", which does not parse.
+    // Cgroup version 2 represents "no limit" as "max", which does not parse and is therefore skipped.
     ancestors
         .into_iter()
         .filter_map(move |group| fs::read_to_string(mount.join(group).join(file)).ok()?.trim().parse().ok())

@@ -8,11 +8,11 @@ const TICKS: f64 = 100.0;
 /// The resource usage of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct ProcessUsage {
-    /// Start time, in seconds since 1970.
+    /// The start time of the process, in seconds since 1970.
     pub started: f64,
     /// User and system CPU time, in seconds.
     pub cpu_seconds: f64,
-    /// Resident memory, in bytes.
+    /// The resident memory of the process, in bytes.
     pub resident: u64,
     /// Number of threads.
     pub threads: u64,
@@ -31,19 +31,19 @@ pub struct ProcessUsage {
 }
 
 impl ProcessUsage {
-    /// Reads the current usage. Returns `None` if `/proc` does not provide it.
+    /// Reads the current resource usage of this process. Returns `None` if `/proc` does not provide it.
     #[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
     pub fn read() -> Option<Self> {
         let own = |name: &str| fs::read_to_string(format!("/proc/self/{name}")).ok();
         let machine = fs::read_to_string("/proc/stat").ok()?;
-        // Kernels may be built without I/O accounting.
+        // The I/O counters are optional, because kernels may be built without I/O accounting.
         let io = own("io").unwrap_or_default();
         let usage = Self::parse(&own("stat")?, &own("status")?, &own("limits")?, &io, &machine)?;
         Some(Self { open_files: fs::read_dir("/proc/self/fd").ok()?.count() as u64, ..usage })
     }
 
     fn parse(stat: &str, status: &str, limits: &str, io: &str, machine: &str) -> Option<Self> {
-        // The program name may contain spaces and parentheses. Field 3 is the first one after it.
+        // The program name in `/proc/self/stat` may contain spaces and parentheses. Field 3 is the first one after it.
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
         let ticks = |number: usize| fields.get(number - 3)?.parse::<f64>().ok();
         let booted: f64 = value(machine, "btime")?.parse().ok()?;

@@ -15,7 +15,7 @@ pub struct Throttle {
 }
 
 struct Bucket {
-    /// Bytes that may pass now; negative while a large request is being paid off.
+    /// The bytes that the rate limiter allows now. Negative while the debt of a large request is being repaid.
     tokens: i128,
     refilled: Duration,
 }
@@ -28,8 +28,8 @@ impl Throttle {
         Self { clock, rate, state }
     }
 
-    /// Waits until `bytes` may pass. A request larger than the available tokens puts the bucket into debt, and waits
-    /// until that is repaid.
+    /// Waits until the rate limit allows `bytes`. A request larger than the available tokens puts the token bucket into
+    /// debt, and waits until that is repaid.
     pub async fn pass(&self, bytes: u64) {
         let wait = self.take(bytes);
         if !wait.is_zero() {
@@ -37,7 +37,7 @@ impl Throttle {
         }
     }
 
-    /// Takes the tokens, and returns how long to wait for them.
+    /// Takes tokens for `bytes` from the token bucket, and returns how long the caller must wait for them.
     fn take(&self, bytes: u64) -> Duration {
         let mut bucket = self.state.lock();
         let now = self.clock.monotonic();
@@ -64,7 +64,7 @@ mod tests {
         for _ in 0..100 {
             throttle.pass(500).await;
         }
-        // 50 seconds' worth, of which the first is free.
+        // The bytes take 50 seconds at this rate, and the initial burst covers the first second.
         assert_eq!(clock.monotonic().as_secs(), 49);
     }
 }

@@ -30,7 +30,7 @@ pub struct FileStat {
     pub kind: FileKind,
     /// Length in bytes.
     pub size: u64,
-    /// The modification time of the contents.
+    /// The modification time of the file's contents.
     pub modified: UnixMillis,
     /// Device and inode number. Two paths with equal values are the same file.
     pub identity: (u64, u64),
@@ -103,7 +103,8 @@ impl UserFiles {
     /// As `fchmod(2)`.
     pub fn copy_permissions(self, source: &Path, target: &File) -> io::Result<()> {
         let Ok(wanted) = fs::metadata(source) else { return Ok(()) };
-        // Errors are ignored: only a member of the group may set it, and only root may set the owner.
+        // Errors in copying the ownership are ignored: only a member of the group may set it, and only root may set the
+        // owner.
         let _ = fchown(target, None, Some(wanted.gid()));
         let mode = wanted.mode() & 0o777;
         if target.metadata()?.mode() & 0o777 != mode {

@@ -9,7 +9,7 @@ use env::{Files, OpenMode, RealFiles, SimFiles};
 
 const MIB: u64 = 1024 * 1024;
 
-/// Runs `contract` on both implementations, each in an empty directory.
+/// Runs the test `contract` on the real and the simulated file system, each in an empty directory.
 fn check(contract: fn(&dyn Files, &Path)) {
     let directory = tempfile::tempdir().unwrap();
     contract(&RealFiles::default(), &directory.path().canonicalize().unwrap());
@@ -63,7 +63,7 @@ fn direct_transfers_and_others_see_the_same_bytes() {
         let bytes: Vec<u8> = (0..251).cycle().take(2 * 1024 * 1024).collect();
         let cached = files.open(&path, OpenMode::Read).unwrap();
         assert_eq!(cached.read_at(4096, 10).unwrap(), [0; 10][..]);
-        // More than one transfer, from buffers of any size.
+        // A direct write must work with buffers of any size, and with more bytes than one transfer takes.
         let (first, second) = bytes.split_at(1_000_001);
         written.write_all_at(&[first, &[], second], 4096).unwrap();
         written.sync_data().unwrap();

@@ -59,7 +59,7 @@ impl Certificate {
         Ok(Self { key: Arc::new(key), begins: fields.begins, expires: fields.expires })
     }
 
-    /// Returns the expiry time.
+    /// Returns the expiry time of the certificate.
     pub fn expires(&self) -> UnixMillis {
         self.expires
     }
@@ -100,7 +100,7 @@ fn read_key(text: &[u8]) -> io::Result<PrivateKeyDer<'static>> {
     })
 }
 
-/// The certificates of a running server. They can be replaced at any time.
+/// The TLS certificates of a running server. They can be replaced at any time.
 #[derive(Debug)]
 pub struct Certificates {
     shown: RwLock<Vec<Certificate>>,
@@ -109,17 +109,18 @@ pub struct Certificates {
 }
 
 impl Certificates {
-    /// Creates the set. The first certificate is the default for clients whose SNI is absent or matches no certificate.
+    /// Creates a server's set of TLS certificates. The first one is the default for clients whose SNI is absent or
+    /// matches no certificate.
     pub fn new(certificates: Vec<Certificate>) -> Self {
         Self { shown: RwLock::new(certificates), acme_challenges: RwLock::default() }
     }
 
-    /// Returns the current certificates.
+    /// Returns the TLS certificates that the server currently presents.
     pub fn shown(&self) -> Vec<Certificate> {
         self.shown.read().clone()
     }
 
-    /// Replaces the certificates, starting with the next handshake.
+    /// Replaces the server's TLS certificates, starting with the next handshake.
     pub fn replace(&self, certificates: Vec<Certificate>) {
         *self.shown.write() = certificates;
     }
@@ -163,7 +164,7 @@ impl ResolvesServerCert for Certificates {
             return self.acme_challenges.read().get(&name).map(|one| one.key.clone());
         }
         let certificates = self.shown.read();
-        // The client may not support every key type.
+        // Certificates whose key type the client does not support are skipped.
         let mut usable =
             certificates.iter().filter(|one| one.key.key.choose_scheme(hello.signature_schemes()).is_some());
         let server = hello.server_name().and_then(|name| ServerName::try_from(name).ok());
@@ -193,7 +194,8 @@ mod tests {
 
     #[test]
     fn the_end_of_a_certificate_is_read_before_and_after_2050() {
-        // Dates before 2050 are encoded with a two-digit year.
+        // X.509 encodes dates before 2050 with a two-digit year and later ones with four digits, so both forms are
+        // tested.
         assert_eq!(read(&issue(&["a"], 2049)).expires(), UnixMillis(2_493_072_000_000));
         assert_eq!(read(&issue(&["a"], 2051)).expires(), UnixMillis(2_556_144_000_000));
     }

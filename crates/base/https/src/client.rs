@@ -30,10 +30,10 @@ use crate::{Reach, Roots};
 /// Connection timeout, from name resolution to the end of the TLS handshake.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// The timeout and the size limit of one request.
+/// The timeout and the response size limit of one HTTP request.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Timeout, from name resolution to the last byte of the response.
+    /// The timeout of the request, from name resolution to the last byte of the response.
     pub time: Duration,
     /// Maximum size of the response body, in bytes.
     pub size: usize,
@@ -64,7 +64,7 @@ impl Client {
         self.connect_for(server).await
     }
 
-    /// As [`Client::connect`], for requests with any kind of body.
+    /// Connects like [`Client::connect`], for requests with any kind of body.
     ///
     /// # Errors
     ///
@@ -74,7 +74,7 @@ impl Client {
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
     {
         let (sender, connection) = self.within(CONNECT_TIME_MAX, self.open(server)).await?;
-        // Connection errors are reported through the request in progress.
+        // The connection's result is dropped, because its errors are reported through the request in progress.
         self.env.spawn.task("https-connection", Box::pin(async move { drop(connection.await) }));
         Ok(sender)
     }
@@ -93,7 +93,7 @@ impl Client {
             tokio::select! {
                 biased;
                 response = &mut pending => response,
-                // The connection may finish before the response has been consumed.
+                // The connection may finish before the response has been consumed, so the response is still awaited.
                 _ = connection => pending.await,
             }
         })

@@ -7,7 +7,7 @@ use crate::x509;
 /// The fields of a client's certificate that are used for authentication.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientCertificate {
-    /// The common name of its subject.
+    /// The common name of the client certificate's subject.
     pub name: String,
     /// The expiry time of the certificate.
     pub expires: UnixMillis,

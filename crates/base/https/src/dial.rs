@@ -26,7 +26,7 @@ pub(crate) async fn connect(net: Arc<dyn Net>, reach: Reach, server: Uri) -> io:
 }
 
 impl Reach {
-    /// Resolves `host`, and returns the allowed addresses.
+    /// Resolves `host`, and returns those of its addresses that this address policy allows.
     ///
     /// # Errors
     ///

@@ -5,12 +5,13 @@ use std::net::{IpAddr, Ipv6Addr};
 /// The set of addresses that a client may connect to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reach {
-    /// Public internet addresses only, and only with TLS.
+    /// Allows connections only to public internet addresses, and only with TLS.
     Public,
-    /// Public, private and loopback addresses, with or without TLS. Intended for addresses that an operator configures.
-    /// Excludes link-local addresses and the cloud metadata services, which hand out a machine's credentials.
+    /// Allows connections to public, private and loopback addresses, with or without TLS. Intended for addresses that
+    /// an operator configures. Excludes link-local addresses and the cloud metadata services, which hand out a
+    /// machine's credentials.
     Private,
-    /// Any address, with or without TLS.
+    /// Allows connections to any address, with or without TLS.
     Everywhere,
 }
 
@@ -25,7 +26,8 @@ impl Reach {
     }
 }
 
-/// Metadata services that are not link-local. IPv4: Alibaba Cloud, Oracle Cloud, Azure. IPv6: AWS, Google Cloud.
+/// The addresses of cloud metadata services that are not link-local. IPv4: Alibaba Cloud, Oracle Cloud, Azure. IPv6:
+/// AWS, Google Cloud.
 const METADATA_V4: [[u8; 4]; 3] = [[100, 100, 100, 200], [192, 0, 0, 192], [168, 63, 129, 16]];
 const METADATA_V6_PREFIXES: [[u16; 2]; 2] = [[0xfd00, 0x0ec2], [0xfd20, 0x00ce]];
 

@@ -13,7 +13,7 @@ use crate::clock::Time;
 use crate::pem::{invalid, tidy};
 use crate::server_verifier::ServerVerifier;
 
-/// Trust anchors for servers. A server may also present one of these certificates as its own.
+/// The trust anchors for verifying TLS servers. A server may also present one of these certificates as its own.
 #[derive(Clone)]
 pub struct Roots {
     anchors: Arc<RootCertStore>,
@@ -22,7 +22,7 @@ pub struct Roots {
 }
 
 impl Roots {
-    /// Returns an empty set, with which every TLS server is rejected.
+    /// Returns an empty set of trust anchors, with which every TLS server is rejected.
     pub fn none() -> Self {
         Self { anchors: Arc::new(RootCertStore::empty()), certificates: Arc::default(), accepts_any: false }
     }
@@ -40,7 +40,7 @@ impl Roots {
         Self { anchors: Arc::new(anchors), certificates: certificates.into(), accepts_any: false }
     }
 
-    /// Returns a copy that also trusts `certificates` (PEM).
+    /// Returns a copy of the trust anchors that also includes `certificates` (PEM).
     ///
     /// # Errors
     ///

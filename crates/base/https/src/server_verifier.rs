@@ -16,13 +16,14 @@ use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, Sign
 
 use crate::x509;
 
-/// Checks the name, the validity period and the handshake signature, even for a directly trusted certificate.
+/// The verifier of TLS server certificates. It checks the name, the validity period and the handshake signature, even
+/// for a directly trusted certificate.
 #[derive(Debug)]
 pub(crate) struct ServerVerifier {
     pub(crate) anchors: Arc<RootCertStore>,
-    /// Certificates that need no chain when a server presents exactly these bytes.
+    /// Directly trusted certificates, which need no chain when a server presents exactly these bytes.
     pub(crate) named: Arc<[CertificateDer<'static>]>,
-    /// Whether only the handshake signature is checked.
+    /// Whether every server certificate is accepted, so that only the handshake signature is checked.
     pub(crate) accepts_any: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }

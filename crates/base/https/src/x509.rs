@@ -6,14 +6,14 @@ use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
 use der::{Decode, Reader, SliceReader, Tag, Tagged};
 use env::UnixMillis;
 
-/// The object identifier 2.5.4.3.
+/// The object identifier of the common name attribute, 2.5.4.3.
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 
 /// The parsed fields of a certificate.
 pub(crate) struct Fields {
     pub(crate) begins: UnixMillis,
     pub(crate) expires: UnixMillis,
-    /// `None` unless the subject has exactly one common name.
+    /// The common name of the certificate's subject. `None` unless the subject has exactly one.
     pub(crate) common_name: Option<String>,
 }
 
@@ -21,7 +21,8 @@ pub(crate) struct Fields {
 pub(crate) fn read(certificate: &[u8]) -> Option<Fields> {
     let signed = *parts(AnyRef::from_der(certificate).ok()?)?.first()?;
     let fields = parts(signed)?;
-    // The version is optional. The serial number, the algorithm and the issuer follow, then the validity period.
+    // The certificate's version field is optional. The serial number, the algorithm and the issuer follow, then the
+    // validity period.
     let version = usize::from(fields.first()?.tag() != Tag::Integer);
     let [begins, expires] = parts(*fields.get(version + 3)?)?[..] else { return None };
     let common_name = common_name(*fields.get(version + 4)?);

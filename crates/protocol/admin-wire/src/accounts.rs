@@ -21,7 +21,7 @@ pub struct Account {
     pub account_id: String,
     /// The id of 64 hexadecimal digits by which ACLs refer to the account.
     pub canonical_id: String,
-    /// The creation time, in milliseconds since the Unix epoch.
+    /// The creation time of the account, in milliseconds since the Unix epoch.
     pub created: u64,
     /// The email address.
     pub email: Option<String>,
@@ -48,7 +48,7 @@ pub struct Accounts {
     pub accounts: Vec<Account>,
 }
 
-/// The account that was changed.
+/// The response to a change of an account, which names that account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedAccount {
     /// The account name.

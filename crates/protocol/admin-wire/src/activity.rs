@@ -8,18 +8,18 @@ use utoipa::ToSchema;
 pub struct Activity {
     /// The node number.
     pub node: u64,
-    /// The totals of the last hour.
+    /// The request statistics of the last hour.
     pub hour: Requests,
-    /// The totals of each minute, at most 60. The last entry is the current, incomplete minute.
+    /// The request statistics of each minute, at most 60. The last entry is the current, incomplete minute.
     pub minutes: Vec<Requests>,
-    /// The growth of the used space. Null until the node has observed all disks for ten minutes.
+    /// The growth of the cluster's used space. Null until the node has observed all disks for ten minutes.
     pub growth: Option<Growth>,
 }
 
 /// Statistics of the requests that completed in a period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Requests {
-    /// The total number of requests.
+    /// The total number of requests that completed in the period.
     pub count: u64,
     /// The number of requests with a 4xx response.
     pub refused: u64,
@@ -33,18 +33,18 @@ pub struct Requests {
 /// The growth of the cluster's used space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Growth {
-    /// The length of the measurement period, at most seven days.
+    /// The length of the period over which the growth was measured, at most seven days.
     pub measured_seconds: u64,
-    /// The average growth per day. Zero if the used space has decreased.
+    /// The average growth of the used space per day. Zero if the used space has decreased.
     pub bytes_per_day: u64,
-    /// The number of days until the cluster is full at this rate. Null if the used space is not growing.
+    /// The number of days until the cluster is full at the measured growth rate. Null if the used space is not growing.
     pub days_until_full: Option<u64>,
 }
 
 /// The TLS certificates that a node presents to clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Certificates {
-    /// The certificates. Empty if TLS is not enabled.
+    /// The node's TLS certificates. Empty if TLS is not enabled.
     pub certificates: Vec<Certificate>,
 }
 
@@ -53,9 +53,10 @@ pub struct Certificates {
 pub struct Certificate {
     /// The DNS names of the certificate, or its common name if it has none.
     pub names: Vec<String>,
-    /// The time at which a third of the validity period remains, in milliseconds since the Unix epoch.
+    /// The time at which the certificate is due for renewal, when a third of its validity period remains, in
+    /// milliseconds since the Unix epoch.
     pub renewal_due: u64,
-    /// The expiry time, in milliseconds since the Unix epoch.
+    /// The expiry time of the certificate, in milliseconds since the Unix epoch.
     pub expires: u64,
     /// Whether the node renews the certificate through ACME. Other certificates are read from files.
     pub acme: bool,

@@ -38,7 +38,7 @@ pub struct Buckets {
 pub struct ListedBucket {
     /// The bucket name.
     pub bucket: String,
-    /// The creation time, in milliseconds since the Unix epoch.
+    /// The creation time of the bucket, in milliseconds since the Unix epoch.
     pub created: u64,
     /// The canonical id of the account that owns the bucket.
     pub owner: String,
@@ -63,8 +63,8 @@ pub struct Quota {
 /// The usage of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Usage {
-    /// The size of all object versions, in bytes.
+    /// The size of all object versions in the bucket, in bytes.
     pub bytes: u64,
-    /// The number of objects, counting each key once.
+    /// The number of objects in the bucket, counting each key once.
     pub objects: u64,
 }

@@ -17,7 +17,7 @@ pub struct Overview {
     pub verdict: Option<Verdict>,
     /// The used and available space for objects, excluding parity. Not reported by release 0.1.
     pub capacity: Option<Capacity>,
-    /// The largest further failure that is tolerated, as a phrase.
+    /// The largest further failure that the cluster tolerates, as a human-readable phrase.
     pub survives: String,
     /// The responding node.
     pub answered_by: u64,
@@ -29,16 +29,16 @@ pub struct Overview {
     pub disks: Vec<Disk>,
     /// The number of placement groups.
     pub groups: u64,
-    /// The number of slots whose shards are being copied to another disk.
+    /// The number of placement slots whose shards are being copied to another disk.
     pub slots_moving: u64,
-    /// The number of slots whose shards are being rebuilt.
+    /// The number of placement slots whose shards are being rebuilt.
     pub slots_rebuilding: u64,
-    /// The number of slots that are not assigned to a disk.
+    /// The number of placement slots that are not assigned to a disk.
     pub slots_vacant: u64,
     /// The lag of confirmed time behind the current time, which delays expiry. Null while too few nodes report their
     /// clocks. Not reported by release 0.1.
     pub unproven_seconds: Option<u64>,
-    /// Objects that lack more shards than their parity. Null if none are known.
+    /// The objects that are unreadable because they lack more shards than their parity. Null if none are known.
     pub unreadable: Option<Unreadable>,
     /// The progress of repair and rebuilding.
     pub heal: Progress,
@@ -63,22 +63,23 @@ pub struct Verdict {
     pub state: VerdictState,
     /// A human-readable summary.
     pub sentence: String,
-    /// The missing components, as phrases.
+    /// The components of the cluster that are missing, as human-readable phrases.
     pub missing: Vec<String>,
-    /// Failing replication, failing notification targets and overdue backups, as phrases.
+    /// Warnings about failing replication, failing notification targets and overdue backups, as human-readable phrases.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// The further losses that are tolerated while all objects remain readable. Null if some objects cannot be read.
+    /// The further losses of disks, nodes or racks that are tolerated while all objects remain readable. Null if some
+    /// objects cannot be read.
     pub reads: Option<Losses>,
-    /// The further losses that are tolerated, at a minimum, while new objects remain writable. Null if objects over 16
-    /// KiB cannot be written.
+    /// The further losses of disks, nodes or racks that are tolerated, at a minimum, while new objects remain writable.
+    /// Null if objects over 16 KiB cannot be written.
     pub writes: Option<Losses>,
 }
 
 words! {
     /// The health state of the cluster, ordered from best to worst.
     VerdictState {
-        /// Nothing is missing or failing.
+        /// No component of the cluster is missing or failing.
         Healthy = "healthy",
         /// A component is missing or failing, but further losses are tolerated.
         Degraded = "degraded",
@@ -96,11 +97,11 @@ words! {
 /// The number of disks, nodes or racks whose loss is tolerated, in the worst case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Losses {
-    /// The number of disks. Directories on the same file system count as one disk.
+    /// The number of disks whose loss is tolerated. Directories on the same file system count as one disk.
     pub disks: u64,
-    /// The number of nodes.
+    /// The number of nodes whose loss is tolerated.
     pub nodes: u64,
-    /// The number of racks.
+    /// The number of racks whose loss is tolerated.
     pub racks: u64,
 }
 
@@ -123,7 +124,7 @@ pub struct Node {
     pub address: String,
     /// The rack of the node. Empty if none is set.
     pub rack: String,
-    /// Whether the node is a voter. Other nodes follow the log without voting.
+    /// Whether the node is a Raft voter. Other nodes follow the metadata log without voting.
     pub votes: bool,
     /// The state of the node.
     pub state: NodeState,
@@ -159,7 +160,7 @@ pub struct Disk {
     pub full: bool,
     /// The disk's share of the data relative to other disks: its size in GiB when it joined.
     pub weight: u64,
-    /// The number of slots that the disk holds or is receiving.
+    /// The number of placement slots that the disk holds or is receiving.
     pub slots: u64,
 }
 
@@ -170,7 +171,7 @@ words! {
         In = "in",
         /// The disk recently failed to respond.
         Suspect = "suspect",
-        /// The node cannot find the disk.
+        /// The disk's node cannot find the disk.
         Absent = "absent",
         /// An operator has taken the disk offline.
         Offline = "offline",
@@ -188,7 +189,7 @@ words! {
 /// The placement table, which assigns the shards of each placement group to disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Table {
-    /// The version of the table.
+    /// The version of the placement table.
     pub version: u32,
     /// The erasure coding profile, as data and parity shards, such as `4+2`.
     pub profile: String,
@@ -201,7 +202,7 @@ pub struct Table {
 pub struct Group {
     /// The group number.
     pub group: u32,
-    /// The table version in which the group last changed.
+    /// The version of the placement table in which the group last changed.
     pub epoch: u32,
     /// The slots of the group, ordered by shard index.
     pub slots: Vec<Slot>,
@@ -212,7 +213,7 @@ pub struct Group {
 pub struct Slot {
     /// The state of the slot.
     pub state: SlotState,
-    /// The id of the disk that receives new shards, in hexadecimal.
+    /// The id of the disk that receives the slot's new shards, in hexadecimal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disk: Option<String>,
     /// The id of the disk that has the older shards, while the slot is being moved.
@@ -225,9 +226,9 @@ words! {
     SlotState {
         /// The assigned disk has all shards of the slot.
         Stable = "stable",
-        /// The shards are being copied to another disk.
+        /// The slot's shards are being copied to another disk.
         Moving = "moving",
-        /// The shards are being rebuilt on the assigned disk.
+        /// The slot's shards are being rebuilt on the assigned disk.
         Rebuilding = "rebuilding",
         /// The slot is not assigned to a disk.
         Vacant = "vacant",
@@ -261,27 +262,27 @@ pub struct Upgrade {
 pub struct NodeReach {
     /// The node number.
     pub node: u64,
-    /// The highest supported feature level. Null if the node does not respond.
+    /// The highest feature level that the node supports. Null if the node does not respond.
     pub highest: Option<u16>,
 }
 
 /// The location of a server's root credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CredentialsFile {
-    /// The path of the file, which is readable by the operating system user that runs the server.
+    /// The path of the root credentials file, which is readable by the operating system user that runs the server.
     pub file: String,
 }
 
 /// A bearer token for scraping metrics that contain bucket names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MetricsToken {
-    /// The token. It is valid until the root secret is changed.
+    /// The bearer token for scraping metrics. It is valid until the root secret is changed.
     pub token: String,
 }
 
 /// A token with which a node joins the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct JoinToken {
-    /// The token. It is valid for 24 hours.
+    /// The token with which a new node joins the cluster. It is valid for 24 hours.
     pub token: String,
 }

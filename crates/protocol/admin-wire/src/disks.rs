@@ -7,7 +7,8 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewDisk {
-    /// The absolute path on that node. The directory must be empty, not exist, or be a disk that was removed.
+    /// The absolute path of the new disk's directory on its node. The directory must be empty, not exist, or be a disk
+    /// that was removed.
     pub directory: Directory,
 }
 
@@ -62,14 +63,14 @@ impl From<Directory> for DirectoryText {
     }
 }
 
-/// The disk that was changed.
+/// The response to a change of a disk, which names that disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedDisk {
     /// The disk id, in hexadecimal.
     pub disk: String,
 }
 
-/// The node that was changed.
+/// The response to a change of a node, which names that node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedNode {
     /// The node number.

@@ -11,7 +11,7 @@ use crate::words::words;
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IdentityImport {
-    /// The name of the identity. For an access key, this is the access key id.
+    /// The name of the identity to import. For an access key, this is the access key id.
     pub name: String,
     /// The type and definition of the identity.
     pub identity: Identity,
@@ -20,7 +20,7 @@ pub struct IdentityImport {
     pub dry_run: bool,
 }
 
-/// An identity. Policies and groups are referenced by name and must already exist.
+/// An identity to import. Policies and groups are referenced by name and must already exist.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Identity {
@@ -45,18 +45,18 @@ pub enum Identity {
     },
     /// An access key.
     Key {
-        /// The user that owns the key.
+        /// The user that owns the access key.
         user: String,
-        /// The secret key. It is stored encrypted and never returned.
+        /// The secret of the imported access key. It is stored encrypted and never returned.
         secret_key: String,
-        /// Whether the key is active.
+        /// Whether the access key is active.
         active: bool,
-        /// The expiry time, in milliseconds since the Unix epoch.
+        /// The expiry time of the access key, in milliseconds since the Unix epoch.
         expires: Option<u64>,
     },
 }
 
-/// The result of an import.
+/// The result of importing one identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Imported {
     /// The result of the comparison with an existing identity of the same name.
@@ -68,9 +68,9 @@ words! {
     Presence {
         /// The identity did not exist. It has been created, unless this was a dry run.
         Missing = "missing",
-        /// An identical identity exists.
+        /// An identity that is identical to the imported one already exists.
         Same = "same",
-        /// A different identity exists and is left unchanged.
+        /// A different identity with the same name exists and is left unchanged.
         Different = "different",
     }
 }

@@ -20,21 +20,21 @@ words! {
     Code {
         /// The request does not conform to the API description.
         InvalidRequest = "InvalidRequest",
-        /// The path does not exist.
+        /// The request's path does not exist in the admin API.
         NoSuchRoute = "NoSuchRoute",
-        /// The path does not support the method.
+        /// The request's path does not support its HTTP method.
         MethodNotAllowed = "MethodNotAllowed",
-        /// The id prefix matches no disk, or more than one disk.
+        /// The requested disk id prefix matches no disk, or more than one disk.
         NoSuchDisk = "NoSuchDisk",
-        /// No node has this number.
+        /// No node has the requested number.
         NoSuchNode = "NoSuchNode",
-        /// No bucket has this name.
+        /// No bucket has the requested name.
         NoSuchBucket = "NoSuchBucket",
-        /// The bucket has no shadow.
+        /// The bucket has no shadow: it does not serve a migration source.
         NoSuchShadow = "NoSuchShadow",
-        /// The name matches no notification target, or more than one target.
+        /// The requested name matches no notification target, or more than one target.
         NoSuchTarget = "NoSuchTarget",
-        /// No account has this name.
+        /// No account has the requested name.
         NoSuchAccount = "NoSuchAccount",
         /// The change would lose data, or conflicts with the current state. The message describes the step to take
         /// first.

@@ -7,29 +7,30 @@ use utoipa::ToSchema;
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewRootSecret {
-    /// The new secret: 8 to 128 printable ASCII characters, without spaces.
+    /// The new root secret: 8 to 128 printable ASCII characters, without spaces.
     pub secret_key: String,
-    /// The HMAC-SHA256 of `secret_key` under the current root secret, in hexadecimal.
+    /// The proof that the sender knows the current root secret: the HMAC-SHA256 of `secret_key` under that secret, in
+    /// hexadecimal.
     pub proof: String,
 }
 
-/// The result of a rotation.
+/// The result of a rotation of the root secret.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Rotation {
-    /// The result for each node of the cluster.
+    /// The result of the root secret's rotation on each node of the cluster.
     pub nodes: Vec<NodeRotation>,
 }
 
-/// The result of a rotation on one node.
+/// The result of a rotation of the root secret on one node.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct NodeRotation {
     /// The node number.
     pub node: u64,
-    /// Whether the node had a different secret before.
+    /// Whether the node had a different root secret before the rotation.
     pub changed: bool,
     /// Whether the node's configuration sets a root secret. That setting must be changed before the node restarts.
     pub configured: bool,
-    /// The reason why the node has not confirmed the new secret. The node may still accept the previous secret.
+    /// The reason why the node has not confirmed the new root secret. The node may still accept the previous secret.
     pub error: Option<String>,
 }

@@ -15,17 +15,17 @@ pub struct OwnNode {
 /// The throughput of a disk with blocks of 4 MiB, bypassing the page cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskSpeed {
-    /// The write throughput, with a sync after each block.
+    /// The disk's write throughput, with a sync after each block.
     pub write_bytes_per_second: u64,
-    /// The throughput of reading the written data back.
+    /// The throughput of reading the test data back from the disk.
     pub read_bytes_per_second: u64,
 }
 
 /// The speed of the network link from one node to another.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LinkSpeed {
-    /// The throughput over four connections, including the cost of TLS.
+    /// The throughput between the two nodes over four connections, including the cost of TLS.
     pub bytes_per_second: u64,
-    /// The round-trip time of an empty call.
+    /// The round-trip time of an empty call between the two nodes.
     pub round_trip_milliseconds: f64,
 }

@@ -6,11 +6,12 @@ use utoipa::ToSchema;
 /// The completed requests of one node, in order of completion.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Trace {
-    /// The node that served the requests.
+    /// The node that served the traced requests.
     pub node: u64,
     /// The value of `after` for the next trace request.
     pub next: u64,
-    /// The number of requests that were omitted because too many completed before they could be reported.
+    /// The number of requests that were omitted from the trace because too many completed before they could be
+    /// reported.
     pub missed: u64,
     /// The completed requests.
     pub requests: Vec<TracedRequest>,
@@ -21,7 +22,7 @@ pub struct Trace {
 pub struct TracedRequest {
     /// The request id, as it appears in the log and in the response to the client.
     pub id: String,
-    /// The completion time, in milliseconds since the Unix epoch.
+    /// The completion time of the request, in milliseconds since the Unix epoch.
     pub ended: u64,
     /// The operation, such as `GetObject`.
     pub operation: String,

@@ -9,7 +9,7 @@ macro_rules! words {
         #[serde(from = "String", into = "String")]
         pub enum $name {
             $($(#[doc = $meaning])* $variant,)*
-            /// A value from a later release.
+            /// A value from a later release, which this release does not know.
             Other(String),
         }
 

@@ -7,14 +7,15 @@ use utoipa::ToSchema;
 /// A progress summary of one kind of background work.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Progress {
-    /// Whether an operator has paused the work.
+    /// Whether an operator has paused this kind of background work.
     #[serde(rename = "halted")]
     pub paused: bool,
-    /// The remaining work. Null while it is being counted, or if a node does not report it.
+    /// The shards that this background work has yet to process. Null while they are being counted, or if a node does
+    /// not report them.
     pub left: Option<Tally>,
-    /// The recent throughput, in bytes per second.
+    /// The recent throughput of the background work, in bytes per second.
     pub rate: Option<u64>,
-    /// The estimated time to completion. Null if no estimate is available.
+    /// The estimated time until the background work is complete. Null if no estimate is available.
     pub seconds_left: Option<u64>,
 }
 
@@ -23,18 +24,18 @@ pub struct Progress {
 pub struct Tally {
     /// The number of shards.
     pub shards: u64,
-    /// The total payload size, in bytes.
+    /// The total payload size of the shards, in bytes.
     pub bytes: u64,
 }
 
-/// The progress of work on shards, on one node or on all nodes.
+/// The progress of repairing, rebuilding or moving shards, on one node or on all nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShardWork {
-    /// The shards written since the process started.
+    /// The shards that this background work has written since the process started.
     pub done: Tally,
-    /// The recent throughput, in bytes per second. Null if no shard was written recently.
+    /// The recent throughput of the background work, in bytes per second. Null if no shard was written recently.
     pub rate: Option<u64>,
-    /// The remaining work. Null until it has been counted.
+    /// The shards that this background work has yet to write. Null until they have been counted.
     pub left: Option<Tally>,
 }
 
@@ -46,24 +47,24 @@ pub struct HealStatus {
     /// Whether every node has completed a shard audit and no shard is missing.
     #[serde(rename = "whole")]
     pub complete: bool,
-    /// The stripes that are queued for repair, grouped by spare shards, fewest first.
+    /// The stripes that are queued for repair, grouped by how many further shard losses they tolerate, fewest first.
     pub queue: Vec<WaitingStripes>,
-    /// Whether more stripes are queued than `queue` reports.
+    /// Whether more stripes are queued for repair than `queue` reports.
     pub queue_truncated: bool,
-    /// The number of slots that are being rebuilt.
+    /// The number of placement slots that are being rebuilt.
     pub slots_rebuilding: u64,
-    /// The number of slots that are not assigned to a disk.
+    /// The number of placement slots that are not assigned to a disk.
     pub slots_vacant: u64,
     /// The progress of the repair queue. `left` covers the entire queue, except for lost stripes.
     pub repair: ShardWork,
-    /// The progress of rebuilding slots.
+    /// The progress of rebuilding placement slots.
     pub rebuild: ShardWork,
     /// The estimated time until repair and rebuilding are complete, at the recent rates. Null if no estimate is
     /// available.
     pub seconds_left: Option<u64>,
     /// The number of shards that the nodes' last shard audits did not find.
     pub lost_shards: u64,
-    /// The number of shards on disks that did not respond during those audits.
+    /// The number of shards on disks that did not respond during the nodes' last shard audits.
     pub unknown_shards: u64,
     /// The number of stripes that lack more shards than their parity. Their objects cannot be read.
     pub unreadable_stripes: u64,
@@ -71,35 +72,35 @@ pub struct HealStatus {
     pub unreadable_objects: Vec<String>,
     /// The unreadable objects, and whether they are lost. Null if none are known.
     pub unreadable: Option<Unreadable>,
-    /// The report of each node.
+    /// The background work report of each node.
     pub nodes: Vec<NodeWork>,
 }
 
-/// Objects that lack more shards than their parity.
+/// Objects that are unreadable because they lack more shards than their parity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Unreadable {
-    /// Whether the loss is permanent: every disk responds, and none has the missing shards.
+    /// Whether the unreadable objects are permanently lost: every disk responds, and none has the missing shards.
     pub lost: bool,
-    /// The number of objects.
+    /// The number of unreadable objects.
     pub count: u64,
-    /// Whether there may be more objects than `count`.
+    /// Whether there may be more unreadable objects than `count`.
     pub truncated: bool,
-    /// A sample of the objects, as `bucket/key`.
+    /// A sample of the unreadable objects, as `bucket/key`.
     pub objects: Vec<String>,
     /// Disks that do not respond and may have the missing shards.
     pub absent_disks: Vec<String>,
 }
 
-/// One page of the versions that lack more shards than their parity.
+/// One page of the object versions that are unreadable because they lack more shards than their parity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersions {
-    /// The versions. A page can be empty although another one follows.
+    /// The unreadable object versions. A page can be empty although another one follows.
     pub versions: Vec<LostVersion>,
     /// The value of `after` for the next page. Null on the last page.
     pub next: Option<String>,
 }
 
-/// A version that lacks more shards than its parity.
+/// An object version that is unreadable because it lacks more shards than its parity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersion {
     /// The bucket name.
@@ -108,7 +109,7 @@ pub struct LostVersion {
     pub key: String,
     /// The version id. The null version has the string `null`.
     pub version: String,
-    /// Whether this is the current version.
+    /// Whether the unreadable version is the current version of its object.
     pub latest: bool,
 }
 
@@ -117,9 +118,9 @@ pub struct LostVersion {
 pub struct WaitingStripes {
     /// The number of further shard losses that each stripe tolerates. Negative if the stripes cannot be read.
     pub spare_shards: i16,
-    /// The number of stripes.
+    /// The number of queued stripes that tolerate this number of further shard losses.
     pub stripes: u64,
-    /// The shards that are missing from these stripes.
+    /// The shards that are missing from this group of stripes queued for repair.
     #[serde(flatten)]
     pub missing: Tally,
 }
@@ -129,13 +130,13 @@ pub struct WaitingStripes {
 pub struct RebalanceStatus {
     /// Whether an operator has paused rebalancing.
     pub paused: bool,
-    /// The number of slots that are being moved.
+    /// The number of placement slots that are being moved to other disks.
     pub slots_moving: u64,
-    /// The progress of the moves.
+    /// The progress of moving shards to their assigned disks.
     pub moves: ShardWork,
-    /// The estimated time to completion, at the recent rate. Null if no estimate is available.
+    /// The estimated time until rebalancing is complete, at the recent rate. Null if no estimate is available.
     pub seconds_left: Option<u64>,
-    /// The report of each node.
+    /// The background work report of each node.
     pub nodes: Vec<NodeWork>,
 }
 
@@ -144,7 +145,7 @@ pub struct RebalanceStatus {
 pub struct NodeWork {
     /// The node number.
     pub node: u64,
-    /// The node's report. Null if the node did not respond.
+    /// The node's report of its background work. Null if the node did not respond.
     pub report: Option<WorkReport>,
     /// The reason why the node did not respond.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -156,9 +157,9 @@ pub struct NodeWork {
 pub struct WorkReport {
     /// The progress of repairing the shards listed in the repair index. The remaining work is recorded in the index.
     pub repair: ShardWork,
-    /// The progress of rebuilding slots.
+    /// The progress of rebuilding placement slots.
     pub rebuild: ShardWork,
-    /// The progress of moving slots.
+    /// The progress of moving placement slots to other disks.
     pub moves: ShardWork,
     /// The number of stripes that the last pass over the repair index could not repair.
     pub waiting_stripes: u64,
@@ -171,13 +172,13 @@ pub struct WorkReport {
 /// The result of a shard audit, which compares all shards of a node with all manifests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Census {
-    /// The completion time, in milliseconds since the Unix epoch.
+    /// The completion time of the shard audit, in milliseconds since the Unix epoch.
     pub ended: u64,
-    /// The number of shards that should exist.
+    /// The number of shards that should exist on the node, according to the manifests.
     pub shards: u64,
-    /// The number of shards that are missing from disks that responded.
+    /// The number of shards that the audit found missing from disks that responded.
     pub lost: u64,
-    /// The number of shards on disks that did not respond.
+    /// The number of shards that the audit could not check, because their disks did not respond.
     pub unknown: u64,
 }
 
@@ -188,13 +189,13 @@ pub struct Scrub {
     pub disk: String,
     /// The directory of the disk.
     pub path: String,
-    /// The number of bytes that a pass reads, given the current contents of the disk.
+    /// The number of bytes that a scrub pass reads, given the current contents of the disk.
     pub size: u64,
-    /// The running pass: its start time in milliseconds since the Unix epoch, and its progress.
+    /// The running scrub pass: its start time in milliseconds since the Unix epoch, and its progress.
     pub under_way: Option<(u64, ScrubProgress)>,
-    /// The last complete pass: its end time in milliseconds since the Unix epoch, and its result.
+    /// The last complete scrub pass: its end time in milliseconds since the Unix epoch, and its result.
     pub last: Option<(u64, ScrubProgress)>,
-    /// The start time of the next pass, in milliseconds since the Unix epoch. Null while a pass is running.
+    /// The start time of the next scrub pass, in milliseconds since the Unix epoch. Null while a pass is running.
     pub due: Option<u64>,
     /// The number of shards that are known to be corrupt and have not been replaced yet.
     pub damaged: u64,
@@ -203,18 +204,18 @@ pub struct Scrub {
 /// The progress or result of one scrub pass over a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ScrubProgress {
-    /// The number of bytes read.
+    /// The number of bytes that the scrub pass has read.
     pub bytes: u64,
-    /// The number of corruptions found.
+    /// The number of corruptions that the scrub pass has found.
     pub findings: u64,
 }
 
 /// The status of scrubbing on all disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ScrubStatus {
-    /// The status of each disk.
+    /// The scrub status of each disk.
     pub disks: Vec<DiskScrub>,
-    /// The nodes that did not report the status of their disks.
+    /// The nodes that did not report the scrub status of their disks.
     pub silent: Vec<SilentNode>,
 }
 
@@ -232,7 +233,8 @@ pub struct DiskScrub {
 /// of their extents soon afterwards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Reclaimed {
-    /// The number of unreferenced writes that are being deleted. Absent while the scan is still running.
+    /// The number of unreferenced writes that are being deleted. Absent while the garbage collection scan is still
+    /// running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<u64>,
 }
@@ -256,7 +258,7 @@ pub struct HeldSnapshot {
     pub locked_until: Option<u64>,
     /// The bucket name under which the snapshot is accessed.
     pub snapshot: String,
-    /// The creation time, in milliseconds since the Unix epoch.
+    /// The creation time of the snapshot, in milliseconds since the Unix epoch.
     pub taken: u64,
 }
 

@@ -1,26 +1,27 @@
-//! Errors of operations on a peer: fatal errors, and failures of individual versions.
+//! Errors of operations on a bucket in a remote cluster (a peer): fatal errors, and failures of individual versions.
 
 use replication_wire::message::Malformed;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of characters kept from a remote server's error message.
 pub const REASON_LENGTH_MAX: usize = 400;
-/// Maximum number of failures that are listed with their key.
+/// Maximum number of failed versions that are listed with their key.
 const NAMED_MAX: usize = 10;
 
-/// An error that aborts an operation on a peer.
+/// An error that aborts an operation on a bucket in a remote cluster (a peer).
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The peer rejected a request, or the connection failed.
+    /// The remote cluster rejected a request, or the connection failed.
     #[error("{}", explain(.0))]
     Request(#[from] s3_client::Error),
     /// The response is not a valid replication message. The address may be wrong.
     #[error("the response is not from a Stonecrop server that supports replication and backup")]
     InvalidResponse(#[from] Malformed),
-    /// The target no longer has the expected binding: it was promoted, or another source has claimed it.
+    /// The target bucket no longer has the expected binding (fencing token): it was promoted, or another source has
+    /// claimed it.
     #[error("the bucket was promoted, or now has another source")]
     Unbound,
-    /// Reading from the source failed.
+    /// Reading from the source of the replication or restore failed.
     #[error(transparent)]
     Source(Box<dyn std::error::Error + Send + Sync>),
 }
@@ -28,12 +29,12 @@ pub enum Error {
 /// Result of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Versions that were not copied.
+/// The object versions that could not be copied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failures {
-    /// The total number of failures.
+    /// The total number of object versions that failed.
     pub count: u64,
-    /// The key and the reason of the first few failures.
+    /// The object key and the reason of the first few failures.
     pub named: Vec<(String, String)>,
 }
 
@@ -43,12 +44,12 @@ impl Error {
         Self::Source(Box::new(error))
     }
 
-    /// Returns whether the peer rejected the request with this S3 error code.
+    /// Returns whether the remote cluster rejected the request with this S3 error code.
     pub fn has_code(&self, code: &str) -> bool {
         matches!(self, Self::Request(error) if error.has_code(&[code]))
     }
 
-    /// Returns whether the peer runs an older release that does not support the request.
+    /// Returns whether the remote cluster runs an older release that does not support the request.
     pub fn is_unknown_request(&self) -> bool {
         let Self::Request(error) = self else { return false };
         error.refusal().is_some_and(|it| it.code == "InvalidRequest" && it.message == Malformed.to_string())
@@ -56,7 +57,7 @@ impl Error {
 }
 
 impl Failures {
-    /// Records a failure. Only the first few are listed with their key and reason.
+    /// Records that a version of `key` failed. Only the first few failures are listed with their key and reason.
     pub fn add(&mut self, key: &str, reason: &str) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {

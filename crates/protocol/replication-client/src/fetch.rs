@@ -1,4 +1,5 @@
-//! Fetches the data of writes from a peer's snapshot. Small writes are batched, and a large one is read in ranges.
+//! Fetches the data of versions to be written from a snapshot in a remote cluster. Small versions are batched, and a
+//! large one is read in ranges.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -9,11 +10,11 @@ use crate::peer::Peer;
 use crate::reconciler::Bytestream;
 use crate::send::BATCH_SIZE_MAX;
 
-/// Maximum number of concurrent range requests for one large write.
+/// Maximum number of concurrent range requests for the data of one large version.
 const RANGES_AT_ONCE: usize = 2;
 
 impl Peer {
-    /// Returns a stream of pieces for each write in `batch`, which is one of the
+    /// Returns a stream of the body and annotation data for each write in `batch`, which is one of the
     /// [`write_batches`](crate::write_batches).
     ///
     /// # Errors

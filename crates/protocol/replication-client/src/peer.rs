@@ -19,25 +19,25 @@ use crate::error::Result;
 /// A bucket in a remote Stonecrop cluster.
 #[derive(Clone)]
 pub struct Peer {
-    /// The client for the cluster.
+    /// The S3 client for the remote cluster.
     pub service: Service,
-    /// The name of the bucket.
+    /// The name of the bucket in the remote cluster.
     pub bucket: String,
 }
 
 #[expect(clippy::missing_errors_doc, reason = "all methods fail on a rejected request or a network error")]
 impl Peer {
-    /// Returns the current description of the bucket.
+    /// Returns the current identity and replication state of the remote bucket.
     pub async fn describe(&self) -> Result<Description> {
         self.export(&Export::Describe).await
     }
 
-    /// Returns the description of the bucket together with its two-way replication state.
+    /// Returns the identity of the remote bucket together with its two-way replication state.
     pub async fn pairing(&self) -> Result<Pairing> {
         self.export(&Export::Pairing).await
     }
 
-    /// Looks up a prefix of `names`, at least one name, in `snapshot` or else in the live bucket.
+    /// Looks up the first versions in `names`, at least one, in `snapshot` or else in the live remote bucket.
     pub async fn look_up(&self, snapshot: Option<SnapshotPin>, names: &[Name]) -> Result<Vec<Lookup>> {
         let found: Vec<Lookup> = self.export(&Export::Find(snapshot, names.to_vec())).await?;
         let is_asked = |(found, name): (&Lookup, &Name)| found.record.as_ref().is_none_or(|it| it.name == *name);
@@ -45,35 +45,38 @@ impl Peer {
         if fits { Ok(found) } else { Err(Malformed.into()) }
     }
 
-    /// Inspects the next page of versions. Returns `None` if the peer runs an older release.
+    /// Checks the next page of the remote bucket's versions for readability. Returns `None` if the peer runs an older
+    /// release.
     pub async fn inspect(&self, position: &Position, depth: Depth) -> Result<Option<Inspection>> {
         let found: Option<Inspection> = self.export_if_known(&Export::Inspect(position.clone(), depth)).await?;
         let advances = found.as_ref().and_then(|found| found.next.as_ref()).is_none_or(|next| position < next);
         if advances { Ok(found) } else { Err(Malformed.into()) }
     }
 
-    /// Returns whether all versions are readable, at a bounded cost; `None` if the peer runs an older release.
+    /// Returns whether all versions in the remote bucket are readable, at a bounded cost; `None` if the peer runs an
+    /// older release.
     pub async fn readability(&self) -> Result<Option<Readability>> {
         self.export_if_known(&Export::Readability).await
     }
 
-    /// Returns the name of each key's current object in a snapshot; `None` if the peer runs an older release.
+    /// Returns the version name of each key's current object in a snapshot; `None` if the peer runs an older release.
     pub async fn current(&self, snapshot: SnapshotPin, keys: &[String]) -> Result<Option<Vec<Option<Name>>>> {
         let found: Option<Vec<_>> = self.export_if_known(&Export::Current(snapshot, keys.to_vec())).await?;
         if found.as_ref().is_none_or(|found| found.len() == keys.len()) { Ok(found) } else { Err(Malformed.into()) }
     }
 
-    /// Returns the settings of the bucket.
+    /// Returns the settings of the remote bucket.
     pub async fn settings(&self) -> Result<Settings> {
         self.export(&Export::Settings).await
     }
 
-    /// Compares the bucket's settings with those of its source. Returns `None` if the peer runs an older release.
+    /// Compares a replica's settings with those of its replication source. Returns `None` if the peer runs an older
+    /// release.
     pub async fn compare_settings(&self) -> Result<Option<Comparison>> {
         self.export_if_known(&Export::CompareSettings).await
     }
 
-    /// Returns the kinds of settings that this access key may replace; `None` if the peer runs an older release.
+    /// Returns the kinds of bucket settings that this access key may replace; `None` if the peer runs an older release.
     pub async fn settable_kinds(&self) -> Result<Option<Vec<u8>>> {
         self.export_if_known(&Export::SettableKinds).await
     }
@@ -83,17 +86,17 @@ impl Peer {
         Ok(message::decode(&self.post("receive", message::encode(&Receive::PromoteWithSettings)).await?)?)
     }
 
-    /// Takes a pinned snapshot that expires after `time`.
+    /// Takes a pinned snapshot of the remote bucket that expires after `time`.
     pub async fn pin(&self, pin: SnapshotPin, time: Duration) -> Result<()> {
         self.export(&Export::Hold(pin, time.as_secs().saturating_mul(1000))).await
     }
 
-    /// Deletes the snapshots of `holder`, except `kept`.
+    /// Deletes the remote bucket's pinned snapshots that belong to `holder`, except `kept`.
     pub async fn release(&self, holder: u64, kept: Option<SnapshotPin>) -> Result<()> {
         self.export(&Export::Release(holder, kept.map(|pin| pin.tag))).await
     }
 
-    /// Returns the first page of changes in a span.
+    /// Returns the first page of changes between the two states of the remote bucket that `span` names.
     pub async fn changes(&self, span: &Span) -> Result<Page> {
         let page: Page = self.export(&Export::Changes(span.clone())).await?;
         check_progress(span, page.next.as_ref())?;
@@ -111,7 +114,7 @@ impl Peer {
         }
     }
 
-    /// Returns the set digest of all changes in a span.
+    /// Returns the set digest of all changes between the two states of the remote bucket that `span` names.
     pub async fn compute_digest(&self, mut span: Span) -> Result<SetDigest> {
         let mut total = SetDigest::default();
         loop {
@@ -125,7 +128,8 @@ impl Peer {
         }
     }
 
-    /// Returns the bytes of each excerpt, or the reason why they cannot be read.
+    /// Reads each excerpt (a byte range of a body or annotation) from a remote snapshot. Returns its bytes, or the
+    /// reason why they cannot be read.
     pub async fn read(
         &self,
         pin: SnapshotPin,
@@ -146,7 +150,7 @@ impl Peer {
         excerpts.iter().zip(outcomes).map(cut).collect()
     }
 
-    /// Sends a request that has no payload and returns no value.
+    /// Sends a request that changes the remote bucket, has no payload and returns no value.
     pub async fn order(&self, request: &Receive) -> Result<()> {
         Ok(message::decode(&self.post("receive", message::encode(request)).await?)?)
     }
@@ -171,7 +175,7 @@ impl Peer {
     }
 }
 
-/// Sends a cluster-level request.
+/// Sends a replication request that concerns a whole remote cluster instead of one bucket.
 ///
 /// # Errors
 ///
@@ -180,7 +184,7 @@ pub async fn request_cluster<T: DeserializeOwned>(service: &Service, request: &C
     Ok(message::decode(&service.administer(Method::POST, "/?stonecrop-cluster", message::encode(request)).await?)?)
 }
 
-/// Returns whether a service supports the replication protocol. Other services treat the probe as ListBuckets.
+/// Returns whether an S3 service supports the replication protocol. Other services treat the probe as ListBuckets.
 ///
 /// # Errors
 ///

@@ -21,18 +21,21 @@ pub type Bytestream = BoxStream<'static, Result<Bytes>>;
 
 /// An immutable state of a bucket, from which a replica is filled.
 pub trait Source: Sync {
-    /// Returns the next page of changes since the base, restricted to the records that the replica should have.
+    /// Returns the source's next page of changes since the last state that matched the replica (the base), restricted
+    /// to the records that the replica should have.
     fn page(&self, after: Option<Name>) -> impl Future<Output = Result<Page>> + Send;
 
-    /// Loads these versions for `find` and `read`, replacing the last page.
+    /// Loads the source's versions with these names for `find` and `read`, in place of the last page of changes.
     fn prepare(&self, _names: &[Name]) -> impl Future<Output = Result<()>> + Send {
         async { Ok(()) }
     }
 
-    /// Returns the record that the replica should have under `name`, which must be in the range of the last page.
+    /// Returns the record that the replica should have for the version `name`, which must be in the range of the last
+    /// page of changes.
     fn find(&self, name: &Name) -> impl Future<Output = Result<Option<Record>>> + Send;
 
-    /// Streams a whole piece of a record that `page` or `find` returned. Nothing is read before the stream is polled.
+    /// Streams a whole body or annotation of a record that `page` or `find` returned. Nothing is read before the stream
+    /// is polled.
     fn read(&self, excerpt: Excerpt) -> Bytestream;
 
     /// Returns whether the version `name` is removed from the replica if the source lacks it.
@@ -47,7 +50,8 @@ pub trait Source: Sync {
         async { Ok(None) }
     }
 
-    /// Returns whether ACLs are copied. Without the source bucket's settings they could grant public access.
+    /// Returns whether object ACLs are copied to the replica. Without the source bucket's settings they could grant
+    /// public access.
     fn has_acls(&self) -> bool {
         false
     }
@@ -57,37 +61,38 @@ pub trait Source: Sync {
 pub struct Reconciler<'a, S> {
     /// The clock and the thread pool for blocking work.
     pub env: &'a Env,
-    /// The state to copy.
+    /// The bucket state to copy to the replica.
     pub source: &'a S,
     /// The replica.
     pub target: &'a Peer,
     /// The replica's binding, which is sent with every write as a fencing token.
     pub binding: FencingToken,
-    /// The replica's snapshot of the base.
+    /// The replica's snapshot of the base: the last state that was verified to match the source.
     pub base: Option<SnapshotPin>,
 }
 
-/// The result of a pass over all ranges.
+/// The result of one comparison pass over all key ranges of a source and its replica.
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// The number of differing versions that this pass leaves to another pass.
+    /// The number of versions that differ between source and replica, and that this comparison pass leaves to a later
+    /// one.
     pub left: usize,
     /// The number of versions that the replica keeps although the source lacks them.
     pub kept: usize,
 }
 
-/// The action that a pass over all ranges takes for differences.
+/// The action that a comparison pass takes for the differences between a source and its replica.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     Put,
     Remove,
-    /// Only counts the differences in this snapshot of the replica.
+    /// The comparison pass only counts the differences between the source and this snapshot of the replica.
     Verify(SnapshotPin),
 }
 
 impl<S: Source> Reconciler<'_, S> {
-    /// Sends the differences. Removals come last, so that the replica keeps a renamed object until the write of its new
-    /// name has been attempted.
+    /// Sends the source's differences to the replica. Removals come last, so that the replica keeps a renamed object
+    /// until the write of its new name has been attempted.
     ///
     /// # Errors
     ///
@@ -127,7 +132,7 @@ impl<S: Source> Reconciler<'_, S> {
         }
     }
 
-    /// Runs [`Reconciler::pass`] for one range whose digests differ.
+    /// Runs [`Reconciler::pass`] for one key range whose digests differ between the source and the replica.
     async fn range(
         &self,
         pass: Pass,
@@ -168,8 +173,8 @@ impl<S: Source> Reconciler<'_, S> {
 
     /// Returns the changes that make the replica match the source, given the changes of both sides in one range.
     async fn needed(&self, ours: Vec<Change>, theirs: Vec<Change>) -> Result<Vec<Change>> {
-        // Each change leads from the replica's record to the wanted one. If the replica reports no change for a name,
-        // it has the record of the base.
+        // Each needed change leads from the replica's record to the source's. If the replica reports no change for a
+        // version, it still has the record from the last matching state (the base).
         let mut needed: BTreeMap<_, _> = ours.into_iter().filter_map(|it| Some((it.name()?.clone(), it))).collect();
         for change in theirs {
             let Some(name) = change.name().cloned() else { continue };
@@ -197,7 +202,8 @@ impl<S: Source> Reconciler<'_, S> {
                 Some(Write::Put(Box::new(wanted), pieces))
             }
             (Some(had), None) if self.removes(&had) => Some(Write::Remove(had.name)),
-            // A null version that is kept gets a fixed position, so that it does not sort above later versions.
+            // A null version that only the replica has gets a fixed position in the version order, so that it does not
+            // sort above later versions.
             (Some(had), None) if had.name.id.is_none() && had.place.is_none() => {
                 Some(Write::Put(Box::new(Record { place: Some(had.modified << 16 | 0xffff), ..had }), Vec::new()))
             }

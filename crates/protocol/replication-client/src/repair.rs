@@ -12,7 +12,7 @@ use crate::peer::Peer;
 use crate::reconciler::{Reconciler, Source};
 use crate::send::{Failed, Sender};
 
-/// Maximum number of requests with which one round advances an incomplete inspection.
+/// Maximum number of requests with which one replication round advances an incomplete readability inspection.
 const REQUESTS_PER_ROUND_MAX: usize = 16;
 const NO_GOOD_COPY: &str = "no intact copy of this version exists";
 const COMPLIANCE: &str = "a retention in compliance mode prevents replacing the version";
@@ -20,60 +20,62 @@ const COMPLIANCE: &str = "a retention in compliance mode prevents replacing the 
 /// Whether the versions of a bucket are readable. Only [`ReadabilityStatus::Readable`] allows the state `proven`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadabilityStatus {
-    /// All versions are readable.
+    /// All versions in the bucket are readable.
     Readable,
-    /// The inspection has not reached the end of the bucket.
+    /// The readability inspection has not reached the end of the bucket.
     Inspecting,
-    /// Some versions are unreadable. The list may be incomplete.
+    /// Some versions in the bucket are unreadable. The list may be incomplete.
     Unreadable {
         /// The unreadable versions.
         failures: Failures,
-        /// Whether a good copy could repair any of them.
+        /// Whether an intact copy of the bucket could repair any of the unreadable versions.
         is_repairable: bool,
     },
     /// The peer runs an older release, which cannot report unreadable versions.
     Unknown,
 }
 
-/// The result of a [`repair()`].
+/// The result of a [`repair()`] of a bucket's unreadable versions.
 #[derive(Debug)]
 pub struct Repaired {
     /// The number of repaired versions.
     pub count: u64,
     /// The readability of the bucket after the repair.
     pub readability: ReadabilityStatus,
-    /// Whether versions with a missing encryption key were skipped, because replacing them requires a binding.
+    /// Whether versions with a missing encryption key were skipped, because they can be replaced only in a bucket that
+    /// is bound to a source.
     pub needs_binding: bool,
 }
 
-/// A bucket together with the good copy that repairs it.
+/// A bucket with unreadable versions, together with the intact copy from which they are repaired.
 pub trait Repair: Sync {
-    /// An error that affects more than one version.
+    /// An error that aborts the repair, because it affects more than one version.
     type Error: Send;
 
-    /// Inspects the next page of versions. Returns `None` if the bucket's cluster runs an older release.
+    /// Checks the next page of the bucket's versions for readability. Returns `None` if the bucket's cluster runs an
+    /// older release.
     fn inspect(
         &self,
         position: &Position,
         depth: Depth,
     ) -> impl Future<Output = std::result::Result<Option<Inspection>, Self::Error>> + Send;
 
-    /// Returns, for each name, the bucket's record and that of the good copy, if both have one.
+    /// Returns, for each version name, the damaged bucket's record and that of the intact copy, if both have one.
     fn find_both(
         &self,
         names: &[Name],
     ) -> impl Future<Output = std::result::Result<Vec<Option<(Record, Record)>>, Self::Error>> + Send;
 
-    /// Sends `writes` to the bucket, with the bytes of the good copy.
+    /// Sends `writes` to the damaged bucket, with the bytes of the intact copy.
     fn rewrite(&self, writes: Vec<Write>) -> impl Future<Output = std::result::Result<Failed, Self::Error>> + Send;
 }
 
-/// The writes that a [`repair()`] may use.
+/// The kinds of writes that a [`repair()`] of unreadable versions may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remedy {
-    /// Only lost shards are written.
+    /// The repair only rewrites lost shards.
     Shards,
-    /// Versions whose encryption key is missing are replaced too.
+    /// The repair rewrites lost shards, and also replaces versions whose encryption key is missing.
     ShardsAndReplacements,
 }
 
@@ -81,7 +83,8 @@ pub enum Remedy {
 type Attempts = BTreeMap<Name, Option<String>>;
 
 impl ReadabilityStatus {
-    /// Converts a readability response. `None` stands for an older release.
+    /// Converts a remote cluster's readability response into a status. `None` stands for a cluster that runs an older
+    /// release.
     pub fn of(response: Option<Readability>) -> Self {
         match response {
             None => Self::Unknown,
@@ -96,8 +99,8 @@ impl ReadabilityStatus {
         }
     }
 
-    /// Calls `request` until the inspection is complete. The number of calls is bounded, so every round can afford
-    /// this.
+    /// Calls `request` until the bucket's readability inspection is complete. The number of calls is bounded, so every
+    /// replication round can afford this.
     ///
     /// # Errors
     ///
@@ -127,7 +130,8 @@ impl ReadabilityStatus {
 }
 
 impl Peer {
-    /// Queries whether all versions are readable. The cost is bounded, so every round can call this.
+    /// Queries whether all versions in the remote bucket are readable. The cost is bounded, so every replication round
+    /// can call this.
     ///
     /// # Errors
     ///
@@ -219,7 +223,7 @@ pub async fn repair<R: Repair>(
     Ok(repaired)
 }
 
-/// Returns the writes that repair these versions, and the versions that cannot be repaired.
+/// Returns the writes that repair the given unreadable versions, and the versions that cannot be repaired.
 async fn plan<R: Repair>(
     env: &Env,
     bucket: &R,
@@ -238,14 +242,15 @@ async fn plan<R: Repair>(
     Ok((writes, failed))
 }
 
-/// Returns whether a compliance retention forbids replacing `had`. The bucket would reject the write only after
-/// receiving all its bytes.
+/// Returns whether a compliance retention forbids replacing the version `had`. The bucket would reject the write only
+/// after receiving all its bytes.
 fn is_irreplaceable(env: &Env, had: &Record) -> bool {
     let retention = had.object.as_ref().and_then(|object| object.retention);
     retention.is_some_and(|retention| retention.is_compliance && env.clock.now().0 < retention.until)
 }
 
-/// Builds the write that repairs `had` with the bytes of `good`. It keeps the tags, locks and ACL of `had`.
+/// Builds the write that repairs the unreadable version `had` with the bytes of the intact copy `good`. It keeps the
+/// tags, locks and ACL of `had`.
 fn write(had: Record, good: &Record, cause: Cause) -> Option<Write> {
     let (mut pieces, lacking) = (had.pieces_beyond(None), had.pieces_beyond(Some(good)));
     pieces.retain(|piece| !lacking.contains(piece));

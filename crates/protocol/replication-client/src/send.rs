@@ -1,4 +1,4 @@
-//! [`Sender`]: sends writes, small ones in batches, each large one as a stream.
+//! [`Sender`]: sends version writes to a remote bucket, small ones in batches and each large one as a stream.
 
 use std::io;
 
@@ -11,23 +11,23 @@ use crate::error::{Error, Result};
 use crate::peer::Peer;
 use crate::reconciler::Bytestream;
 
-/// Maximum total size of the pieces in a batch, in bytes.
+/// Maximum total size of the bodies and annotations in one batch of writes, in bytes.
 pub(crate) const BATCH_SIZE_MAX: u64 = 2 << 20;
-/// Maximum number of concurrent requests.
+/// Maximum number of concurrent write requests to the target bucket.
 const REQUESTS_AT_ONCE: usize = 4;
 /// Maximum number of versions in one batch that are read concurrently.
 const READS_AT_ONCE: usize = 8;
 
-/// Failed versions, each with its reason.
+/// The versions that could not be written, each with the reason.
 pub type Failed = Vec<(Name, String)>;
 
-/// Sends writes to a bucket.
+/// Sends version writes to a bucket in a remote cluster.
 pub struct Sender<'a> {
     /// The target bucket.
     pub target: &'a Peer,
     /// The target's binding, which is sent with every write as a fencing token.
     pub binding: FencingToken,
-    /// Opens a whole piece. Nothing is read before the stream is polled.
+    /// Opens a whole body or annotation at the source. Nothing is read before the stream is polled.
     pub read: &'a (dyn Fn(Excerpt) -> Bytestream + Sync),
 }
 
@@ -83,7 +83,8 @@ impl Sender<'_> {
         if needs_binding(&write) { self.unless_fatal(failed).await } else { Ok(failed) }
     }
 
-    /// Returns `failed`, unless the target's binding has changed, in which case all further writes would fail too.
+    /// Returns the `failed` versions, or an error if the target's binding (fencing token) has changed, because all
+    /// further writes would then fail too.
     async fn unless_fatal(&self, failed: Failed) -> Result<Failed> {
         let goes_on = failed.is_empty() || self.target.describe().await?.binding == Some(self.binding);
         if goes_on { Ok(failed) } else { Err(Error::Unbound) }
@@ -94,7 +95,8 @@ impl Sender<'_> {
     }
 }
 
-/// Returns whether `write` requires a binding. Shard repairs do not, so that a restore can repair unbound buckets.
+/// Returns whether `write` requires the bucket to be bound to a source. Shard repairs do not, so that a restore can
+/// repair unbound buckets.
 fn needs_binding(write: &Write) -> bool {
     !matches!(write, Write::Repair(..))
 }

@@ -18,13 +18,13 @@ use replication_wire::{Encryption, Local, Name, Object, Record, Retention};
 
 const NOW: u64 = 1_000_000;
 
-/// A bucket that lists one unreadable version on each page of an inspection.
+/// A mock bucket that lists one unreadable version on each page of a readability inspection.
 #[derive(Default)]
 struct Bucket {
     unreadable: Mutex<BTreeMap<Name, Cause>>,
-    /// The bucket's record and that of the good copy.
+    /// For each version, the damaged bucket's record and that of the intact copy.
     records: BTreeMap<Name, (Record, Record)>,
-    /// Whether writes succeed without making their versions readable.
+    /// Whether repair writes succeed without making their versions readable.
     loses_writes: bool,
     is_older_release: bool,
     writes: Mutex<Vec<Write>>,

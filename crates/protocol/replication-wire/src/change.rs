@@ -7,31 +7,31 @@ use crate::{Name, Record};
 /// A range of version names, and the two states of a bucket that are compared in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
-    /// The name of the earlier snapshot; `None` is an empty bucket.
+    /// The name of the earlier of the two compared snapshots; `None` is an empty bucket.
     pub from: Option<String>,
-    /// The name of the later snapshot; `None` is the live bucket.
+    /// The name of the later of the two compared snapshots; `None` is the live bucket.
     pub to: Option<String>,
-    /// The exclusive lower bound of the range.
+    /// The exclusive lower bound of the range of version names.
     pub after: Option<Name>,
-    /// The inclusive upper bound of the range.
+    /// The inclusive upper bound of the range of version names.
     pub until: Option<Name>,
 }
 
-/// A version that differs between two states.
+/// An object version that differs between two states of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
-    /// The record in the earlier state, if any.
+    /// The version's record in the earlier state of the bucket, if any.
     pub before: Option<Record>,
-    /// The record in the later state, if any.
+    /// The version's record in the later state of the bucket, if any.
     pub after: Option<Record>,
 }
 
-/// One page of the changes in a span.
+/// One page of the changes between two states of a bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
-    /// The changes, in name order. The list may be empty even if more pages follow.
+    /// The changed versions, in name order. The list may be empty even if more pages follow.
     pub changes: Vec<Change>,
-    /// The name after which the next page starts; `None` at the end of the span.
+    /// The version name after which the next page starts; `None` at the end of the compared range.
     pub next: Option<Name>,
 }
 
@@ -43,12 +43,12 @@ impl Change {
 }
 
 impl Page {
-    /// Returns whether the whole span has no changes.
+    /// Returns whether the whole compared range has no changes, on this page or a later one.
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty() && self.next.is_none()
     }
 
-    /// Returns the page as if only the `wanted` records existed.
+    /// Returns the page of changes as if only the `wanted` records existed.
     #[must_use]
     pub fn filtered(self, wanted: impl Fn(&Record) -> bool) -> Self {
         let filter = |Change { before, after }| Change { before: before.filter(&wanted), after: after.filter(&wanted) };

@@ -1,31 +1,32 @@
-//! The three-way merge of one version (decision 0033).
+//! The three-way merge of one object version in two-way replication (decision 0033).
 
 use std::collections::BTreeSet;
 
 use crate::{Annotation, Object, Record, Retention};
 
-/// The result of a merge: the state that a version should have at the target.
+/// The result of a three-way merge: the state that a version should have at the replication target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Merged {
-    /// The merged record; `None` if the version is deleted.
+    /// The merged record of the version; `None` if the version is deleted.
     pub record: Option<Record>,
-    /// The sides that have written something that the result does not contain.
+    /// The replication sides (source, target) that have written something that the merged record does not contain.
     pub losers: BTreeSet<Loser>,
 }
 
-/// A side whose change is dropped.
+/// A side of two-way replication whose change to a version is dropped by the merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Loser {
-    /// The side that sends its change.
+    /// The merge drops a change of the side that sends the version.
     Source,
-    /// The side that receives the change.
+    /// The merge drops a change of the side that receives the version.
     Target,
 }
 
 /// Merges the source's and the target's changes to one version, relative to their common ancestor `base`.
 pub fn merge(base: Option<&Record>, source: Option<&Record>, target: Option<&Record>) -> Merged {
     let whole = |record: Option<&Record>| Merged { record: record.cloned(), losers: BTreeSet::new() };
-    // The position of a null version changes as other versions are added and removed. That is not a write.
+    // The position of a null version changes as other versions are added and removed. The merge does not count that as
+    // a write.
     let is_written = |it: &&Record| base.is_none_or(|base| (base.modified, &base.object) != (it.modified, &it.object));
     let has_base_body = |it| base.is_some_and(|base| base.has_same_body(it));
     match (source, target) {
@@ -49,7 +50,7 @@ fn bodies(source: &Record, target: &Record) -> Merged {
     Merged { record: Some(winner.clone()), losers: is_loss.then_some(loser).into_iter().collect() }
 }
 
-/// Merges two records with the same body field by field.
+/// Merges two records of a version that have the same body, field by field.
 fn details(base: Option<&Record>, source: &Record, target: &Record) -> Merged {
     let mut losers = BTreeSet::new();
     let places = [source.place, target.place];
@@ -84,7 +85,8 @@ fn annotation<'a>(
     losers: &mut BTreeSet<Loser>,
 ) -> Option<&'a Annotation> {
     let (old, values) = (base.annotations.get(name), sides.map(|side| side.annotations.get(name)));
-    // A side that has set compliance mode can no longer replace or delete its annotations, so they win.
+    // A side that has set compliance retention can no longer replace or delete the version's annotations, so they win
+    // the merge.
     let is_compliance = |object: &Object| object.retention.is_some_and(|retention| retention.is_compliance);
     let is_pinned = |side: usize| values[side].is_some() && is_compliance(sides[side]) && !is_compliance(base);
     if let Some((side, other, loser)) =
@@ -93,7 +95,8 @@ fn annotation<'a>(
         losers.extend((values[other].is_some() && ![old, values[side]].contains(&values[other])).then_some(loser));
         return values[side];
     }
-    // As with versions, a write wins over a deletion. The deletion does not count as a loser.
+    // As with versions, writing an annotation wins over deleting it. The deleting side is not reported as having lost a
+    // change.
     let only = uncontested(&old, values).or(values[0].xor(values[1]).map(Some));
     only.unwrap_or_else(|| strongest(values, |_| (), losers))
 }
@@ -103,7 +106,8 @@ fn uncontested<T: PartialEq>(base: &T, [source, target]: [T; 2]) -> Option<T> {
     if source == *base { Some(target) } else { (target == *base || target == source).then_some(source) }
 }
 
-/// Returns the stronger value, or the target's in a tie, and records the other side as a loser.
+/// Resolves a merge conflict: returns the value with the greater `strength`, or the target's in a tie, and records that
+/// the other side's change was dropped.
 fn strongest<T, K: Ord>([source, target]: [T; 2], strength: impl Fn(&T) -> K, losers: &mut BTreeSet<Loser>) -> T {
     let (winner, loser) =
         if strength(&target) < strength(&source) { (source, Loser::Target) } else { (target, Loser::Source) };
@@ -116,8 +120,8 @@ mod tests {
     use super::*;
     use crate::{Content, Local, Name};
 
-    /// Parses a timestamp followed by details: `t1` tags, `a1` an annotation, `g1` and `c1` retentions, `h1` a legal
-    /// hold, `p1` a position.
+    /// Builds a test record from a timestamp followed by details: `t1` tags, `a1` an annotation, `g1` and `c1`
+    /// retentions, `h1` a legal hold, `p1` a position.
     fn record(text: &str) -> Option<Record> {
         let mut words = text.split_whitespace();
         let (date, mut place) = (words.next()?, None);

@@ -1,4 +1,5 @@
-//! The message encoding: a version byte, a postcard-encoded value, an optional payload, and a BLAKE3 checksum.
+//! The encoding of replication messages: a version byte, a postcard-encoded value, an optional payload, and a BLAKE3
+//! checksum.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -7,7 +8,7 @@ use serde::de::DeserializeOwned;
 const VERSION: u8 = 1;
 const CHECKSUM_SIZE: usize = 16;
 
-/// The error for bytes that are not a valid message of the expected type.
+/// The error for bytes that are not a valid replication message of the expected type.
 ///
 /// The text is part of the protocol and must not change. A client compares it with the error message of a peer to
 /// detect that the peer runs an older release, which does not support the request.
@@ -15,12 +16,12 @@ const CHECKSUM_SIZE: usize = 16;
 #[error("a message is damaged, or of a newer release")]
 pub struct Malformed;
 
-/// Encodes a message without a payload.
+/// Encodes a replication message without a payload.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
     encode_with(value, &[])
 }
 
-/// Encodes a message whose payload is the concatenation of `payload`.
+/// Encodes a replication message whose payload is the concatenation of `payload`.
 pub fn encode_with(value: &impl Serialize, payload: &[Bytes]) -> Vec<u8> {
     let mut message = postcard::to_stdvec(&(VERSION, value)).expect("messages are plain values");
     payload.iter().for_each(|piece| message.extend_from_slice(piece));
@@ -29,7 +30,7 @@ pub fn encode_with(value: &impl Serialize, payload: &[Bytes]) -> Vec<u8> {
     message
 }
 
-/// Decodes the value of a message, ignoring any payload.
+/// Decodes the value of a replication message, ignoring any payload.
 ///
 /// # Errors
 ///
@@ -38,7 +39,7 @@ pub fn decode<T: DeserializeOwned>(message: &[u8]) -> Result<T, Malformed> {
     Ok(decode_with(message)?.0)
 }
 
-/// Decodes the value and the payload of a message.
+/// Decodes the value and the payload of a replication message.
 ///
 /// # Errors
 ///

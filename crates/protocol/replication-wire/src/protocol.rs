@@ -9,17 +9,17 @@ use crate::readability::{Depth, Position};
 use crate::settings::Offer;
 use crate::{Name, Piece, Record, Span};
 
-/// Maximum size of a request that is buffered in memory, in bytes.
+/// Maximum size of a replication request that is buffered in memory, in bytes.
 pub const MESSAGE_SIZE_MAX: usize = 16 << 20;
 /// Maximum number of bytes that one [`Export::Read`] requests.
 pub const READ_SIZE_MAX: u64 = 4 << 20;
-/// Maximum number of excerpts or writes per request.
+/// Maximum number of byte ranges to read, or versions to write, in one replication request.
 pub const BATCH_COUNT_MAX: usize = 128;
 /// How long the cluster keeps the snapshot of a backup for the next run. It is long enough for monthly runs. The
 /// cluster recognizes backups by this lifetime: `stonecrop digest` and, by default, replication use different ones.
 pub const BACKUP_PIN_MILLIS: u64 = 35 * 24 * 3_600_000;
 
-/// A request that reads a bucket: `POST /BUCKET?stonecrop-export`.
+/// A replication or backup request that reads a bucket: `POST /BUCKET?stonecrop-export`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Export {
     /// Returns a [`Description`].
@@ -28,49 +28,56 @@ pub enum Export {
     Settings,
     /// Takes a pinned snapshot that expires after the given number of milliseconds, unless it already exists.
     Hold(SnapshotPin, u64),
-    /// Deletes the snapshots of a holder, except the one with the given tag.
+    /// Deletes the pinned snapshots of one holder (a link, pair or backup repository), except the one with the given
+    /// tag.
     Release(u64, Option<u64>),
-    /// Returns a [`Page`](crate::Page) of changes.
+    /// Returns a [`Page`](crate::Page) of the changes between two states of the bucket.
     Changes(Span),
-    /// Returns the [`SetDigest`](crate::SetDigest) of the first changes in the span, and the name after which to
-    /// continue.
+    /// Returns the [`SetDigest`](crate::SetDigest) of the first changes between two states of the bucket, and the
+    /// version name after which to continue.
     Sum(Span),
-    /// Returns [`Outcomes`]. The response's payload contains the excerpts that could be read.
+    /// Reads byte ranges of versions from a snapshot, and returns [`Outcomes`]. The response's payload contains the
+    /// ranges that could be read.
     Read(SnapshotPin, Vec<Excerpt>),
     /// Returns a [`Pairing`].
     Pairing,
-    /// Returns a [`Lookup`] for each name in a prefix of the list, from a snapshot or else from the live bucket.
+    /// Returns a [`Lookup`] for each of the first version names in the list, from a snapshot or else from the live
+    /// bucket.
     Find(Option<SnapshotPin>, Vec<Name>),
-    /// Returns an [`Inspection`](crate::readability::Inspection) of the next versions.
+    /// Checks the bucket's next versions for readability, and returns an
+    /// [`Inspection`](crate::readability::Inspection).
     Inspect(Position, Depth),
     /// Returns the bucket's [`Readability`](crate::readability::Readability), at a bounded cost.
     Readability,
     /// Returns the [`Comparison`](crate::settings::Comparison) of the bucket's settings with those of its source.
     CompareSettings,
-    /// Returns the name of each key's current object in a snapshot, if it has one.
+    /// Returns the version name of each key's current object in a snapshot, if it has one.
     Current(SnapshotPin, Vec<String>),
-    /// Returns the [kinds](crate::settings::KINDS) of settings that a takeover by the caller would replace.
+    /// Returns the [kinds](crate::settings::KINDS) of bucket settings that would be replaced if the caller took the
+    /// bucket over as a replica.
     SettableKinds,
 }
 
 /// A request that changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Receive {
-    /// Makes the bucket a replica, or starts the next round, which fences earlier rounds.
+    /// Makes the bucket a replica, or starts the next replication round, which fences earlier rounds.
     Claim(Acquire),
-    /// Applies writes and returns [`Outcomes`]. The request's payload contains their pieces.
+    /// Applies version writes to the bucket and returns [`Outcomes`]. The request's payload contains their bodies and
+    /// annotations.
     Write(FencingToken, Vec<Write>),
     /// Makes the replica an ordinary bucket, without applying further settings of its source.
     Promote,
     /// Applies the access control settings, before a restore writes the first object.
     Protect(Settings),
-    /// Applies the remaining settings at the end of a restore, and promotes the bucket.
+    /// Applies the remaining bucket settings at the end of a restore, and promotes the bucket, which makes it writable.
     Finish(Settings, LifecycleRules),
-    /// Pairs the bucket with a bucket of the sender, or starts the next round.
+    /// Pairs the bucket with a bucket of the sender for two-way replication, or starts the next round.
     Pair(PairAcquire),
-    /// Deletes the snapshots of the binding's holder, except those with these tags. The bucket must have this binding.
+    /// Deletes the pinned snapshots of the replication source with this fencing token, except those with these tags.
+    /// The bucket must be bound with this token.
     Keep(FencingToken, Vec<u64>),
-    /// Gives a replica with this binding the settings of its source.
+    /// Gives a replica the bucket settings of its source. The replica must be bound with this fencing token.
     Offer(FencingToken, Offer),
     /// Promotes a replica, and applies the settings of its source. Returns a
     /// [`Comparison`](crate::settings::Comparison).
@@ -79,7 +86,8 @@ pub enum Receive {
     ClaimForRestore(Acquire, Option<Offer>, LifecycleRules),
 }
 
-/// A cluster-level request, which only the root user may send: `POST /?stonecrop-cluster`.
+/// A replication or backup request about the whole cluster, which only the root user may send: `POST
+/// /?stonecrop-cluster`.
 #[derive(Serialize, Deserialize)]
 pub enum Cluster {
     /// Returns the next page of bucket names after the given one, across all accounts.
@@ -94,43 +102,44 @@ pub enum Cluster {
     PutIdentities(Option<u128>, String),
 }
 
-/// For each item of a request, the reason for its failure, or `None` on success.
+/// For each item of a batched replication request, the reason for its failure, or `None` on success.
 pub type Outcomes = Vec<Option<String>>;
 
-/// Whether access keys are included.
+/// Whether an export of identities includes access keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Secrets {
-    /// Access keys are omitted.
+    /// The export of identities omits access keys.
     Without,
-    /// Access keys are included with their secrets.
+    /// The export of identities includes access keys with their secrets.
     With,
 }
 
 /// The treatment of a restored bucket's lifecycle rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LifecycleRules {
-    /// The rules are disabled, because they would expire restored objects, which keep their old dates.
+    /// The lifecycle rules are disabled, because they would expire restored objects, which keep their old dates.
     Disabled,
-    /// The rules are restored unchanged.
+    /// The lifecycle rules are restored unchanged.
     Kept,
 }
 
 /// The name of a pinned snapshot, which replication or backup uses as the base of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotPin {
-    /// The id of the snapshot's owner, such as a link, a pair or a backup repository.
+    /// The id of the pinned snapshot's owner, such as a replication link, a pair of buckets or a backup repository.
     pub holder: u64,
-    /// A number with a random component, so that no other state ever has the same name.
+    /// The part of the name that distinguishes one holder's snapshots. It has a random component, so that no other
+    /// state ever has the same name.
     pub tag: u64,
 }
 
 /// A fencing token: the source and the round whose writes a bucket accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingToken {
-    /// The source id, which the source stores. Replication chooses it at random.
+    /// The id of the replication source, which the source stores. Replication chooses it at random.
     pub source: u128,
-    /// The round number. For a replica, it increases whenever the source starts to send a new state. For a paired
-    /// bucket, the upper 48 bits identify the pass.
+    /// The number of the replication round. For a replica, it increases whenever the source starts to send a new state.
+    /// For a paired bucket, the upper 48 bits identify the merge pass.
     pub round: u64,
 }
 
@@ -150,7 +159,7 @@ pub enum Versioning {
 /// The identity and replication state of a bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Description {
-    /// Distinguishes the bucket from all others, including those of other clusters.
+    /// A fingerprint that distinguishes the bucket from all others, including those of other clusters.
     pub fingerprint: String,
     /// The fencing token, if the bucket is a replica or paired.
     pub binding: Option<FencingToken>,
@@ -165,111 +174,117 @@ pub struct Settings {
     pub owner: String,
     /// The location constraint.
     pub region: Option<String>,
-    /// The configuration documents, by their kinds in `docs/formats/metadata-keys.md`.
+    /// The bucket's configuration documents, by their kinds in `docs/formats/metadata-keys.md`.
     pub configurations: BTreeMap<u8, String>,
-    /// The default retention: whether it is in compliance mode, whether its unit is years or days, and its length.
+    /// The bucket's default retention: whether it is in compliance mode, whether its unit is years or days, and its
+    /// length.
     pub retention: Option<(bool, bool, u32)>,
-    /// The quota, in bytes and in objects.
+    /// The bucket's quota, in bytes and in objects.
     pub quota: Option<(Option<u64>, Option<u64>)>,
 }
 
-/// A compare-and-swap of a bucket's binding.
+/// A request to bind a bucket to a replication source, as a compare-and-swap of the bucket's fencing token.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Acquire {
-    /// The binding that the bucket must currently have.
+    /// The binding (fencing token) that the bucket must currently have.
     pub expected: Option<FencingToken>,
     /// The new binding.
     pub binding: FencingToken,
     /// The versioning state that the bucket must support.
     pub versioning: Versioning,
-    /// Whether the claim may take over a bucket with objects from another origin. A snapshot keeps them for a week.
+    /// Whether the source may take over a bucket that has objects from another origin. A snapshot keeps those objects
+    /// for a week.
     pub overwrites: bool,
 }
 
-/// A compare-and-swap of the binding of a bucket that stays writable.
+/// A request to bind a bucket for two-way replication, as a compare-and-swap of its fencing token. The bucket stays
+/// writable.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct PairAcquire {
-    /// The binding that the bucket must currently have.
+    /// The binding (fencing token) that the bucket must currently have.
     pub expected: Option<FencingToken>,
     /// The new binding.
     pub binding: FencingToken,
     /// The site number in the version ids that the bucket issues; neither 0 nor 65535.
     pub site: u16,
-    /// The new versioning state; not `Suspended`.
+    /// The paired bucket's new versioning state, which must not be `Suspended`.
     pub versioning: Versioning,
 }
 
 /// The two-way replication state of a bucket, which need not be paired yet.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Pairing {
-    /// The description of the bucket.
+    /// The identity and the fencing token of the bucket.
     pub description: Description,
-    /// Whether the bucket's binding belongs to a pair.
+    /// Whether the bucket is bound for two-way replication.
     pub is_paired: bool,
-    /// The tags of the snapshots of that binding's holder.
+    /// The tags of the bucket's pinned snapshots that belong to the source to which it is bound.
     pub pins: Vec<u64>,
-    /// The number of versions that the current pass has written.
+    /// The number of versions that the current pass of two-way replication has written to the bucket.
     pub receipts: u64,
 }
 
 /// The result of looking up one version by name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Lookup {
-    /// The record, if the version exists.
+    /// The record of the requested version, if it exists.
     pub record: Option<Record>,
-    /// Whether the current pass has written this version.
+    /// Whether the current pass of two-way replication has written this version.
     pub has_receipt: bool,
 }
 
 /// A compare-and-swap of one version of a paired bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Swap {
-    /// The name of the version.
+    /// The key and id of the version to swap.
     pub name: Name,
-    /// The [stamp](Record::stamp) that the version must currently have; `None` if it must not exist.
+    /// The [stamp](Record::stamp), a hash of its record, that the version must currently have; `None` if it must not
+    /// exist.
     pub expected: Option<[u8; 16]>,
-    /// The new record; `None` removes the version.
+    /// The version's new record; `None` removes the version.
     pub record: Option<Record>,
-    /// The pieces in the payload, with their sizes. The bucket already has the others.
+    /// The body and annotations that the request's payload contains, with their sizes. The bucket already has the
+    /// others.
     pub pieces: Vec<(Piece, u64)>,
 }
 
-/// A change of one version.
+/// A change to one object version that a replication or restore sends to a bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Write {
     /// Removes the version.
     Remove(Name),
-    /// Writes this record. The listed pieces follow in the payload, with these sizes. The bucket has the others.
+    /// Writes the version with this record. The listed body and annotations follow in the payload, with these sizes.
+    /// The bucket already has the others.
     Put(Box<Record>, Vec<(Piece, u64)>),
     /// Conditionally writes or removes the version. A paired bucket accepts this instead of `Put` and `Remove`.
     Swap(Box<Swap>),
-    /// Rebuilds the version's lost shards from these pieces. The record does not change.
+    /// Rebuilds the version's lost shards from the listed body and annotations. The record does not change.
     Repair(Box<Record>, Vec<(Piece, u64)>),
 }
 
-/// A byte range of a piece.
+/// A byte range of a version's body or of one of its annotations.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Excerpt {
-    /// The name of the version.
+    /// The key and id of the version to read.
     pub name: Name,
     /// The body or annotation to read.
     pub piece: Piece,
-    /// The byte range. For an annotation it must cover all bytes.
+    /// The byte range to read. For an annotation it must cover all bytes.
     pub range: Range<u64>,
 }
 
 impl SnapshotPin {
-    /// Creates a snapshot name whose tag is taken from `random`.
+    /// Creates the name of a pinned snapshot of `holder`, with a tag taken from `random`.
     pub fn new(holder: u64, random: u128) -> Self {
         Self { holder, tag: (random >> 64) as u64 }
     }
 
-    /// Returns the common prefix of all snapshot names of a holder.
+    /// Returns the common prefix of the names of all pinned snapshots that `holder` owns.
     pub fn prefix(holder: u64) -> String {
         format!("held-{holder:016x}-")
     }
 
-    /// Returns the name of the snapshot.
+    /// Returns the name of the pinned snapshot.
     pub fn name(self) -> String {
         format!("{}{:016x}", Self::prefix(self.holder), self.tag)
     }
@@ -282,14 +297,14 @@ impl SnapshotPin {
         digits.is_some_and(|(holder, tag)| is_number(holder) && is_number(tag))
     }
 
-    /// Returns the tag in a snapshot's name, if the snapshot belongs to `holder`.
+    /// Returns the tag in a pinned snapshot's name, if the snapshot belongs to `holder`.
     pub fn tag_of(holder: u64, name: &str) -> Option<u64> {
         u64::from_str_radix(name.strip_prefix(&Self::prefix(holder))?, 16).ok()
     }
 }
 
 impl FencingToken {
-    /// Returns the holder id of the snapshots that the source takes of the replica.
+    /// Returns the id that owns the pinned snapshots that the source takes of the replica.
     pub fn holder(self) -> u64 {
         (self.source >> 64) as u64
     }
@@ -305,7 +320,7 @@ impl Write {
         }
     }
 
-    /// Returns the new record, or `None` for a removal.
+    /// Returns the version's new record, or `None` for a removal.
     pub fn record(&self) -> Option<&Record> {
         match self {
             Self::Remove(_) => None,
@@ -314,7 +329,7 @@ impl Write {
         }
     }
 
-    /// Returns the pieces in the payload, with their sizes.
+    /// Returns the body and annotations that this write's payload contains, with their sizes.
     pub fn pieces(&self) -> &[(Piece, u64)] {
         match self {
             Self::Remove(_) => &[],
@@ -323,13 +338,13 @@ impl Write {
         }
     }
 
-    /// Returns one excerpt for each piece in the payload, covering the whole piece.
+    /// Returns the full byte range of each body or annotation in this write's payload.
     pub fn excerpts(&self) -> Vec<Excerpt> {
         let whole = |(piece, size)| Excerpt { name: self.name().clone(), piece, range: 0..size };
         self.pieces().iter().cloned().map(whole).collect()
     }
 
-    /// Returns the size of the payload, in bytes.
+    /// Returns the size of this write's payload, in bytes.
     pub fn size(&self) -> u64 {
         self.pieces().iter().fold(0, |sum, (_, size)| sum.saturating_add(*size))
     }

@@ -4,39 +4,39 @@ use serde::{Deserialize, Serialize};
 
 use crate::Name;
 
-/// The depth of an inspection of shards.
+/// How thoroughly a readability inspection checks the shards of each version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Depth {
-    /// The disks' indexes are consulted. They know of the damage that reads and scrubbing have found.
+    /// The inspection consults only the disks' indexes. They know of the damage that reads and scrubbing have found.
     Index,
-    /// Every shard is read and verified.
+    /// The inspection reads and verifies every shard.
     Bytes,
 }
 
-/// The cursor of an inspection. The default is the beginning of the bucket.
+/// The cursor of a bucket's readability inspection. The default is the beginning of the bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
     /// The last version that was inspected completely.
     pub after: Option<Name>,
-    /// The next version, and the number of its stripes that were inspected.
+    /// The version that was inspected only in part, and the number of its stripes that were inspected.
     pub partial: Option<(Name, u64)>,
 }
 
 /// Why a version cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Cause {
-    /// A good copy can repair the shards in place.
+    /// Too many of the version's shards are lost or corrupt. An intact copy can repair them in place.
     #[error("too much of its data is lost or corrupt")]
     ShardsLost,
-    /// A good copy can replace the version.
+    /// The version's encryption key is missing. An intact copy can replace the version.
     #[error("its encryption key is missing")]
     KeyMissing,
-    /// A good copy does not help at present.
+    /// Too many of the version's disks, or its key service, are unavailable. An intact copy does not help at present.
     #[error("too many of its disks are unavailable, or its key service is unavailable")]
     Unavailable,
 }
 
-/// The result of inspecting one page of a bucket.
+/// The result of checking one page of a bucket's versions for readability.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Inspection {
     /// The unreadable versions, in order of name.
@@ -50,7 +50,7 @@ pub struct Inspection {
 pub enum Readability {
     /// A complete inspection found no unreadable version.
     Readable,
-    /// The inspection is incomplete. Each request advances it.
+    /// The readability inspection of the bucket is incomplete. Each request advances it.
     Inspecting,
     /// These versions are unreadable. There may be others.
     Unreadable(Vec<(Name, Cause)>),

@@ -13,7 +13,7 @@ pub struct Name {
     pub id: Option<(u64, u16)>,
 }
 
-/// An object or a delete marker.
+/// The cluster-independent record of one version: an object or a delete marker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// The key and version id.
@@ -22,9 +22,9 @@ pub struct Record {
     pub place: Option<u64>,
     /// `Last-Modified`, in milliseconds since 1970.
     pub modified: u64,
-    /// The object; `None` for a delete marker.
+    /// The attributes of the version's object; `None` for a delete marker.
     pub object: Option<Object>,
-    /// Cluster-local attributes, which may differ between copies and are not hashed.
+    /// The version's cluster-local attributes, which may differ between copies and are excluded from digests.
     pub local: Local,
 }
 
@@ -39,7 +39,7 @@ pub struct Object {
     pub retention: Option<Retention>,
     /// Whether the legal hold is on; `None` if none was ever set.
     pub hold: Option<bool>,
-    /// The annotations, by name.
+    /// The object's annotations, by name.
     pub annotations: BTreeMap<String, Annotation>,
 }
 
@@ -54,7 +54,7 @@ pub struct Content {
     pub checksum: Option<Checksum>,
     /// The parts of a multipart object; empty for an object that was uploaded in one request.
     pub parts: Vec<Part>,
-    /// The storage class; `None` is `STANDARD`.
+    /// The object's storage class; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// The stored HTTP headers, such as `content-type`.
     pub headers: BTreeMap<String, String>,
@@ -65,7 +65,7 @@ pub struct Content {
 /// A part of a multipart object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
-    /// The number that the client chose.
+    /// The part number that the client chose.
     pub number: u16,
     /// The size of the part, in bytes.
     pub size: u64,
@@ -87,7 +87,7 @@ pub struct Annotation {
 /// An S3 checksum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksum {
-    /// The number of the algorithm, as in `docs/formats/metadata-records.md`.
+    /// The number of the checksum algorithm, as in `docs/formats/metadata-records.md`.
     pub algorithm: u8,
     /// Whether this is a composite checksum, computed over the checksums of the parts.
     pub is_composite: bool,
@@ -109,7 +109,7 @@ pub struct Retention {
 pub struct Local {
     /// The kind of server-side encryption.
     pub encryption: Encryption,
-    /// The ACL, in its stored form.
+    /// The version's ACL, in its stored form.
     pub acl: Option<String>,
     /// Identifies the stored body. Renamed, copied and forked objects that share their shards have the same id.
     pub body_id: Option<[u8; 16]>,
@@ -127,17 +127,17 @@ pub enum Encryption {
     Customer,
 }
 
-/// A unit of data that belongs to a record: its body or one annotation.
+/// A unit of data that belongs to an object version: its body or one annotation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Piece {
     /// The object's body.
     Body,
-    /// The annotation with this name.
+    /// The data of the version's annotation with this name.
     Annotation(String),
 }
 
 impl Record {
-    /// Returns the fields that are hashed.
+    /// Returns the client-visible fields of the record, which digests cover.
     pub(crate) fn hashed(&self) -> (&Name, Option<u64>, u64, &Option<Object>) {
         (&self.name, self.place, self.modified, &self.object)
     }
@@ -164,12 +164,14 @@ impl Record {
         self.object.as_ref().is_some_and(|object| object.hold == Some(true) || object.retention.is_some())
     }
 
-    /// Returns whether the server can decrypt the data, which is false only for SSE-C. Damage is not considered.
+    /// Returns whether the server can decrypt the version's data, which is false only for SSE-C. Damage is not
+    /// considered.
     pub fn is_readable(&self) -> bool {
         self.local.encryption != Encryption::Customer
     }
 
-    /// Returns the record's pieces in order, with their sizes, except those that `had` already has.
+    /// Returns the version's body and annotations in order, with their sizes, except those that the record `had`
+    /// already has.
     pub fn pieces_beyond(&self, had: Option<&Self>) -> Vec<(Piece, u64)> {
         let Some(object) = &self.object else { return Vec::new() };
         let had = had.filter(|had| had.has_same_body(self)).and_then(|had| had.object.as_ref());

@@ -86,7 +86,7 @@ impl Files for RealFiles {
         }
         let file = options.open(path)?;
         let direct = match mode {
-            // Open again for direct I/O. A single open could create the file, then fail and leave it behind.
+            // A second open enables direct I/O. A single open could create the file, then fail and leave it behind.
             OpenMode::ReadDirect | OpenMode::CreateNewDirect => {
                 DirectFile::open(options.create_new(false), path, &self.buffers)?
             }
@@ -101,7 +101,8 @@ impl Files for RealFiles {
 
     fn sync_directory(&self, path: &Path) -> io::Result<()> {
         match fs::File::open(path)?.sync_all() {
-            // Linux returns `EINVAL` for file systems without directory sync. They persist entries by other means.
+            // Linux returns `EINVAL` for file systems without directory sync. That is not an error, because they
+            // persist entries by other means.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
             result => result,
         }
@@ -110,7 +111,8 @@ impl Files for RealFiles {
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in fs::read_dir(path)? {
-            // Our own names are ASCII; anything else is a stray file that no caller looks for.
+            // The lossy conversion of file names is safe: our own names are ASCII, and no caller looks for any other
+            // file.
             names.push(entry?.file_name().to_string_lossy().into_owned());
         }
         names.retain(|name| !is_system_file(name));
@@ -133,7 +135,8 @@ impl Files for RealFiles {
     fn space(&self, path: &Path) -> io::Result<Space> {
         let stat = rustix::fs::statvfs(path)?;
         if stat.f_blocks == 0 {
-            // ramfs and some FUSE file systems report no size. Writes still fail when they are full.
+            // ramfs and some FUSE file systems report no size, so a large size is assumed. Writes still fail when they
+            // are full.
             return Ok(Space { total: UNKNOWN_SIZE, available: UNKNOWN_SIZE });
         }
         Ok(Space { total: stat.f_blocks * stat.f_frsize, available: stat.f_bavail * stat.f_frsize })
@@ -170,7 +173,7 @@ impl File for RealFile {
         for group in buffers.chunks(VECTORED_BUFFERS_MAX) {
             let mut slices: Vec<IoSlice<'_>> = group.iter().map(|buffer| IoSlice::new(buffer)).collect();
             let mut rest = &mut slices[..];
-            // Skips empty buffers, so that a zero count below can only mean that the device takes no more.
+            // Skips empty buffers, so that a write of zero bytes can only mean that the device takes no more.
             IoSlice::advance_slices(&mut rest, 0);
             while !rest.is_empty() {
                 let written = match rustix::io::pwritev(&self.file, rest, offset) {
@@ -207,14 +210,14 @@ impl File for RealFile {
     }
 }
 
-/// Reserves blocks for the first `size` bytes.
+/// Reserves disk blocks for the first `size` bytes of `file`.
 pub(super) fn allocate(file: &fs::File, size: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), 0, size)?)
 }
 
 /// Advises the kernel to evict the cached pages of `file`.
 pub(super) fn drop_cache(file: &fs::File) {
-    // A hint: the data is already durable, so a refusal costs memory only.
+    // A failure to evict cached pages is ignored: the data is already durable, so it costs only memory.
     let _ = rustix::fs::fadvise(file, 0, None, Advice::DontNeed);
 }
 

@@ -3,9 +3,10 @@
 //! Some cannot be removed, and others reappear. They do not indicate that a directory is in use, and Stonecrop never
 //! modifies them.
 
-/// Exact names, grouped by origin.
+/// The exact names of the system files that directory listings omit, grouped by origin.
 const NAMES: [&str; 37] = [
-    // File systems: ext and others, ZFS, NetApp, GPFS and btrfs tools, UFS, GlusterFS, Lustre, disk quotas, fscrypt.
+    // Names created by file systems: ext and others, ZFS, NetApp, GPFS and btrfs tools, UFS, GlusterFS, Lustre, disk
+    // quotas, fscrypt.
     "lost+found",
     ".zfs",
     ".snapshot",
@@ -31,7 +32,7 @@ const NAMES: [&str; 37] = [
     ".@__qini",
     ".@upload_cache",
     ".streams",
-    // Desktops: freedesktop.org, macOS, Windows.
+    // Names created by desktops: freedesktop.org, macOS, Windows.
     ".Trash",
     ".Trashes",
     ".DS_Store",
@@ -48,10 +49,11 @@ const NAMES: [&str; 37] = [
     "Thumbs.db",
 ];
 
-/// Name prefixes: a user's trash, deleted files that are still open on NFS and FUSE, and macOS attribute files.
+/// The name prefixes of system files: a user's trash, deleted files that are still open on NFS and FUSE, and macOS
+/// attribute files.
 const PREFIXES: [&str; 4] = [".Trash-", ".nfs", ".fuse_hidden", "._"];
 
-/// Returns whether `name` is that of a system file.
+/// Returns whether `name` is that of a system file, such as `lost+found`, which directory listings omit.
 pub(super) fn is_system_file(name: &str) -> bool {
     NAMES.contains(&name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }

@@ -3,115 +3,117 @@
 /// A bug that can be injected into the product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// A disk acknowledges shards that it has not synced.
+    /// Injected bug: a disk acknowledges shards that it has not synced.
     DiskSkipsSync,
-    /// The metadata log acknowledges entries that it has not synced.
+    /// Injected bug: the metadata log acknowledges entries that it has not synced.
     LogSkipsSync,
-    /// The metadata log treats the page cache's contents as durable after a failed sync.
+    /// Injected bug: the metadata log treats the page cache's contents as durable after a failed sync.
     LogTrustsCache,
-    /// Blocks of shards are not verified when they are read.
+    /// Injected bug: blocks of shards are not verified when they are read.
     ReadsUnverified,
-    /// Shards are treated as written before the disks acknowledge them.
+    /// Injected bug: shards are treated as written before the disks acknowledge them.
     WritesUnawaited,
-    /// Reconstructed shards contain only zeros.
+    /// Injected bug: reconstructed shards contain only zeros.
     ReconstructsNothing,
-    /// Listings lack their last key.
+    /// Injected bug: listings omit their last key.
     ListingsEndEarly,
-    /// `If-Match` is ignored when the command is applied.
+    /// Injected bug: `If-Match` is ignored when the command is applied.
     IfMatchIgnored,
-    /// `If-None-Match` is ignored when the command is applied.
+    /// Injected bug: `If-None-Match` is ignored when the command is applied.
     IfNoneMatchIgnored,
-    /// A command that is proposed twice is executed twice.
+    /// Injected bug: a command that is proposed twice is executed twice.
     OutcomesForgotten,
-    /// Dropping a reference to a write ignores a new reference that the same command has added.
+    /// Injected bug: dropping a reference to a write ignores a new reference that the same command has added.
     DropDecidedAtOnce,
-    /// CopyObject does not mark the write as shared.
+    /// Injected bug: CopyObject does not mark the write (the stored data) that it references as shared.
     CopyUnmarked,
-    /// Restored and merged keys do not mark their writes as shared.
+    /// Injected bug: restored and merged keys do not mark their writes (their stored data) as shared.
     RestoredKeysUnmarked,
-    /// UploadPartCopy does not mark the write as shared.
+    /// Injected bug: UploadPartCopy does not mark the write (the stored data) that it references as shared.
     PartCopyUnmarked,
-    /// A write's shared mark is ignored when a reference is dropped.
+    /// Injected bug: dropping a reference to a write ignores that the write is marked as shared.
     MarksIgnored,
-    /// A new fork does not record its copy timestamp.
+    /// Injected bug: a new fork does not record the time at which it was copied.
     ForkWithoutTime,
-    /// The source bucket of a fork does not record its copy timestamp.
+    /// Injected bug: the source bucket of a fork does not record the time at which it was copied.
     SourceWithoutTime,
-    /// A restored bucket keeps its previous copy timestamp.
+    /// Injected bug: a restored bucket does not update the time at which it was last copied.
     RestoreTimeForgotten,
-    /// The timestamp of a write's first reference comes from a clock that is ahead.
+    /// Injected bug: the timestamp of a write's first reference comes from a clock that is ahead.
     ProposerClock,
-    /// Deleting a snapshot marks its bucket as never copied, although another snapshot remains.
+    /// Injected bug: deleting a snapshot marks its bucket as never copied, although another snapshot remains.
     AloneAfterCopy,
-    /// A bucket without snapshots is marked as never copied, although forks exist.
+    /// Injected bug: a bucket without snapshots is marked as never copied, although forks exist.
     RelativesForgotten,
-    /// The garbage collection scan omits the parts of multipart uploads.
+    /// Injected bug: the garbage collection scan omits the parts of multipart uploads.
     UploadsNotWalked,
-    /// The garbage collection scan omits annotations.
+    /// Injected bug: the garbage collection scan omits annotations.
     AnnotationsNotWalked,
-    /// The garbage collection scan reads the references in one state, and the writes in a later one.
+    /// Injected bug: the garbage collection scan reads the references in one state, and the writes in a later one.
     WalkOfTwoMoments,
-    /// Unreferenced writes found by the garbage collection scan are not retired.
+    /// Injected bug: unreferenced writes found by the garbage collection scan are not retired.
     NeverWalked,
-    /// Repair updates the manifest in the record that references a write, not in the index of writes.
+    /// Injected bug: repair updates the manifest in the record that references a write, not in the index of writes.
     RepairInRecord,
-    /// Startup loses the forwarding addresses of pages from emptied packs.
+    /// Injected bug: startup loses the forwarding addresses of metadata pages from emptied packs.
     EmptiedAddressLost,
-    /// Writes whose shards may have been garbage collected are committed.
+    /// Injected bug: writes whose shards may have been garbage collected are committed.
     IntentEpochIgnored,
-    /// Shards of writes in progress are treated as orphans.
+    /// Injected bug: shards of writes in progress are treated as orphans.
     ActiveWritesCollected,
-    /// Shards of pinned writes, which outlive their intent epoch, are treated as orphans.
+    /// Injected bug: shards of pinned writes, which outlive their intent epoch, are treated as orphans.
     PinsIgnored,
-    /// Changes applied during a flush are dropped when it ends.
+    /// Injected bug: metadata changes applied during a flush are dropped when it ends.
     FlushDropsChanges,
-    /// Deletions do not reach the trees.
+    /// Injected bug: a metadata flush does not write deletions to the trees.
     FlushDropsDeletions,
-    /// Reads ignore the frozen overlay while a flush is folding it into the trees.
+    /// Injected bug: metadata reads ignore the frozen overlay while a flush is folding it into the trees.
     FrozenUnread,
-    /// The result of applying an entry depends on the node's clock.
+    /// Injected bug: the result of applying a log entry depends on the node's clock.
     ClockInState,
-    /// Reads skip the request for the read index, the log position that they must observe.
+    /// Injected bug: reads skip the request for the read index, the log position that they must observe.
     ReadsWithoutRound,
-    /// Reads do not wait until the read index is applied.
+    /// Injected bug: reads do not wait until the read index is applied.
     ReadsBeforeApplied,
-    /// A restarted leader assumes that its flushed state includes all committed entries.
+    /// Injected bug: a restarted leader assumes that its flushed state includes all committed entries.
     InheritedIgnored,
-    /// The commands of a batch receive each other's responses.
+    /// Injected bug: the commands of a batch receive each other's responses.
     AnswersSwapped,
-    /// A restarted node forgets its vote.
+    /// Injected bug: a restarted node forgets its vote.
     VotesForgotten,
-    /// Stripes are removed from the repair index without being repaired.
+    /// Injected bug: stripes are removed from the repair index without being repaired.
     RepairedUnrestored,
-    /// Segments of completed uploads are retired.
+    /// Injected bug: segments of completed uploads are retired.
     PartsRetired,
-    /// The feature level is raised although a node does not support it.
+    /// Injected bug: the feature level is raised although a node does not support it.
     LevelUnasked,
-    /// A rejection is reported as final although an earlier attempt may still be committed.
+    /// Injected bug: the rejection of a command is reported as final although an earlier attempt may still be
+    /// committed.
     RefusalsFinal,
-    /// An entry that another leader has overwritten is assumed never to be committed.
+    /// Injected bug: a log entry that another leader has overwritten is assumed never to be committed.
     LostEntriesForgotten,
-    /// A node treats its own clock as confirmed time, regardless of the other nodes' clocks.
+    /// Injected bug: a node treats its own clock as confirmed time, regardless of the other nodes' clocks.
     OwnClockProven,
-    /// A process restart confirms the clock as if it were a reboot.
+    /// Injected bug: a process restart confirms the clock as if it were a reboot.
     RestartIsBoot,
-    /// A deletion in a shadow bucket leaves no tombstone, so the migration source's object reappears.
+    /// Injected bug: a deletion in a shadow bucket leaves no tombstone, so the migration source's object reappears.
     ShadowForgetsDeletions,
-    /// Conditional writes ignore objects that exist only in the migration source.
+    /// Injected bug: conditional writes ignore objects that exist only in the migration source.
     ShadowConditionsLocal,
-    /// A copy from the migration source overwrites a concurrent write.
+    /// Injected bug: a copy from the migration source overwrites a concurrent write.
     ShadowOverwrites,
-    /// Events are dequeued before the target has received them. The tests of `notify` detect this bug.
+    /// Injected bug: events are dequeued before the notification target has received them. The tests of `notify` detect
+    /// this bug.
     CursorBeforeSend,
-    /// Two-way replication overwrites a version without its compare-and-swap check.
+    /// Injected bug: two-way replication overwrites a version without its compare-and-swap check.
     SwapUnchecked,
-    /// A repeated replication pass writes a version again.
+    /// Injected bug: a repeated replication pass writes a version again.
     ReceiptsIgnored,
-    /// Keys that failed in a replication pass are treated as replicated.
+    /// Injected bug: keys that failed in a replication pass are treated as replicated.
     FailuresForgotten,
-    /// The merge base is trusted although the other site was restored from old disks.
+    /// Injected bug: two-way replication trusts its merge base although the other site was restored from old disks.
     OldSiteTrusted,
-    /// The replication status does not check whether the other site has changed.
+    /// Injected bug: the replication status does not check whether the other site has changed.
     SiteUnasked,
 }
 

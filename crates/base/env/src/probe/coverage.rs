@@ -3,49 +3,49 @@
 /// A coverage point: a rare event that the product must handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CoveragePoint {
-    /// A restarted leader continues to lead in the same term.
+    /// Coverage point: a restarted leader continues to lead in the same term.
     LeaderResumed,
-    /// A lagging node has installed a snapshot.
+    /// Coverage point: a lagging node has installed a metadata snapshot.
     StateTakenOver,
-    /// A command with an unknown outcome is proposed again.
+    /// Coverage point: a command with an unknown outcome is proposed again.
     ProposedAgain,
-    /// A leader's entry was overwritten by that of another leader.
+    /// Coverage point: a leader's log entry was overwritten by that of another leader.
     EntryLost,
-    /// Applying an entry waits for a flush.
+    /// Coverage point: applying a log entry waits for a metadata flush.
     FlushAwaited,
-    /// A metadata mirror is replaced and refilled.
+    /// Coverage point: a metadata mirror is replaced and refilled.
     MirrorReplaced,
-    /// A commit is rejected because its group epoch is stale.
+    /// Coverage point: a commit is rejected because its group epoch is stale.
     StaleGroupRefused,
-    /// A commit is rejected because its intent epoch has passed.
+    /// Coverage point: a commit is rejected because its intent epoch has passed.
     PassedEpochRefused,
-    /// A hedged read: additional shards are read because some are slow.
+    /// Coverage point: a read is hedged: additional shards are read because some are slow.
     ReadHedged,
-    /// A hedged write: shards are also written to other disks because their own are slow.
+    /// Coverage point: a write is hedged: shards are also written to other disks because their own are slow.
     WriteHedged,
-    /// Shards are reconstructed from other shards.
+    /// Coverage point: shards are reconstructed from other shards.
     Reconstructed,
-    /// A shard is sent to a handoff disk.
+    /// Coverage point: a shard is sent to a handoff disk.
     Substituted,
-    /// A shard is found on an unexpected disk.
+    /// Coverage point: a shard is found on an unexpected disk.
     FoundElsewhere,
-    /// A read restarts because the object was replaced.
+    /// Coverage point: a read restarts because the object was replaced.
     ReadRestarted,
-    /// A rebuild has filled a slot with all its shards.
+    /// Coverage point: a rebuild has filled a slot with all its shards.
     SlotSettled,
-    /// A stripe in the repair index is fully repaired.
+    /// Coverage point: a stripe in the repair index is fully repaired.
     StripeRepaired,
-    /// An unreferenced shard is deleted.
+    /// Coverage point: an unreferenced shard is deleted.
     OrphanDeleted,
-    /// A leftover copy of a shard is deleted from its former disk.
+    /// Coverage point: a leftover copy of a shard is deleted from its former disk.
     StrayDeleted,
-    /// Retired segments that no reader uses are freed.
+    /// Coverage point: retired segments that no reader uses are freed.
     RetiredFreed,
-    /// An extent is emptied and removed.
+    /// Coverage point: compaction empties and removes an extent.
     ExtentCompacted,
-    /// A disk is taken out of service.
+    /// Coverage point: a disk is taken out of service.
     DiskTakenOut,
-    /// The feature level is raised.
+    /// Coverage point: the feature level is raised.
     LevelRaised,
 }
 

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use super::Work;
 
 thread_local! {
-    /// `None` on a thread that is not a worker's.
+    /// The timers of the worker that runs on this thread, or `None` if the thread is not a worker's.
     static TIMERS: RefCell<Option<Timers>> = const { RefCell::new(None) };
 }
 
@@ -80,7 +80,7 @@ impl Future for Sleep {
 
 impl Drop for Sleep {
     fn drop(&mut self) {
-        // At thread exit the timers may already have been destroyed.
+        // At thread exit the worker's timers may already have been destroyed, so a failure to access them is ignored.
         let _ = TIMERS.try_with(|timers| timers.borrow_mut().as_mut().map(|timers| timers.pending.remove(&self.key)));
     }
 }

@@ -24,7 +24,7 @@ pub trait Spawn: Send + Sync + 'static {
     fn blocking(&self, work: Box<dyn FnOnce() + Send>);
 }
 
-/// A running task; detaches when dropped.
+/// A handle to a running task. Dropping it detaches the task.
 pub struct Task {
     name: &'static str,
     handle: tokio::task::JoinHandle<()>,
@@ -33,9 +33,9 @@ pub struct Task {
 /// A task that panicked or was aborted.
 #[derive(Debug)]
 pub struct TaskFailed {
-    /// Name given at the start of the task.
+    /// The name that the failed task was started with.
     pub name: &'static str,
-    /// The runtime's description of the failure.
+    /// The async runtime's description of the task's failure.
     pub reason: String,
 }
 
@@ -64,7 +64,7 @@ impl Task {
     }
 }
 
-/// Tokio's runtime and the machine's threads.
+/// The real spawner, which uses tokio's runtime and the machine's threads.
 pub struct RealSpawn;
 
 #[expect(clippy::disallowed_methods, reason = "this module implements spawning")]

@@ -16,8 +16,8 @@ pub trait Pace: Send + Sync + 'static {
     fn delay(&self, name: &str) -> Option<Duration>;
 }
 
-/// Runs everything as tasks of the current runtime. With a single-threaded runtime and a simulated clock, a run is
-/// deterministic.
+/// A spawner that runs tasks, workers and blocking work as tasks of the current runtime. With a single-threaded runtime
+/// and a simulated clock, a simulation is deterministic.
 ///
 /// Code between two awaits takes no simulated time. Instead, a worker is delayed before it runs.
 pub struct SimSpawn {
@@ -48,7 +48,7 @@ impl Spawn for SimSpawn {
     }
 }
 
-/// A worker that is delayed after each wakeup.
+/// A simulated worker that is delayed after each wakeup.
 struct Paced {
     name: String,
     work: Work,

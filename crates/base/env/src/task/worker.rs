@@ -14,13 +14,13 @@ use super::executor;
 /// because a simulation runs them all on one thread.
 pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// A running worker; detaches when dropped.
+/// A handle to a running worker. Dropping it detaches the worker.
 pub struct Worker(Running);
 
 enum Running {
     Thread {
         thread: JoinHandle<()>,
-        /// Closed when the thread ends, even by panic.
+        /// A channel that closes when the worker's thread ends, even by panic.
         ended: oneshot::Receiver<()>,
     },
     Task(tokio::task::JoinHandle<()>),
@@ -52,7 +52,7 @@ impl Worker {
     pub async fn join(self) {
         let result = match self.0 {
             Running::Thread { thread, ended } => {
-                // Nothing is ever sent.
+                // Nothing is ever sent on this channel: it closes when the worker's thread ends.
                 let _ = ended.await;
                 thread.join()
             }

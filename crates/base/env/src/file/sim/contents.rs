@@ -12,7 +12,7 @@ const SECTOR_SIZE: usize = 512;
 pub(super) struct Contents {
     visible: Vec<u8>,
     durable: Vec<u8>,
-    /// Changes of `visible` that no sync has covered yet, oldest first.
+    /// The changes to the file's visible bytes that no sync has covered yet, oldest first.
     pending: Vec<Change>,
     allocated: u64,
     /// The start number (see `SimFiles::start`) of the process that holds the advisory lock.
@@ -26,7 +26,7 @@ enum Change {
     },
     /// `ftruncate`.
     Resize(u64),
-    /// `fallocate`: grows, never shrinks.
+    /// A preallocation (`fallocate`), which may grow the file but never shrinks it.
     Allocate(u64),
 }
 
@@ -39,7 +39,7 @@ enum Survival {
 }
 
 impl Contents {
-    /// Returns a copy of the durable contents.
+    /// Returns a copy of the simulated file's durable contents.
     pub(super) fn image(&self) -> Self {
         let durable = self.durable.clone();
         Self { visible: durable.clone(), durable, allocated: self.allocated, ..Self::default() }
@@ -135,7 +135,7 @@ impl Contents {
         }
     }
 
-    /// Flips one bit of the byte at `offset` on the medium. The page cache does not hide it.
+    /// Flips one bit of the byte at `offset`, both on the simulated medium and in the page cache, so that reads see it.
     pub(super) fn flip(&mut self, offset: u64, bit: u8) {
         for bytes in [&mut self.durable, &mut self.visible] {
             if let Some(byte) = bytes.get_mut(index(offset)) {
@@ -144,7 +144,8 @@ impl Contents {
         }
     }
 
-    /// Tries to take the advisory lock for the process of `start`. Returns whether it succeeded.
+    /// Tries to take the file's advisory lock for the simulated process with the start number `start`. Returns whether
+    /// it succeeded.
     pub(super) fn lock_for(&mut self, start: u64) -> bool {
         let free = self.locked_by.is_none();
         if free {

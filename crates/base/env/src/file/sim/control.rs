@@ -10,13 +10,13 @@ use super::{Failure, SimFiles};
 pub struct Flip {
     /// The file.
     pub path: PathBuf,
-    /// Byte offset in it.
+    /// The offset of the damaged byte in the file.
     pub offset: u64,
-    /// Bit of the byte, 0 the lowest.
+    /// The index of the flipped bit in its byte, where 0 is the lowest.
     pub bit: u8,
 }
 
-/// The controls work on any clone, including handles from an earlier start.
+/// The fault injection methods work on any clone, including handles from before a simulated restart.
 impl SimFiles {
     /// Simulates a power failure and a reboot. `seed` decides which unsynced bytes and directory entries survive.
     ///
@@ -53,17 +53,17 @@ impl SimFiles {
         image
     }
 
-    /// Returns the number of calls made so far through all handles.
+    /// Returns the number of file system calls made so far through all handles.
     pub fn calls(&self) -> u64 {
         self.shared.state.lock().faults.calls()
     }
 
-    /// Makes the call numbered `call` fail, counted from 0 as [`SimFiles::calls`] counts.
+    /// Makes the file system call numbered `call` fail, counted from 0 as [`SimFiles::calls`] counts.
     pub fn fail_call(&self, call: u64, failure: Failure) {
         self.shared.state.lock().faults.plan(call, failure);
     }
 
-    /// Returns whether a scheduled [`Failure::Crash`] has happened since the last start.
+    /// Returns whether a scheduled [`Failure::Crash`] has happened since the last simulated restart.
     pub fn has_crashed(&self) -> bool {
         self.shared.state.lock().faults.has_crashed()
     }
@@ -89,7 +89,8 @@ impl SimFiles {
         self.shared.state.lock().faults.heal_path(prefix);
     }
 
-    /// Makes calls on `prefix` and below wait until [`SimFiles::release`] or the power cut.
+    /// Makes file system calls on the path `prefix` and below hang until [`SimFiles::release`] or a simulated power
+    /// failure.
     pub fn hang(&self, prefix: &Path) {
         self.shared.state.lock().faults.hang(prefix);
     }
@@ -100,7 +101,8 @@ impl SimFiles {
         self.shared.released.notify_all();
     }
 
-    /// Limits `prefix` to a capacity of `bytes`. Existing files remain, even if they exceed it.
+    /// Limits the files below the path `prefix` to a capacity of `bytes`. Existing files remain, even if they exceed
+    /// it.
     pub fn set_capacity(&self, prefix: &Path, bytes: u64) {
         self.shared.state.lock().faults.set_capacity(prefix, bytes);
     }

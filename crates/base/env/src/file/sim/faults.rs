@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
 
-/// How a call fails.
+/// The way in which a call to the simulated file system fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// The device reports an error (`EIO`).
     Io,
-    /// The device is full (`ENOSPC`); calls that need no space pass.
+    /// The device is full (`ENOSPC`). Calls that need no space still succeed.
     NoSpace,
-    /// The machine stops at this call: it and every later one fails without effect, until the power cut.
+    /// The simulated machine stops at this file system call. The call and every later one fail without effect, until
+    /// the test simulates the power failure.
     Crash,
 }
 
@@ -33,7 +34,7 @@ pub(super) struct Faults {
     failing: BTreeMap<PathBuf, Failure>,
     hanging: BTreeSet<PathBuf>,
     capacities: BTreeMap<PathBuf, u64>,
-    /// File systems without `fallocate`.
+    /// The roots of the simulated file systems that do not support `fallocate`.
     unreserving: BTreeSet<PathBuf>,
     fails_syncs: bool,
     crashed: bool,
@@ -44,7 +45,7 @@ impl Faults {
         self.calls
     }
 
-    /// Counts a call on `path`, and returns the failure to inject, if any.
+    /// Counts a file system call on `path`, and returns the failure to inject, if any.
     pub(super) fn count_call(&mut self, path: &Path) -> Option<Failure> {
         let planned = self.planned.remove(&self.calls);
         self.calls += 1;
@@ -116,7 +117,8 @@ impl Faults {
         nearest.map(|(prefix, bytes)| (prefix.as_path(), *bytes))
     }
 
-    /// Clears the faults that end with the process. Dead paths and capacities are device properties and persist.
+    /// Clears the injected faults that end with the process. Failed paths and capacity limits are device properties and
+    /// persist.
     pub(super) fn restart(&mut self) {
         self.cancel();
         self.hanging.clear();

@@ -38,7 +38,8 @@ const UNLIMITED_BYTES: u64 = 1 << 50;
 #[derive(Clone)]
 pub struct SimFiles {
     shared: Arc<Shared>,
-    /// Number of the start this handle belongs to; a handle of an earlier start fails every call.
+    /// The number of the simulated machine start that this handle belongs to. A handle from an earlier start fails
+    /// every call.
     start: u64,
 }
 
@@ -67,7 +68,8 @@ struct SimFileLock {
     contents: Arc<Mutex<Contents>>,
 }
 
-/// The class of a call for fault injection. `Failure::NoSpace` does not affect `Look` calls.
+/// The class of a file system call for fault injection. `Failure::NoSpace` does not affect `Look` calls, which need no
+/// space.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Call {
     Look,
@@ -81,7 +83,7 @@ impl SimFiles {
         Self { shared: Arc::new(Shared { state: Mutex::new(state), released: Condvar::new() }), start: 0 }
     }
 
-    /// Counts a call on `path`, blocks while the path hangs, and returns the failure to inject, if any.
+    /// Counts a file system call on `path`, blocks while the path hangs, and returns the failure to inject, if any.
     fn arrive(&self, path: &Path) -> io::Result<(MutexGuard<'_, State>, Option<Failure>)> {
         let mut state = self.shared.state.lock();
         let fault = state.faults.count_call(path);
@@ -94,7 +96,8 @@ impl SimFiles {
         Ok((state, fault))
     }
 
-    /// Works like `arrive`, for a call that has no effect when it fails.
+    /// Counts a file system call like `arrive`, and returns an injected failure as an error. For calls that have no
+    /// effect when they fail.
     fn enter(&self, path: &Path, call: Call) -> io::Result<MutexGuard<'_, State>> {
         match self.arrive(path)? {
             (state, None) => Ok(state),
@@ -113,7 +116,7 @@ impl State {
     fn reserve(&self, path: &Path, contents: &Contents, size: u64) -> io::Result<()> {
         let Some((prefix, capacity)) = self.faults.capacity(path) else { return Ok(()) };
         let growth = size.saturating_sub(contents.allocated());
-        // Measured without this file, whose lock the caller holds.
+        // The device's used space is measured without this file, because the caller holds the file's lock.
         let others = self.names.allocated_below(prefix, Some(contents));
         let fits = growth == 0 || others + contents.allocated() + growth <= capacity;
         if fits { Ok(()) } else { Err(Errno::NOSPC.into()) }
@@ -152,7 +155,7 @@ impl Files for SimFiles {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        // Removal needs no space, so only other failures affect it.
+        // Removing a file needs no space, so an injected `ENOSPC` does not affect it.
         self.enter(path, Call::Look)?.names.remove(path)
     }
 
@@ -225,7 +228,7 @@ impl File for SimFile {
             }
             Some(Failure::Crash) => Err(Failure::Crash.into()),
             Some(failure) => {
-                // A failed write leaves any prefix behind.
+                // A failed write leaves a random prefix of its bytes in the file.
                 let kept = state.rng.below(bytes.len() as u64 + 1);
                 bytes.truncate(usize::try_from(kept).expect("at most the length"));
                 contents.write(offset, bytes);

@@ -30,7 +30,7 @@ struct Change {
     added: Option<(PathBuf, Node)>,
 }
 
-/// A subtree taken out of the tree, to be put back later.
+/// A subtree that was detached from the simulated directory tree, to be reattached later.
 struct Hidden {
     visible: Tree,
     durable: Tree,
@@ -59,7 +59,7 @@ impl Names {
         }
     }
 
-    /// Returns a deep copy of the durable state.
+    /// Returns a deep copy of the durable directory tree and its files.
     pub(super) fn image(&self) -> Self {
         let copy = |node: &Node| match node {
             Node::File(contents) => Node::File(Arc::new(Mutex::new(contents.lock().image()))),
@@ -157,7 +157,7 @@ impl Names {
                 apply(&mut self.durable, &change);
             }
         }
-        // A name whose directory did not survive is unreachable.
+        // An entry whose directory did not survive the power failure is unreachable, so it is removed too.
         let names: Vec<PathBuf> = self.durable.keys().cloned().collect();
         for name in names {
             let reachable = name.parent().is_none_or(|directory| self.durable.contains_key(directory));
