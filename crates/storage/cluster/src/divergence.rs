@@ -20,10 +20,10 @@ use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 /// Interval between comparisons.
 const PERIOD: Duration = Duration::from_secs(20);
 
-/// Timeout for another node to respond.
+/// Timeout for another node to report the hashes for divergence detection.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Reports the hashes of the effects of the entries that this node has applied.
+/// Reports the hashes of the effects of the log entries that this node has applied, for divergence detection.
 pub(crate) struct MarksHandler(pub(crate) Arc<RaftConsensus>);
 
 impl Handler for MarksHandler {
@@ -33,7 +33,7 @@ impl Handler for MarksHandler {
     }
 }
 
-/// Compares this node with the others.
+/// The divergence detector, which checks that this node has applied the log with the same effects as the other nodes.
 pub(crate) struct Comparison {
     pub(crate) env: Env,
     pub(crate) node: NodeId,
@@ -41,15 +41,15 @@ pub(crate) struct Comparison {
     pub(crate) peers: Arc<Peers>,
 }
 
-/// The result of comparing this node's effects with those of the voters.
+/// The result of comparing the effects of the applied log entries on this node with those on the voters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tally {
     voters: usize,
-    /// The number of voters with the same effects, including this node if it votes.
+    /// The number of voters on which the log had the same effects as on this node, including this node if it votes.
     like: usize,
-    /// The number of voters with different effects.
+    /// The number of voters on which the log had different effects than on this node.
     unlike: usize,
-    /// Whether the leader is another node and has different effects.
+    /// Whether the leader is another node, on which the log had different effects than on this node.
     differs_from_leader: bool,
 }
 
@@ -62,7 +62,7 @@ impl Tally {
 }
 
 impl Comparison {
-    /// Compares periodically until `stopping` is set or this node has diverged.
+    /// Compares this node with the voters periodically, until `stopping` is set or this node has diverged.
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
         loop {
             tokio::select! {
@@ -81,7 +81,7 @@ impl Comparison {
         }
     }
 
-    /// Compares this node's effects with those of each other voter.
+    /// Compares the effects of the applied log entries on this node with those on each other voter.
     async fn compare(&self) -> Tally {
         let (voters, leader): (BTreeSet<NodeId>, Option<NodeId>) = {
             let metrics = self.consensus.metrics();
@@ -155,7 +155,8 @@ mod tests {
         }
     }
 
-    /// As [`MarksHandler`], but reports different effects while `lies` is set.
+    /// A test handler that reports the hashes of the log's effects like [`MarksHandler`], but wrong ones while `lies`
+    /// is set.
     struct Liar {
         marks: MarksHandler,
         lies: Arc<AtomicBool>,
@@ -229,7 +230,7 @@ mod tests {
     async fn a_leader_that_differs_from_the_others_stops_and_the_others_go_on() {
         let mut nodes = three_nodes().await;
         create_bucket(&nodes[0].consensus, "before").await.unwrap();
-        // After a linearizable read, each node has applied the entry.
+        // After a linearizable read, each node has applied the log entry that created the bucket.
         for node in &nodes {
             node.consensus.read().await.unwrap();
         }
@@ -238,12 +239,12 @@ mod tests {
             assert_eq!(tally, Tally { voters: 3, like: 3, unlike: 0, differs_from_leader: false });
         }
 
-        // One follower differs, and the other nodes continue.
+        // One follower reports different effects of the log, and the other nodes continue.
         nodes[2].lies.store(true, Ordering::SeqCst);
         assert!(!nodes[0].comparison.compare().await.condemns());
         assert!(!nodes[1].comparison.compare().await.condemns());
 
-        // Both followers now differ from the leader.
+        // Both followers now report different effects than the leader, which must stop serving.
         nodes[1].lies.store(true, Ordering::SeqCst);
         let Node { listening, consensus, comparison, .. } = nodes.remove(0);
         let stopping = watch::Sender::new(false);
@@ -251,9 +252,10 @@ mod tests {
         let refused = create_bucket(&consensus, "after").await;
         assert!(matches!(refused, Err(meta::Error::Inconsistent(_))), "{refused:?}");
         assert!(consensus.read().await.is_err() && !consensus.can_commit());
-        // After a restart, the node would serve wrong data.
+        // The diverged node must not exit: after a restart, it would serve wrong data.
         assert!(consensus.failed().now_or_never().is_none(), "it is to stay as it is, for inspection");
-        // Commands sent to the former leader have an unknown outcome. A new leader is elected soon.
+        // Retry until the other nodes have elected a new leader. Commands sent to the former leader have an unknown
+        // outcome.
         let goes_on = async { while create_bucket(&nodes[0].consensus, "after").await.is_err() {} };
         assert!(tokio::time::timeout(Duration::from_secs(30), goes_on).await.is_ok(), "the others elect nobody");
         for node in nodes {

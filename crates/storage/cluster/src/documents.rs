@@ -15,10 +15,10 @@ pub(crate) trait Document: Clone + PartialEq + Default + Send + Sync {
     /// The document's description in error messages.
     const WHAT: &'static str;
 
-    /// Encodes the value. Equal values give equal bytes.
+    /// Encodes the value of the metadata document. Equal values give equal bytes.
     fn encode(&self) -> Vec<u8>;
 
-    /// The inverse of [`Document::encode`].
+    /// Decodes the value of a metadata document from the output of [`Document::encode`].
     ///
     /// # Errors
     ///
@@ -26,7 +26,7 @@ pub(crate) trait Document: Clone + PartialEq + Default + Send + Sync {
     fn decode(bytes: &[u8]) -> Result<Self>;
 }
 
-/// Reads the document `name` from `view`.
+/// Reads the metadata document `name` from `view`.
 ///
 /// # Errors
 ///
@@ -35,7 +35,8 @@ pub(crate) fn read<T: Document>(view: &dyn View, name: &str) -> Result<T> {
     Ok(read_versioned(view, name)?.1)
 }
 
-/// Reads the document `name` and its version. The version rises with every change, and is 0 for a missing document.
+/// Reads the metadata document `name` and its version. The version rises with every change, and is 0 for a missing
+/// document.
 ///
 /// # Errors
 ///
@@ -47,8 +48,8 @@ pub(crate) fn read_versioned<T: Document>(view: &dyn View, name: &str) -> Result
     }
 }
 
-/// Applies `change` to the latest version of the document `name` and commits the result, unless nothing changed.
-/// `change` is called again after a concurrent update. Durable on return.
+/// Applies `change` to the latest version of the metadata document `name` and commits the result, unless nothing
+/// changed. `change` is called again after a concurrent update. Durable on return.
 ///
 /// # Errors
 ///
@@ -61,7 +62,7 @@ pub(crate) async fn change<T: Document, R: Send>(
     Ok(change_versioned(consensus, name, change).await?.1)
 }
 
-/// As [`change`], but also returns the document's resulting version.
+/// Updates a metadata document like [`change`], and also returns its resulting version.
 ///
 /// # Errors
 ///
@@ -86,7 +87,7 @@ pub(crate) async fn change_versioned<T: Document, R: Send>(
     Err(Error::Contended { what: T::WHAT })
 }
 
-/// Sets the document `name` if it still has `version`, and returns its new version. Durable on return.
+/// Sets the metadata document `name` if it still has `version`, and returns its new version. Durable on return.
 ///
 /// Returns `None` if the document has changed. The change may be this call's own, because a proposal that appeared to
 /// fail can still be committed.

@@ -24,7 +24,7 @@ pub enum Error {
     DuplicateDisk {
         /// A directory.
         first: PathBuf,
-        /// Another directory with the same disk.
+        /// The second directory that contains the same disk.
         second: PathBuf,
     },
     /// The directories belong to different clusters.
@@ -32,7 +32,7 @@ pub enum Error {
     MixedClusters {
         /// A directory.
         first: PathBuf,
-        /// A directory of another cluster.
+        /// A storage directory that belongs to a different cluster than the first.
         second: PathBuf,
     },
     /// A former mount point is now an empty directory. Mount the disk, or a replacement for it.
@@ -67,7 +67,7 @@ pub enum Error {
     TooFewDisks {
         /// The profile.
         profile: Profile,
-        /// The number of directories given.
+        /// The number of storage directories that were given.
         disks: usize,
     },
     /// The operator declined to add disks to a store without parity.
@@ -75,10 +75,10 @@ pub enum Error {
         "no disk was added: specify only the existing directories, or confirm the new ones with --erasure {profile}"
     )]
     DisksDeclined {
-        /// The store's profile, which has no parity.
+        /// The store's erasure coding profile, which has no parity.
         profile: Profile,
     },
-    /// The requested profile differs from the one that was fixed when the cluster was created.
+    /// The requested erasure coding profile differs from the one that was fixed when the cluster was created.
     #[error(
         "the cluster's erasure profile is {existing} and cannot be changed to {wanted}: start without specifying a \
          different profile"
@@ -89,7 +89,7 @@ pub enum Error {
         /// The requested profile.
         wanted: Profile,
     },
-    /// A document or file has an unknown format version. Run the release that wrote it, or a later one.
+    /// A metadata document or a file has an unknown format version. Run the release that wrote it, or a later one.
     #[error(
         "the {what} has format version {found}, but this release supports version {known}: run the release that wrote \
          it"
@@ -99,29 +99,29 @@ pub enum Error {
         what: &'static str,
         /// Version found.
         found: u8,
-        /// Version that this program reads.
+        /// The format version that this program reads.
         known: u8,
     },
-    /// A document or file is corrupt. Restore from a backup.
+    /// A metadata document or a file is corrupt. Restore from a backup.
     #[error("the {what} is corrupt: {reason}")]
     Damaged {
         /// The document.
         what: &'static str,
-        /// The kind of damage.
+        /// How the metadata document or the file is corrupt.
         reason: &'static str,
     },
     /// The state machine refused a command that only this crate proposes. This indicates a bug.
     #[error("internal update of the {what} was rejected: {refusal}")]
     Refused {
-        /// The subject of the command.
+        /// What the refused command was to change, for the error message.
         what: &'static str,
-        /// The state machine's refusal.
+        /// The reason why the metadata state machine refused the command.
         refusal: meta::Refusal,
     },
-    /// An update failed repeatedly because of concurrent changes. It can be retried.
+    /// An update of a metadata document failed repeatedly because of concurrent changes. It can be retried.
     #[error("the {what} could not be updated because of repeated concurrent changes: try again")]
     Contended {
-        /// The document that was to be changed.
+        /// The metadata document that was to be changed.
         what: &'static str,
     },
     /// A storage directory cannot be used; the message says why and what to do.
@@ -138,7 +138,7 @@ pub enum Error {
     Io {
         /// The operation.
         operation: &'static str,
-        /// The file or directory.
+        /// The file or directory on which the operation failed.
         path: PathBuf,
         /// The operating system's error.
         source: std::io::Error,
@@ -149,7 +149,7 @@ pub enum Error {
         /// The cause.
         reason: String,
     },
-    /// Recovery is unnecessary, because the node is already the only voter.
+    /// Recovery from a lost quorum is unnecessary, because the node is already the only voter.
     #[error("node {} is already the only voter: recovery is not needed", node.0)]
     NotNeeded {
         /// The node.
@@ -173,25 +173,25 @@ pub enum Error {
         /// The members' responses, or the reasons why they were unreachable.
         reason: String,
     },
-    /// The directories are blank, and neither `--init` nor `--join` was given.
+    /// The storage directories are blank, and neither `--init` nor `--join` was given.
     #[error("the storage directories are new: create a cluster with --init, or join a cluster with --join and --token")]
     NeitherInitNorJoin,
     /// The ID prefix matches no disk, or more than one.
     #[error("the ID prefix {disk:?} matches no disk, or more than one")]
     NoSuchDisk {
-        /// The prefix that was given.
+        /// The disk ID prefix that was given.
         disk: String,
     },
     /// A speed test failed.
     #[error("{reason}")]
     NotMeasured {
-        /// The error from the disk or its node.
+        /// The error from the measured disk or its node.
         reason: String,
     },
     /// No node has the given ID.
     #[error("node {node} does not exist")]
     NoSuchNode {
-        /// The ID that was given.
+        /// The node ID that was given.
         node: u64,
     },
     /// The command would leave fewer working disks than a stripe has shards.
@@ -202,13 +202,13 @@ pub enum Error {
     TooFewLeft {
         /// The erasure coding profile.
         profile: Profile,
-        /// Disks that would be left.
+        /// The number of working disks that would be left.
         left: usize,
     },
     /// The remaining disks lack space for the shards that would have to move.
     #[error("{needed} bytes would have to move, but the other disks have space for only {free} bytes: add disks first")]
     NoRoom {
-        /// Bytes that would have to move.
+        /// The bytes of the shards that would have to move to other disks.
         needed: u64,
         /// Bytes that fit.
         free: u64,
@@ -216,7 +216,7 @@ pub enum Error {
     /// Reads or writes would fail without the disk. Wait until the cluster is healthy.
     #[error("without this disk, {shortfall}; wait until the missing disks and nodes are available again or rebuilt")]
     Shortfall {
-        /// The requests that could not be served.
+        /// A description of the requests that could not be served without the disk.
         shortfall: String,
     },
     /// The disk still holds slots. Drain it, and wait until it is empty.
@@ -227,7 +227,7 @@ pub enum Error {
     DiskInUse {
         /// The disk.
         disk: placement::DiskId,
-        /// The number of slots that reference it.
+        /// The number of slots that reference the disk.
         slots: usize,
     },
     /// The disk must be drained before it can be removed.
@@ -247,7 +247,7 @@ pub enum Error {
     SubstitutesLeft {
         /// The disk.
         disk: placement::DiskId,
-        /// The number of handoff shards that manifests reference on it.
+        /// The number of handoff shards that manifests reference on the disk.
         shards: usize,
     },
     /// The node would have no working disk left. Remove the node, or add another disk to it first.
@@ -256,7 +256,7 @@ pub enum Error {
         /// The node.
         node: placement::NodeId,
     },
-    /// The node did not add the directory.
+    /// The node failed to add the storage directory as a disk.
     #[error("cannot add the directory to node {node}: {reason}")]
     NotAdded {
         /// The node.
@@ -267,7 +267,7 @@ pub enum Error {
     /// Some nodes prevent the feature level from being raised.
     #[error("the upgrade cannot be finished: {obstacles}")]
     NotFinished {
-        /// Those nodes, each with its remedy.
+        /// The nodes that prevent the feature level from being raised, each with its remedy.
         obstacles: String,
     },
     /// The path of the directory to add is not absolute.
@@ -299,7 +299,7 @@ pub enum Error {
         path: PathBuf,
         /// The disk.
         disk: placement::DiskId,
-        /// The node that it belongs to.
+        /// The node that the disk in the directory belongs to.
         node: placement::NodeId,
     },
     /// The node was removed from the cluster. It can join again with empty directories.

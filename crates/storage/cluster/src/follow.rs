@@ -36,7 +36,7 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    /// Runs until `stopping` is set.
+    /// Keeps the topology in sync with the metadata until `stopping` is set.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
         let mut documents = self.consensus.documents();
         loop {
@@ -54,7 +54,7 @@ impl Follower {
         }
     }
 
-    /// Updates this node's view from the last applied state.
+    /// Updates this node's topology and peer addresses from the last applied state of the metadata.
     ///
     /// # Errors
     ///

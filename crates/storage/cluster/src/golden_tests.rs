@@ -1,4 +1,4 @@
-//! Golden samples of the documents and calls that other nodes and releases read.
+//! Golden samples of the metadata documents and RPCs that other nodes and releases read.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -89,7 +89,7 @@ fn golden_paths_of_calls() {
     samples.check();
 }
 
-/// Checks the calls whose heads are plain values.
+/// Checks the golden samples of the RPCs whose heads (the encoded arguments or results) are plain values.
 #[test]
 fn golden_plain_calls() {
     let mut samples = Samples::new("calls-plain");

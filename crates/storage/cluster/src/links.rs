@@ -59,8 +59,8 @@ pub(crate) async fn listen(env: &Env, address: &str) -> Result<Box<dyn Listener>
 }
 
 impl Links {
-    /// Creates unconnected links for a release that supports feature level `highest`. `seeds` are addresses of other
-    /// nodes. Machines that know `secret` may join.
+    /// Creates the RPC endpoints, not yet connected, for a release that supports feature level `highest`. `seeds` are
+    /// addresses of other nodes. Machines that know `secret` may join.
     pub(crate) fn new(env: &Env, highest: FeatureLevel, seeds: Vec<String>, secret: Option<ClusterSecret>) -> Self {
         let levels = Arc::new(FeatureLevels::new(highest));
         let peers = Arc::new(Peers::new(env.clone(), levels.clone()));

@@ -1,4 +1,5 @@
-//! [`Local`]: the first step of a start or a recovery, which needs no consensus.
+//! [`Local`]: this node's identity and open disks. Obtaining them is the first step of a start or a recovery, and needs
+//! no consensus.
 
 use disk::DiskConfig;
 use env::Env;

@@ -11,13 +11,13 @@ use placement::NodeId;
 use crate::cluster::Cluster;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response, Server};
 
-/// Timeout for a node to respond.
+/// Timeout for a node to respond to a query about background work or the root secret.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Handles a query and returns the response, or `None` if the query is malformed.
+/// Handles a query from another node and returns the response, or `None` if the query is malformed.
 pub type QueryHandler = Arc<dyn Fn(Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
 
-/// The subject of a query. Each has its own call between nodes.
+/// The subject of a query to other nodes. Each subject has its own RPC method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topic {
     /// Background work.
@@ -26,26 +26,26 @@ pub enum Topic {
     RootSecret,
 }
 
-/// Sends and handles the queries of one topic.
+/// Sends and handles the queries between nodes for one topic.
 pub struct Queries<'a> {
     cluster: &'a Cluster,
     method: Method,
     responder: &'a Responder,
 }
 
-/// The responder of each topic.
+/// The handler of other nodes' queries for each topic.
 #[derive(Default)]
 pub(crate) struct NodeQueries {
     work: Arc<Responder>,
     root_secret: Arc<Responder>,
 }
 
-/// Responds to other nodes' queries once it has a handler. The heads of the call and of its response are bytes.
+/// Responds to other nodes' queries once it has a handler. The arguments and the result of the RPC are opaque bytes.
 #[derive(Default)]
 struct Responder(RwLock<Option<QueryHandler>>);
 
 impl NodeQueries {
-    /// Registers the calls of all topics.
+    /// Registers the RPC handlers for the queries of all topics.
     pub(crate) fn serve(&self, server: &Server) {
         server.register(&[Method::Work], self.work.clone());
         server.register(&[Method::RootSecret], self.root_secret.clone());
@@ -62,7 +62,7 @@ impl Handler for Responder {
 }
 
 impl Cluster {
-    /// Returns the queries of `topic`.
+    /// Returns the interface for sending and handling queries between nodes about `topic`.
     pub fn queries(&self, topic: Topic) -> Queries<'_> {
         let (method, responder) = match topic {
             Topic::Work => (Method::Work, &self.node_queries.work),

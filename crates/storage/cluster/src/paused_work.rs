@@ -17,9 +17,9 @@ pub(crate) const PAUSED_WORK: &str = "cluster/halts";
 /// The kinds of background work that operators have paused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PausedWork {
-    /// Missing shards are not repaired or rebuilt.
+    /// Whether repair is paused, so that missing shards are not repaired or rebuilt.
     pub repair: bool,
-    /// Shards are not moved to where they belong.
+    /// Whether rebalancing is paused, so that shards are not moved to their assigned disks.
     pub rebalance: bool,
 }
 
@@ -28,7 +28,7 @@ pub struct PausedWork {
 pub enum Work {
     /// Repairing and rebuilding missing shards.
     Repair,
-    /// Moving shards to where they belong.
+    /// Moving shards to their assigned disks.
     Rebalance,
 }
 

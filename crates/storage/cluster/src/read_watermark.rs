@@ -18,7 +18,7 @@ use placement::NodeId;
 use crate::cluster::Cluster;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
-/// Timeout for a node to respond.
+/// Timeout for a node to report its read watermark.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// How long an unresponsive node blocks the deletion of retired shards.
@@ -51,7 +51,8 @@ impl ReadWatermarks {
         responses.into_iter().try_fold(u64::MAX, |oldest, response| Some(oldest.min(response?)))
     }
 
-    /// Returns the read watermark of `node`: `None` while it must be waited for, and `u64::MAX` after the timeout.
+    /// Returns the read watermark of `node`. If the node does not report one, returns `None` at first, and `u64::MAX`
+    /// once it has not reported for too long.
     async fn query(&self, node: NodeId) -> Option<u64> {
         let asked = self.env.clock.monotonic();
         let response = self.peers.call(node, Call::new(Method::OldestReader, &(), DEADLINE)).await;
@@ -78,7 +79,8 @@ impl Handler for ReadWatermarks {
             let own = self.own.read().clone();
             let oldest = match own {
                 Some(own) => own().await,
-                // The node probably has no readers yet, but that is not guaranteed, so it reports no watermark.
+                // No source of the read watermark is registered yet. The node probably has no readers, but that is not
+                // guaranteed, so it reports no watermark.
                 None => None,
             };
             Some(Response::new(&oldest))

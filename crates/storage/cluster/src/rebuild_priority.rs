@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use placement::{DiskId, Group, GroupId, Slot, Table};
 
-/// Divisors of the timeout for lost disks that give the rebuild delay, indexed by the group's number of spare shards.
+/// The delay before a placement group is rebuilt early, as a divisor of the timeout for lost disks. The index is the
+/// group's number of spare shards.
 const SHARES: [u32; 2] = [30, 3];
 
 /// Returns the slots, as group and write target, that should be reassigned before their disks are declared lost.
@@ -68,7 +69,7 @@ mod tests {
 
     #[test]
     fn the_fewer_shards_are_to_spare_the_sooner_others_take_over() {
-        // Each of six disks is in every group.
+        // With a 4+2 code on six disks, each disk is in every placement group.
         let table = placed_table((4, 2), 6);
         assert_eq!(wanted(&table, &[]), 0);
         assert_eq!(wanted(&table, &[(0, 299)]), 0, "one to spare, five minutes");

@@ -12,7 +12,7 @@ use placement::DiskId;
 use crate::error::Result;
 use crate::tables::TableKeeper;
 
-/// Manifests read at a time.
+/// The number of manifests that are read at a time when handoff shards are counted.
 const PAGE_SIZE: usize = 1024;
 
 /// A remaining use of some disks, which prevents their removal.
@@ -36,8 +36,8 @@ pub(crate) async fn find_use(
     tables: &TableKeeper,
     disks: &BTreeSet<DiskId>,
 ) -> Result<Option<Use>> {
-    // A fence makes running rebuilds repeat their shard audit, so it is raised only if the removal is likely to
-    // succeed.
+    // Check for a use before the placement groups are fenced. A fence makes running rebuilds repeat their shard audit,
+    // so it is raised only if the disks' removal is likely to succeed.
     if let Some(found) = current_use(env, consensus, tables, disks).await? {
         return Ok(Some(found));
     }

@@ -16,7 +16,7 @@ const OLD_COPY: &str = "the directory contains an older copy of a disk that was 
 /// The content of a storage directory.
 #[derive(Clone, Debug)]
 pub(crate) enum Found {
-    /// A disk of some cluster.
+    /// The directory contains a disk of this or another cluster.
     Disk(DiskIdentity),
     /// A directory that was never formatted, or has been emptied.
     Blank,
@@ -29,14 +29,15 @@ pub(crate) enum Found {
 /// A storage directory and its content.
 #[derive(Clone, Debug)]
 pub(crate) struct Site {
-    /// The directory, absolute and without symbolic links as far as it exists.
+    /// The path of the storage directory, absolute and without symbolic links as far as it exists.
     pub(crate) path: PathBuf,
     pub(crate) found: Found,
-    /// Whether it is the root of its file system.
+    /// Whether the directory is the root of its file system.
     pub(crate) is_mount_point: bool,
 }
 
-/// Inspects all `paths`. Stale copies are detected with the start numbers in `paths` and `others`. Blocks.
+/// Inspects the storage directories `paths`. Stale copies of disks are detected with the numbers of the node's starts
+/// that `paths` and `others` record. Blocks.
 ///
 /// # Errors
 ///
@@ -66,7 +67,8 @@ pub(crate) fn survey(env: &Env, paths: &[PathBuf], others: &[PathBuf]) -> Result
     Ok(sites)
 }
 
-/// Inspects the directory at the resolved `path`. `newest` is the node's latest known start number. Blocks.
+/// Inspects the storage directory at the resolved `path`. `newest` is the number of the node's latest known start.
+/// Blocks.
 ///
 /// # Errors
 ///

@@ -37,7 +37,7 @@ pub(crate) struct Availability {
 }
 
 impl AvailabilityTracker {
-    /// Returns a copy of the current data.
+    /// Returns a copy of the current availability of nodes and disks.
     pub(crate) fn current(&self) -> Availability {
         self.0.lock().clone()
     }
@@ -69,7 +69,8 @@ impl AvailabilityTracker {
     }
 }
 
-/// Replaces the keys of `since` with `found`. Existing keys keep their time, and new ones get `now`.
+/// Updates `since`, which records since when each node or disk has been unavailable, to the keys `found`. Existing keys
+/// keep their time, and new ones get `now`.
 fn keep_since<Id: Ord>(since: &mut BTreeMap<Id, Duration>, now: Duration, found: impl Iterator<Item = Id>) {
     let mut before = std::mem::take(since);
     since.extend(found.map(|id| {
@@ -105,7 +106,7 @@ impl Watcher {
         }
     }
 
-    /// Runs until `stopping` is set.
+    /// Tracks the availability and file systems of disks until `stopping` is set.
     pub(crate) async fn run(self, peers: Arc<Peers>, mut stopping: watch::Receiver<bool>) {
         tokio::select! {
             biased;
@@ -129,7 +130,7 @@ impl Watcher {
     async fn learn_file_systems(&self, peers: &Peers) {
         let mut topologies = self.publisher.subscribe();
         loop {
-            // The channel closes only when the node stops.
+            // Waiting for a topology change fails only when the node stops.
             if topologies.wait_for(|topology| !self.availability_tracker.is_complete(topology)).await.is_err() {
                 return;
             }

@@ -13,13 +13,13 @@ use crate::cluster::Cluster;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 use crate::topology::Publisher;
 
-/// Timeout for a node to respond.
+/// Timeout for a node to report the space on its disks.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// The space on one disk. The response to [`Method::DiskRooms`] maps disk IDs to these values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DiskCapacity {
-    /// Bytes of live shards.
+    /// The bytes of the live shards on the disk.
     pub(crate) live: u64,
     /// Bytes available for new shards.
     pub(crate) free: u64,
@@ -32,7 +32,7 @@ pub(crate) struct DiskCapacity {
 pub struct Capacity {
     /// Bytes stored.
     pub used: u64,
-    /// Bytes that still fit on the disks that respond.
+    /// The bytes of objects that still fit on the disks that respond.
     pub available: u64,
 }
 
@@ -41,7 +41,7 @@ pub struct Capacity {
 pub(crate) struct DiskCapacities(BTreeMap<DiskId, (NodeId, DiskCapacity)>);
 
 impl DiskCapacities {
-    /// Queries all nodes. `node` is this node.
+    /// Queries all nodes for the space on their disks. `node` is this node.
     pub(crate) async fn query(env: &Env, node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
         let others = peers.nodes().into_iter().filter(|other| *other != node);
         let pending = others.map(|other| async move {

@@ -22,24 +22,24 @@ use tokio::sync::{mpsc, watch};
 
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
-/// Maximum number of queued incoming messages. Further messages are dropped, which SWIM tolerates.
+/// Maximum number of queued incoming gossip messages. Further messages are dropped, which the SWIM protocol tolerates.
 const QUEUE_LENGTH: usize = 256;
 
-/// Maximum number of outgoing messages in flight.
+/// Maximum number of outgoing gossip messages in flight.
 const SENDING_MAX: usize = 64;
 
-/// Timeout of a message. A later delivery would be useless.
+/// Timeout of a gossip message. A later delivery would be useless.
 const SEND_DEADLINE: Duration = Duration::from_millis(800);
 
-/// Interval between announcements to nodes that are not known to be up.
+/// Interval at which the failure detector announces this node to nodes that are not known to be up.
 const ANNOUNCE_PERIOD: Duration = Duration::from_secs(2);
 
 /// A node that has not been seen within this time after startup is considered down.
 const START_GRACE: Duration = Duration::from_secs(8);
 
-/// The amount, one day, that a node adds to its generation when others have declared it dead. The initial generation is
-/// the wall clock at startup in milliseconds, and that clock may have been set back. [`outlive`] handles a clock that
-/// was set back by more than a day.
+/// The amount, one day, that a node adds to its incarnation number (generation) when others have declared it dead. The
+/// initial generation is the wall clock at startup in milliseconds, and that clock may have been set back. [`outlive`]
+/// handles a clock that was set back by more than a day.
 const GENERATION_STEP: u64 = 24 * 3600 * 1000;
 
 /// One incarnation of a node's process.
@@ -68,7 +68,7 @@ impl Identity for Life {
 
 type Swim = Foca<Life, PostcardCodec, ChaCha8Rng, NoCustomBroadcast>;
 
-/// The actions that foca requests after a step.
+/// The actions that the SWIM library foca requests after a step of the protocol.
 #[derive(Default)]
 struct Effects {
     messages: Vec<(NodeId, Bytes)>,
@@ -100,13 +100,13 @@ pub(crate) struct GossipHandler(mpsc::Sender<Bytes>);
 
 impl Handler for GossipHandler {
     fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
-        // SWIM tolerates lost messages.
+        // The gossip message is dropped if the queue is full. SWIM tolerates lost messages.
         let _ = self.0.try_send(call.head);
         Box::pin(async { Some(Response::default()) })
     }
 }
 
-/// The task that runs the SWIM protocol.
+/// The failure detector: the task that runs the SWIM gossip protocol.
 pub(crate) struct Liveness {
     env: Env,
     node: NodeId,
@@ -118,9 +118,9 @@ pub(crate) struct Liveness {
     /// Pending timers, ordered by their due time on the monotonic clock.
     timers: BTreeMap<(Duration, u64), Timer<Life>>,
     timer_count: u64,
-    /// The nodes that foca reports as up.
+    /// The nodes that the SWIM library foca reports as up.
     up: BTreeSet<NodeId>,
-    /// The nodes that foca has reported as down since they were last up.
+    /// The nodes that the SWIM library foca has reported as down since they were last up.
     gone: BTreeSet<NodeId>,
     begun: Duration,
 }
@@ -149,7 +149,8 @@ impl Liveness {
         (liveness, GossipHandler(sender), watched)
     }
 
-    /// Runs until `stopping` is set. When `leaving` is set, it notifies the other nodes and returns.
+    /// Runs the failure detector until `stopping` is set. When `leaving` is set, it notifies the other nodes and
+    /// returns.
     pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>, mut leaving: watch::Receiver<bool>) {
         let mut sending = FuturesUnordered::new();
         let mut announce_at = Duration::ZERO;
@@ -177,7 +178,8 @@ impl Liveness {
                 () = async { drop(stopping.wait_for(|stopping| *stopping).await) } => return,
                 () = async { drop(leaving.wait_for(|leaving| *leaving).await) } => return self.leave().await,
                 Some(data) = self.received.recv() => self.receive(&data).await,
-                // The result is ignored, because the protocol detects failures by itself.
+                // The result of sending a gossip message is ignored, because the SWIM protocol detects failures by
+                // itself.
                 Some(_) = sending.next() => {}
                 () = delay => {}
             }
@@ -259,7 +261,7 @@ impl Liveness {
     }
 
     /// Publishes the nodes that are down: all other members that are not up. During the grace period after startup,
-    /// only nodes that foca has reported as down count.
+    /// only nodes that the SWIM protocol has reported as down count.
     fn publish(&self, now: Duration) {
         let is_early = now < self.begun + START_GRACE;
         let is_down = |node: &NodeId| if is_early { self.gone.contains(node) } else { !self.up.contains(node) };
@@ -281,14 +283,14 @@ impl Liveness {
 }
 
 /// Returns the last known incarnation of `node`, dead or alive. Announcements are addressed to it, so that the node can
-/// [`outlive`] it.
+/// supersede it with a higher incarnation number ([`outlive`]).
 fn last_life(foca: &Swim, node: NodeId) -> Life {
     let known = foca.iter_membership_state().map(|member| member.id()).find(|life| life.node == node.0);
     known.cloned().unwrap_or(Life { node: node.0, generation: 0 })
 }
 
-/// Raises this node's generation if `message` is addressed to an earlier incarnation with a higher one. After a start
-/// with a clock that is far behind, the other nodes would otherwise discard all its messages as stale.
+/// Raises this node's incarnation number if `message` is addressed to an earlier incarnation with a higher one. After a
+/// start with a clock that is far behind, the other nodes would otherwise discard all its messages as stale.
 fn outlive(foca: &mut Swim, message: &[u8], effects: &mut Effects) -> Result<(), foca::Error> {
     let own = foca.identity();
     match Codec::<Life>::decode_header(&mut PostcardCodec, message) {
@@ -324,7 +326,7 @@ mod tests {
         Life { node, generation: 1_700_000_000_000 }
     }
 
-    /// Returns the first two messages that two nodes exchange, with their encoded headers and members.
+    /// Returns the first two gossip messages that two nodes exchange, with their encoded headers and members.
     fn greeting() -> Vec<Bytes> {
         let [mut one, mut other] =
             [1, 2].map(|node| Foca::new(life(node), config(), ChaCha8Rng::from_seed([7; 32]), PostcardCodec));

@@ -35,7 +35,7 @@ pub struct DiskHealth {
 /// The condition of the node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Health {
-    /// The disks, absent ones included.
+    /// The health of each disk, including absent disks.
     pub disks: Vec<DiskHealth>,
     /// The erasure coding profile.
     pub profile: Profile,

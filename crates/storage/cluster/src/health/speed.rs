@@ -17,22 +17,23 @@ use crate::error::{Error, Result};
 use crate::rpc::{Call, CallError, Handler, HandlerFuture, Method, Peers, Response};
 use crate::topology::Publisher;
 
-/// The duration of each measurement, and the timeout for a whole test on a remote node.
+/// The duration of each speed measurement, and the timeout for a whole speed test on a remote node.
 const TIME: Duration = Duration::from_secs(1);
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// The size of one transfer, and the maximum number of transfers in a disk test.
+/// The size of one transfer in a speed test, and the maximum number of transfers in a test of a disk.
 const PIECE_SIZE: usize = 4 << 20;
 const PIECES_MAX: u64 = 32;
 
-/// A disk with less free space is not tested.
+/// The minimum free space that a disk needs for a speed test.
 const FREE_SIZE_MIN: u64 = 1 << 30;
 
-/// The number of concurrent calls in a link test, and of empty calls whose minimum is the round-trip time.
+/// The number of concurrent calls in a speed test of a network link, and of empty calls whose fastest gives the
+/// round-trip time.
 const STREAMS: usize = 4;
 const ROUND_TRIPS: usize = 5;
 
-/// The test file in the storage directory. It is unlinked as soon as it is open.
+/// The name of the speed test's file in the storage directory. The file is unlinked as soon as it is open.
 const FILE_NAME: &str = "speedtest";
 
 /// The throughput of a disk in bytes per second, bypassing the page cache.
@@ -53,13 +54,13 @@ pub struct LinkSpeed {
     pub round_trip: Duration,
 }
 
-/// A measurement, or the reason why it failed.
+/// The result of a speed test, or the reason why it failed.
 type Measured<T> = std::result::Result<T, String>;
 
-/// The head of [`Method::Measure`].
+/// The request head of the RPC [`Method::Measure`], which selects a speed test.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum MeasureRequest {
-    /// Discards the body. A link test sends these.
+    /// Asks the node to discard the request's body. A speed test of a network link sends these requests.
     Discard,
     Disk(DiskId),
     LinkTo(NodeId),
@@ -88,8 +89,8 @@ impl SpeedMeter {
             .filter(|cluster_disk| cluster_disk.state().is_in_service())
             .ok_or("the disk is not in service")?;
         let (env, path) = (self.env.clone(), cluster_disk.path.clone());
-        // The permit is held until the work ends, even if the caller gives up. A hung disk thus occupies only one
-        // thread.
+        // The permit to run a speed test is held until the test ends, even if the caller gives up. A hung disk thus
+        // occupies only one thread.
         let (measured, _turn) = self.env.blocking(move || (measure_disk(&env, &path), turn)).await;
         measured.map_err(|error| error.to_string())
     }
@@ -188,7 +189,7 @@ fn measure_disk(env: &Env, directory: &Path) -> io::Result<DiskSpeed> {
     }
     let (writer, reader) =
         (env.files.open(&path, OpenMode::CreateNewDirect)?, env.files.open(&path, OpenMode::ReadDirect));
-    // The space of an unlinked file is freed even if the process crashes.
+    // Unlink the test file at once, so that its space is freed even if the process crashes.
     env.files.remove(&path)?;
     let reader = reader?;
     // Random data defeats file system compression.
@@ -201,8 +202,8 @@ fn measure_disk(env: &Env, directory: &Path) -> io::Result<DiskSpeed> {
     Ok(DiskSpeed { write, read })
 }
 
-/// Calls `transfer` at increasing offsets until the time or `pieces_max` is reached. Returns the number of transfers
-/// and the throughput in bytes per second.
+/// Calls `transfer` at increasing offsets until the measurement's duration or `pieces_max` is reached. Returns the
+/// number of transfers and the throughput in bytes per second.
 fn repeat(env: &Env, pieces_max: u64, transfer: impl Fn(u64) -> io::Result<()>) -> io::Result<(u64, u64)> {
     let (begun, mut pieces) = (env.clock.monotonic(), 0);
     while pieces == 0 || (pieces < pieces_max && env.clock.monotonic() < begun + TIME) {

@@ -12,13 +12,15 @@ use meta::record::SnapshotKind;
 use meta::{BucketId, View, query};
 use tokio::sync::Mutex;
 
-/// Buckets that are listed at a time.
+/// The number of buckets that are listed at a time when the stored bytes are counted.
 const PAGE_SIZE: usize = 1000;
 
-/// Most bodies that one count compares between snapshots, forks and their buckets.
+/// Maximum number of object bodies that one count of the stored bytes compares between snapshots, forks and their
+/// buckets.
 const COMPARED_MAX: usize = 200_000;
 
-/// A count that takes longer than this is reused, for `REUSE_FACTOR` times as long as it took.
+/// If counting the stored bytes takes longer than this, the result is reused for `REUSE_FACTOR` times as long as it
+/// took.
 const SLOW: Duration = Duration::from_millis(250);
 const REUSE_FACTOR: u32 = 20;
 
@@ -30,20 +32,21 @@ pub(crate) struct StoredBytes {
     pub(crate) is_complete: bool,
 }
 
-/// Runs one count at a time. The callers that wait meanwhile share the next one.
+/// Counts the cluster's stored bytes, one count at a time. The callers that wait meanwhile share the next count.
 #[derive(Default)]
 pub(crate) struct StoredBytesCounter(Arc<Mutex<LastCount>>);
 
-/// The times are on the monotonic clock.
+/// The most recent count of the stored bytes. Times are on the monotonic clock.
 #[derive(Default)]
 struct LastCount {
     stored: StoredBytes,
-    /// Callers that arrived before this time get `stored`.
+    /// Callers that arrived before this time reuse the count in `stored`.
     valid_until: Duration,
 }
 
 impl StoredBytesCounter {
-    /// Returns the bytes in `view`, or in a recent state. Metadata that cannot be read gives an incomplete count.
+    /// Returns the stored bytes according to `view`, or to a recent state. Metadata that cannot be read gives an
+    /// incomplete count.
     pub(crate) async fn count(&self, env: &Env, view: impl FnOnce() -> Arc<dyn View>) -> StoredBytes {
         let arrived = env.clock.monotonic();
         let mut last = self.0.clone().lock_owned().await;
@@ -51,7 +54,7 @@ impl StoredBytesCounter {
             return last.stored;
         }
         let (clock, begun, view) = (env.clock.clone(), env.clock.monotonic(), view());
-        // The closure owns the lock, because it continues when the caller is cancelled.
+        // The blocking closure owns the counter's lock, because it continues when the caller is cancelled.
         env.blocking(move || {
             let stored = count(view.as_ref()).unwrap_or_default();
             let took = clock.monotonic().saturating_sub(begun);
@@ -62,8 +65,9 @@ impl StoredBytesCounter {
     }
 }
 
-/// Counts the oldest bucket of each origin in full. A fork adds the bodies that neither that bucket nor the previous
-/// fork has. A snapshot adds the bodies that the next state lacks too.
+/// Counts the stored bytes of all buckets and snapshots. The oldest bucket of each origin counts in full. A fork adds
+/// the bodies that neither that bucket nor the previous fork has. A snapshot adds the bodies that the bucket's next
+/// newer state lacks too.
 fn count(view: &dyn View) -> meta::Result<StoredBytes> {
     let mut tally = Tally { view, budget: COMPARED_MAX, stored: StoredBytes { bytes: 0, is_complete: true } };
     let (mut oldest_of, mut previous_of) = (BTreeMap::new(), BTreeMap::new());
@@ -82,7 +86,8 @@ fn count(view: &dyn View) -> meta::Result<StoredBytes> {
         for snapshot in query::snapshots_by_age(view, bucket)?.into_iter().rev() {
             let counted: Vec<BucketId> = [next].into_iter().chain(restored).chain(relatives.iter().copied()).collect();
             tally.add_exclusive(snapshot.bucket.id, &counted)?;
-            // The state after a restore has the bodies of an older snapshot again.
+            // Also compare older snapshots with the bucket's state after a restore, which has the bodies of one of them
+            // again.
             restored = if snapshot.record.kind == SnapshotKind::Undo { Some(next) } else { restored };
             next = snapshot.bucket.id;
         }
@@ -97,7 +102,7 @@ struct Tally<'a> {
 }
 
 impl Tally<'_> {
-    /// Adds the bodies of `state` that none of the `counted` states has.
+    /// Adds the size of the object bodies in the bucket or snapshot `state` that none of the `counted` ones has.
     fn add_exclusive(&mut self, state: BucketId, counted: &[BucketId]) -> meta::Result<()> {
         if self.stored.is_complete {
             match query::exclusive_bytes(self.view, state, counted, &mut self.budget)? {

@@ -30,23 +30,23 @@ use crate::membership::discovery::resolve;
 use crate::rpc::{Call, DoorFault, Handler, HandlerFuture, Method, Peers, Response, Tls};
 use crate::security::{Announcement, NodeCredentials};
 
-/// Timeout for a node to respond.
+/// Timeout for a node to respond to an exchange of address announcements.
 const DEADLINE: Duration = Duration::from_secs(3);
 
-/// The short and the long interval between rounds. The short one applies at first, while all nodes may be starting.
-/// Later, a starting node announces itself to this one.
+/// The short and the long interval between rounds of address announcements. The short one applies at first, while all
+/// nodes may be starting. Later, a starting node announces itself to this one.
 const INTERVALS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(15)];
 
-/// The number of rounds with the short interval.
+/// The number of rounds of address announcements that use the short interval.
 const EAGER_ROUNDS: u32 = 60;
 
-/// The number of rounds to skip an address that rejects the call as unknown, as release 0.1 does.
+/// The number of announcement rounds to skip an address that rejects the call as unknown, as release 0.1 does.
 const DEAF_ROUNDS: u32 = 20;
 
-/// Maximum announcements accepted from one message, more than any cluster has nodes.
+/// Maximum number of address announcements accepted from one message, more than any cluster has nodes.
 const ANNOUNCEMENTS_MAX: usize = 1024;
 
-/// The latest known announcement of every node, including this one.
+/// The latest known address announcement of every node, including this one.
 pub(crate) struct Directory {
     env: Env,
     credentials: NodeCredentials,
@@ -56,7 +56,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Creates a directory with the announcement that the node of `credentials` is at `address`.
+    /// Creates an address directory with the announcement that the node of `credentials` is at `address`.
     ///
     /// # Errors
     ///
@@ -77,7 +77,7 @@ impl Directory {
         self.announcements.lock().values().cloned().collect()
     }
 
-    /// Merges announcements received from a peer.
+    /// Merges address announcements received from a peer.
     fn hear(&self, heard: Vec<Announcement>) -> Result<()> {
         let own = self.credentials.node;
         let mut moved = false;
@@ -132,7 +132,7 @@ impl Handler for Directory {
     }
 }
 
-/// Gossips the directory's announcements until `stopping` is set. `seeds` are additional addresses to contact.
+/// Gossips the known address announcements until `stopping` is set. `seeds` are additional addresses to contact.
 pub(crate) async fn announce(
     directory: Arc<Directory>,
     tls: Arc<Tls>,
@@ -149,7 +149,8 @@ pub(crate) async fn announce(
         deaf.retain(|_, until| round < *until);
         let announcements = directory.announcements();
         let started = directory.env.clock.monotonic();
-        // An address with no news is skipped until the long interval has passed, to save the TLS handshake.
+        // An address that has already been sent the same announcements is skipped until the long interval has passed,
+        // to save the TLS handshake.
         announced_at.retain(|_, (known, at)| *known == announcements && started < *at + INTERVALS[1]);
         let tell = |address: String| {
             let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &announcements, DEADLINE));
@@ -175,7 +176,8 @@ pub(crate) async fn announce(
                 Err(DoorFault::Failed(reason)) => {
                     tracing::debug!(reason, address, "address announcement was not delivered")
                 }
-                // During cluster discovery, machines use temporary self-issued certificates.
+                // A certificate of another cluster is expected in the first rounds: during cluster discovery, machines
+                // use temporary self-issued certificates.
                 Err(DoorFault::AnotherCluster) if round < EAGER_ROUNDS => {}
                 Err(DoorFault::AnotherCluster) => {
                     tracing::warn!(address, "address belongs to a node of another cluster")
@@ -216,7 +218,7 @@ mod tests {
                 let peers = door.peers(NodeId(node), &[]);
                 let credentials = door.credentials(NodeId(node));
                 let directory = Directory::new(&door.env, &credentials, &format!("place-{place}:1"), peers).unwrap();
-                // The random sequence number stands for an arbitrary clock.
+                // The announcement's random sequence number simulates an arbitrary wall clock.
                 let announcement = Announcement::sign(&credentials, rng(50), &directory.address).unwrap();
                 directory.announcements.lock().insert(NodeId(node), announcement);
                 directory
@@ -233,7 +235,8 @@ mod tests {
                     _ => meet(&nodes[usize::try_from(one).unwrap()], &nodes[usize::try_from(other).unwrap()]),
                 }
             }
-            // A node learns of its outdated announcement in one round, and supersedes it in the next.
+            // Run several full gossip rounds: a node learns of its outdated announcement in one round, and supersedes
+            // it in the next.
             for _ in 0..3 {
                 for (one, other) in nodes.iter().flat_map(|one| nodes.iter().map(move |other| (one, other))) {
                     meet(one, other);

@@ -19,7 +19,7 @@ pub(crate) const BOOTSTRAP_NODE: NodeId = NodeId(1);
 pub(crate) struct Identity {
     pub(crate) cluster_id: u128,
     pub(crate) node: NodeId,
-    /// The node file from its disks. `None` for a node that has always run standalone.
+    /// The identity file (node file) from the node's disks. `None` for a node that has always run standalone.
     pub(crate) file: Option<NodeFile>,
 }
 
@@ -90,7 +90,7 @@ pub(crate) async fn identify(
 ///
 /// [`Error::TooFewDisks`].
 pub(crate) fn initial_profile(config: &ClusterConfig, disks: usize) -> Result<Profile> {
-    // Machines that are started with the same command have the same number of disks.
+    // Assume that every listed machine has as many disks as this one, because all are started with the same command.
     let nodes = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map_or(1, |all| all.listed.len().max(1));
     let profile = config.profile.unwrap_or(Profile::default_for(disks * nodes, nodes));
     let waits = config.node.is_some() && (config.profile.is_some() || 1 < nodes);
@@ -153,7 +153,7 @@ pub(crate) fn refuse_unreadable(sites: &[Site]) -> Result<()> {
     Ok(())
 }
 
-/// Formats all sites as disks of the cluster, and inspects them again.
+/// Formats all storage directories as disks of the cluster, and inspects them again.
 async fn format_all(
     env: &Env,
     config: &ClusterConfig,

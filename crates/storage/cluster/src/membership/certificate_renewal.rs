@@ -18,7 +18,7 @@ use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::security::{LIFETIME, NodeCredentials, NodeFile, NodeKey};
 
-/// Backoff after a failed renewal.
+/// Backoff after a failed certificate renewal.
 const RETRY_BACKOFF: Duration = Duration::from_secs(3600);
 
 /// Renews the certificate of a cluster node.

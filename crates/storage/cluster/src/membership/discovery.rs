@@ -32,33 +32,33 @@ use crate::rpc::{
 };
 use crate::security::{CertificateAuthority, ClusterSecret, JoinToken, NodeCredentials, NodeKey, fingerprint};
 
-/// Timeout for a machine's response, and for a DNS lookup.
+/// Timeout for a machine's response to a cluster discovery query, and for a DNS lookup.
 const DEADLINE: Duration = Duration::from_secs(3);
 
 /// Interval between discovery rounds.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The number of rounds between warnings that list the missing machines.
+/// The number of discovery rounds between warnings that list the missing machines.
 const ROUNDS_OF_SILENCE: u32 = 10;
 
 /// The discovery state that a machine reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Standing {
-    /// It has no cluster yet.
+    /// The machine has no cluster yet.
     Blank {
-        /// The random ID that it chose at startup.
+        /// The random ID that the machine chose at startup.
         machine: u128,
-        /// The ID of the machine that it found at the first address.
+        /// The ID of the machine that the responder found at the first listed address.
         first: Option<u128>,
     },
-    /// It is a member of this cluster.
+    /// The machine is a member of the cluster `cluster_id`.
     Member { cluster_id: u128 },
 }
 
 #[derive(Serialize, Deserialize)]
 struct IntroductionRequest {
     nonce: [u8; 32],
-    /// Proves that the caller knows the secret.
+    /// The proof that the caller knows the cluster secret.
     proof: [u8; 32],
 }
 
@@ -76,7 +76,7 @@ pub(crate) struct Introduction {
 }
 
 impl Introduction {
-    /// Creates the handler for a cluster member with `credentials`.
+    /// Creates the handler of discovery queries for a cluster member with `credentials`.
     pub(crate) fn of_member(secret: ClusterSecret, credentials: &NodeCredentials) -> Self {
         let state = Standing::Member { cluster_id: credentials.cluster_id };
         Self { secret, fingerprint: fingerprint(&credentials.authority), state: Mutex::new(state) }
@@ -119,7 +119,8 @@ enum Step {
     QueryAgain,
 }
 
-/// Returns the ID of the blank machine at the first name, if that name resolves to exactly one address.
+/// Returns the ID of the machine at the first listed host name, if it has no cluster yet and that name resolves to
+/// exactly one address.
 fn first_of(met: &[Vec<Option<Met>>]) -> Option<u128> {
     match met.first()?.as_slice() {
         [Some(Met { state: Standing::Blank { machine, .. }, .. })] => Some(*machine),
@@ -238,7 +239,8 @@ async fn agree(
     unreachable!("the discovery loop has no last round")
 }
 
-/// Queries the machine at `address`. Returns `None` unless it responds and proves knowledge of the secret.
+/// Sends a discovery query to the machine at `address`. Returns `None` unless it responds and proves knowledge of the
+/// cluster secret.
 async fn query(env: &Env, levels: &FeatureLevels, secret: &ClusterSecret, address: String) -> Option<Met> {
     let mut nonce = [0; 32];
     env.entropy.fill(&mut nonce);
@@ -344,13 +346,13 @@ mod tests {
                 Machine { number, first: None, cluster: None, is_up: false }
             };
             let mut machines: Vec<Machine> = (0..count).map(|_| new()).collect();
-            // The responses that each machine has received in its current and its previous round.
+            // The responses that each machine has received in its current and its previous discovery round.
             let mut rounds: Vec<[Vec<Vec<Option<Met>>>; 2]> = vec![Default::default(); count];
             for _ in 0..120 {
                 let at = rng(count);
                 match rng(12) {
                     0 => {
-                        // The machine starts or stops. A blank machine gets a new ID.
+                        // Simulate a start or stop of the machine. A machine without a cluster gets a new ID.
                         let machine = machines[at];
                         machines[at] = Machine {
                             is_up: !machine.is_up,

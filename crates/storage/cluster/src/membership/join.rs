@@ -43,9 +43,9 @@ struct Request {
 #[derive(Serialize, Deserialize)]
 enum Reply {
     Admitted(Admission),
-    /// A permanent refusal, which every member would repeat.
+    /// The join is refused permanently, and every member would repeat the refusal.
     Refused(String),
-    /// A temporary failure. The request can be retried.
+    /// The join failed temporarily. The request can be retried.
     Later(String),
 }
 
@@ -58,7 +58,7 @@ struct Admission {
     peers: Vec<(NodeId, String)>,
 }
 
-/// The joining node's side of the protocol.
+/// The joining node's side of the join protocol.
 pub(crate) struct JoinClient<'a> {
     pub(crate) token: &'a JoinToken,
     pub(crate) seeds: &'a [String],
@@ -137,7 +137,7 @@ pub(crate) struct JoinHandler {
     pub(crate) cluster_id: u128,
     pub(crate) lineage_id: u128,
     pub(crate) consensus: Arc<dyn Consensus>,
-    /// The cluster secret, which is accepted in place of a token.
+    /// The cluster secret, which is accepted in place of a join token.
     pub(crate) secret: Option<ClusterSecret>,
     /// This node.
     pub(crate) node: NodeId,
@@ -206,7 +206,7 @@ impl Handler for JoinHandler {
 }
 
 impl Nodes {
-    /// Returns a different member that is registered at the requester's address.
+    /// Returns a different member that is registered at the joining node's address.
     fn twin(&self, request: &Request) -> Option<NodeId> {
         let has_address = |node: &NodeRecord| node.address == request.address;
         let twin =
@@ -215,8 +215,8 @@ impl Nodes {
     }
 }
 
-/// Adds the requester to the list of nodes, or returns the reason for a refusal. If the unreachable node `gone` has the
-/// same address, its address is cleared: a machine that has lost its disks returns as a new node.
+/// Adds the joining node to the list of nodes, or returns the reason for a refusal. If the unreachable node `gone` has
+/// the same address, its address is cleared: a machine that has lost its disks returns as a new node.
 fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::result::Result<(NodeId, Nodes), String> {
     match nodes.twin(request) {
         Some(twin) if Some(twin) == gone => {

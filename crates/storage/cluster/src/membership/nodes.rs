@@ -22,23 +22,23 @@ pub(crate) const TOKENS: &str = "cluster/tokens";
 /// Name of the document with the certificate authority ([`CaDocument`]).
 pub(crate) const AUTHORITY: &str = "cluster/authority";
 
-/// Format version of these documents.
+/// Format version of the metadata documents for nodes, join tokens and other cluster-wide values.
 const VERSION: u8 = 1;
 
 /// One node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeRecord {
-    /// The `HOST:PORT` at which other nodes reach it. Empty for a standalone node.
+    /// The `HOST:PORT` at which other nodes reach the node. Empty for a standalone node.
     pub(crate) address: String,
-    /// Its failure domain: the name of a rack, a room or a zone.
+    /// The node's failure domain: the name of a rack, a room or a zone.
     pub(crate) rack: String,
-    /// The public key that it joined with. A repeated join request with this key gets the same node ID.
+    /// The public key that the node joined with. A repeated join request with this key gets the same node ID.
     pub(crate) public_key: Option<PublicKey>,
-    /// Whether its removal was requested. It is removed once its disks are empty.
+    /// Whether the node's removal was requested. It is removed once its disks are empty.
     pub(crate) leaving: bool,
 }
 
-/// The nodes by ID. IDs are never reused.
+/// The cluster's nodes by ID. IDs are never reused.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Nodes {
     /// The current members.
@@ -50,7 +50,7 @@ pub(crate) struct Nodes {
 /// The tokens with which nodes may join.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tokens {
-    /// The tokens that had not expired when the latest one was created.
+    /// The join tokens that had not expired when the latest one was created.
     pub(crate) records: Vec<TokenRecord>,
 }
 
@@ -71,8 +71,8 @@ impl Nodes {
         self.members.keys().copied().map(NodeId)
     }
 
-    /// Returns the effective desired state of a disk of `node` whose own is `disk`. A leaving node drains all its
-    /// disks.
+    /// Returns the effective desired state of a disk of `node`, given the disk's own desired state `disk`. A leaving
+    /// node drains all its disks.
     pub(crate) fn desired_state(&self, node: NodeId, disk: DesiredState) -> DesiredState {
         let leaves = self.get(node).is_some_and(|node| node.leaving);
         if leaves { disk.after(DiskCommand::Drain) } else { disk }

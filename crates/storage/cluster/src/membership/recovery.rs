@@ -25,7 +25,7 @@ use crate::links::Links;
 use crate::local::Local;
 use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached};
 
-/// The increase of the Raft term during recovery.
+/// The increase of the Raft term during recovery from a lost quorum.
 const TERMS: u64 = 1 << 32;
 
 /// The state of a stopped node's Raft log.
@@ -37,9 +37,9 @@ pub struct LogState {
     pub cluster_id: u128,
     /// The term and index of the last log entry. The node with the highest pair has the most up-to-date log.
     pub newest: (u64, u64),
-    /// The index of the last entry that it knows to be committed.
+    /// The index of the last log entry that the node knows to be committed.
     pub committed: u64,
-    /// The voters, according to its log.
+    /// The voters, according to the stopped node's Raft log.
     pub voters: BTreeSet<u64>,
     /// The address of each member.
     pub members: BTreeMap<u64, String>,
@@ -129,7 +129,8 @@ impl StoppedNode {
         let vote = Vote::new(voted.max(newest_term) + TERMS, node.0);
         let nodes: BTreeMap<u64, BasicNode> =
             members.into_iter().map(|(id, address)| (id, BasicNode::new(address))).collect();
-        // The vote is stored first, because the next start would refuse an entry from a term above the stored vote's.
+        // The Raft vote is stored before the membership entry, because the next start would refuse an entry from a term
+        // above the stored vote's.
         keep_vote(&self.opened, vote).await?;
         append_membership(&self.opened, vote, Membership::new(vec![BTreeSet::from([node.0])], nodes)).await
     }

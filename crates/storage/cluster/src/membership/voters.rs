@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use placement::{NodeId, RackId};
 
-/// A node that may vote.
+/// A node that may be chosen as a Raft voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Candidate {
     pub(crate) id: NodeId,
     pub(crate) rack: RackId,
-    /// Whether it is currently a voter.
+    /// Whether the node is currently a voter.
     pub(crate) votes: bool,
-    /// Whether it responds, has caught up with the log, and is not leaving.
+    /// Whether the node is fit to vote: it responds, has caught up with the log, and is not leaving.
     pub(crate) fit: bool,
-    /// Whether its removal was requested.
+    /// Whether the node's removal was requested.
     pub(crate) leaving: bool,
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
         chosen.insert(best.id);
         *in_rack.entry(best.rack).or_insert(0) += 1;
     }
-    // An even number tolerates no more failures than one less, and is slower.
+    // Avoid an even number of voters, which tolerates no more failures than one voter less, and is slower.
     if chosen.len() % 2 == 0
         && let Some(last) = chosen.iter().rev().find(|id| !votes(candidates, **id)).or(chosen.last()).copied()
     {
@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn voters_are_chosen_over_racks_and_kept_while_they_are_fit() {
-        // v: votes, l: learner with the log, b: learner behind, d: dead voter, x: leaves.
+        // Node states in the test cases: v is a voter, l a learner with the log, b a learner that is behind, d a dead
+        // voter, and x a leaving node.
         type Case = (&'static str, &'static [(u64, u32, char)], &'static [u64]);
         let cases: &[Case] = &[
             ("alone", &[(1, 0, 'v')], &[1]),

@@ -16,11 +16,12 @@ use super::entry::Types;
 use super::network::{Link, RpcResult};
 use crate::rpc::Method;
 
-/// Bounds of the adaptive call timeout. It doubles after a failure, so that large entries get through a slow network.
-/// It halves after a success, so that a follower is reached again soon after a partition.
+/// Bounds of the adaptive timeout for appending log entries to a follower. It doubles after a failure, so that large
+/// entries get through a slow network. It halves after a success, so that a follower is reached again soon after a
+/// partition.
 const TIMEOUT: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
 
-/// The append in flight to one follower. At most one call runs at a time.
+/// Raft's AppendEntries call in flight to one follower. At most one call runs at a time.
 pub(super) struct Appends {
     under_way: Option<UnderWay>,
     timeout: Duration,
@@ -47,16 +48,16 @@ impl Drop for UnderWay {
 }
 
 impl UnderWay {
-    /// Returns whether this call can stand for `request`. With the same leader and start position, the entries of one
-    /// are a prefix of the other's.
+    /// Returns whether the AppendEntries call in flight can stand for `request`. With the same leader and start
+    /// position, the entries of one are a prefix of the other's.
     fn serves(&self, request: &AppendEntriesRequest<Types>) -> bool {
         self.vote == request.vote && self.before == request.prev_log_id
     }
 }
 
 impl Appends {
-    /// Sends the entries of `request`, which end at `last`, unless they are already in flight. The response covers only
-    /// the entries that were sent. If the future is dropped, the call continues.
+    /// Sends the log entries of `request`, which end at `last`, to the follower unless they are already in flight. The
+    /// response covers only the entries that were sent. If the future is dropped, the call continues.
     pub(super) async fn send(
         &mut self,
         link: &Link,
@@ -69,7 +70,7 @@ impl Appends {
         let under_way = self.under_way.as_mut().expect("an append is in progress or was started above");
         let response = match (&mut under_way.response).await {
             Ok(response) => response,
-            // The task always sends a result unless it panics.
+            // The append task always sends a result unless it panics.
             Err(_) => Err(Link::broken("the append task panicked")),
         };
         let sent = under_way.last;
@@ -89,7 +90,7 @@ fn begin(link: Link, request: AppendEntriesRequest<Types>, last: LogId<u64>, tim
     let (sender, response) = oneshot::channel();
     let sending = link.clone();
     let task = link.begin(async move {
-        // The receiver is gone if the leader was deposed.
+        // Nothing receives the follower's response if this leader was deposed.
         let _ = sender.send(sending.request(Method::RaftAppend, &request, timeout).await);
     });
     UnderWay { vote, before, last, response, task }

@@ -15,17 +15,17 @@ use super::outcome::{ProposalOutcome, settled};
 use super::proposer::Proposer;
 use crate::rpc::{Call, Method, Peers};
 
-/// Maximum number of queued commands. Each holds at most an inline object or a manifest.
+/// Maximum number of metadata commands that are queued for commit. Each holds at most an inline object or a manifest.
 pub(crate) const QUEUE_LENGTH: usize = 1024;
 
-/// Limits of one log entry.
+/// Limits on the commands in one Raft log entry: their number and their size.
 pub(super) const COMMANDS_MAX: usize = 512;
 const BYTES_MAX: usize = 4 << 20;
 
 /// Maximum size of a command. The log accepts entries of twice this size.
 pub(crate) const COMMAND_BYTES_MAX: usize = 32 << 20;
 
-/// Maximum timeout for a forwarded batch. After it, the batch's outcome is unknown.
+/// Maximum timeout for a batch of commands that is forwarded to the leader. After it, the batch's outcome is unknown.
 const FORWARD_DEADLINE: Duration = Duration::from_secs(10);
 
 /// A command that waits to be committed.
@@ -34,15 +34,15 @@ pub(crate) struct Proposal {
     pub(crate) encoded: Vec<u8>,
     /// The proposer's deadline, on the monotonic clock.
     pub(crate) expires: Duration,
-    /// Whether an earlier attempt had an unknown outcome, and may take effect.
+    /// Whether an earlier attempt to commit the command had an unknown outcome, and may take effect.
     pub(crate) attempted: bool,
-    /// The channel for the result. The receiver may be gone.
+    /// The channel for the command's result. The proposer may have dropped the receiver.
     pub(crate) responder: oneshot::Sender<meta::Result<Outcome>>,
 }
 
-/// The outcome of one attempt to commit a batch.
+/// The outcome of one attempt to commit a batch of commands.
 enum Attempt {
-    /// The result of each command, in order.
+    /// The result of each command in the batch, in order.
     Results(Vec<meta::Result<Outcome>>),
     /// The batch had no effect and never will. It can be retried at the current leader.
     Nothing,
@@ -86,7 +86,7 @@ impl Batcher {
                 Attempt::Results(responses) => {
                     assert_eq!(responses.len(), proposals.len(), "every command in a batch has an outcome");
                     for (proposal, response) in proposals.into_iter().zip(responses) {
-                        // The caller may have stopped waiting.
+                        // Sending the result fails if the proposer has stopped waiting.
                         let _ = proposal.responder.send(settled(response, proposal.attempted));
                     }
                     return;
@@ -142,7 +142,8 @@ impl Batcher {
         let outcome = tokio::select! {
             biased;
             outcome = self.proposer.commit(commands) => outcome,
-            // A leader without a quorum never gets a result. The next leader commits or discards the entry.
+            // The outcome is unknown after the timeout: a leader without a quorum never gets a result, and the next
+            // leader commits or discards the entry.
             () = expired => return Attempt::Unknown,
         };
         match outcome {
@@ -159,8 +160,8 @@ impl Batcher {
         }
     }
 
-    /// Returns the timeout for forwarding. A message may be lost, so half of the remaining time is reserved for a retry
-    /// if all commands are idempotent.
+    /// Returns the timeout for forwarding `proposals` to the leader. A message may be lost, so half of the remaining
+    /// time is reserved for a retry if all commands are idempotent.
     fn forward_deadline(&self, proposals: &[Proposal]) -> Duration {
         let now = self.clock.monotonic();
         let left = proposals.iter().map(|proposal| proposal.expires.saturating_sub(now)).max().unwrap_or_default();
@@ -190,7 +191,7 @@ impl Batcher {
     }
 }
 
-/// Takes queued proposals up to the limits of one entry. Also returns the first proposal that did not fit.
+/// Takes queued proposals up to the limits of one log entry. Also returns the first proposal that did not fit.
 fn gather(first: Proposal, queue: &mut mpsc::Receiver<Proposal>) -> (Vec<Proposal>, Option<Proposal>) {
     let mut bytes = first.encoded.len();
     let mut proposals = vec![first];

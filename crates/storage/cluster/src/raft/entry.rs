@@ -26,17 +26,17 @@ openraft::declare_raft_types!(
 /// An openraft log entry.
 pub(crate) type Entry = openraft::Entry<Types>;
 
-/// The kinds of log entries. A change to a kind's payload requires a new number.
+/// The codes for the kinds of Raft log entries. A change to a kind's payload requires a new code.
 const KIND_BLANK: u8 = 0;
 const KIND_BATCH: u8 = 1;
 const KIND_MEMBERSHIP: u8 = 2;
 
-/// Commands that are committed together in one entry, in order.
+/// Commands that are committed together in one Raft log entry, in order.
 #[derive(Clone)]
 pub(crate) struct Batch {
     payload: Bytes,
     content: Arc<BatchContent>,
-    /// Whether this batch or a clone of it was handed to a log in this process.
+    /// Whether this batch of commands or a clone of it was handed to a Raft log in this process.
     is_logged: Arc<AtomicBool>,
 }
 
@@ -46,13 +46,13 @@ pub(crate) struct BatchContent {
     /// The time of the proposal, in milliseconds since 1970.
     time: u64,
     pub(crate) commands: Vec<Command>,
-    /// The confirmed time of the proposal, in milliseconds since 1970. From feature level 2 on, it follows the
+    /// The confirmed time of the proposal, in milliseconds since 1970. From feature level 2 on, it is encoded after the
     /// commands.
     #[serde(skip)]
     confirmed: Option<u64>,
 }
 
-/// The results of a batch's commands, in order. Empty for other entries.
+/// The results of a batch's commands, in order. Empty for log entries that are not batches.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BatchOutcomes(pub(crate) Vec<Outcome>);
 
@@ -65,12 +65,14 @@ pub(crate) enum StateSnapshot {
 }
 
 impl Batch {
-    /// Joins commands that were encoded one by one; the result equals the encoding of the whole.
+    /// Creates a batch from commands that were encoded one by one. Joining their encodings gives the encoding of the
+    /// whole batch.
     pub(crate) fn new(time: UnixMillis, commands: Vec<(Command, Vec<u8>)>) -> Self {
         Self::join(time, None, commands)
     }
 
-    /// As [`Batch::new`], with the confirmed time. Requires feature level 2.
+    /// Creates a batch of commands like [`Batch::new`], which also carries the confirmed time. Requires feature level
+    /// 2.
     pub(crate) fn confirmed(time: UnixMillis, confirmed: UnixMillis, commands: Vec<(Command, Vec<u8>)>) -> Self {
         Self::join(time, Some(confirmed.0), commands)
     }
@@ -120,7 +122,7 @@ impl Batch {
 }
 
 impl BatchContent {
-    /// Returns the log stamp for the batch's commands in entry `index`.
+    /// Returns the log index and the time with which the batch's commands in entry `index` are applied.
     pub(crate) fn stamp(&self, index: u64) -> LogStamp {
         LogStamp { index, time: UnixMillis(self.time), confirmed: self.confirmed.map(UnixMillis) }
     }
@@ -187,8 +189,8 @@ pub(crate) fn unreached_level(entry: &LogEntry, highest: FeatureLevel) -> Option
     None
 }
 
-/// The inverse of [`encode`], for a release that supports feature level `highest`. Returns `None` for an entry that
-/// needs a later release.
+/// Decodes a stored log entry, the output of [`encode`], for a release that supports feature level `highest`. Returns
+/// `None` for an entry that needs a later release.
 pub(crate) fn decode(entry: LogEntry, highest: FeatureLevel) -> Result<Option<Entry>, postcard::Error> {
     let payload = match entry.kind {
         KIND_BLANK => EntryPayload::Blank,
@@ -209,7 +211,7 @@ pub(crate) fn encode_membership(membership: &StoredMembership<u64, BasicNode>) -
     Ok(postcard::to_stdvec(membership)?.into())
 }
 
-/// The inverse of [`encode_membership`].
+/// Decodes the Raft membership from the output of [`encode_membership`].
 pub(crate) fn decode_membership(bytes: &[u8]) -> Result<StoredMembership<u64, BasicNode>, postcard::Error> {
     postcard::from_bytes(bytes)
 }
@@ -301,7 +303,7 @@ mod tests {
         assert!(decode(plain.clone(), 2).unwrap().is_some());
         assert!(decode(plain.clone(), 1).unwrap().is_none());
         assert_eq!((unreached_level(&plain, 1), unreached_level(&plain, 2)), (Some(2), None));
-        // An unknown command follows the one that raises the feature level.
+        // Build a batch in which an unknown command follows the one that raises the feature level.
         let mut payload = batch(5, vec![commands().remove(0), raise(300)]).payload.to_vec();
         payload[1] += 1;
         payload.extend([0x7f, 1]);

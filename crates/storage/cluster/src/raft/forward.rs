@@ -28,19 +28,20 @@ pub(super) struct Forwarded {
 /// The leader's response to forwarded commands.
 #[derive(Serialize, Deserialize)]
 pub(super) enum ForwardedReply {
-    /// The result of each command, in order.
+    /// The result of each forwarded command, in order.
     Decided(Vec<Result<Outcome, Refused>>),
-    /// The node is not the leader. The outcome is unknown, because release 0.1 also sends this for an overwritten
-    /// entry. A node that is certain that the commands had no effect refuses the call instead ([`Response::refusal`]).
+    /// The node that received the forwarded commands is not the leader. Their outcome is unknown, because release 0.1
+    /// also sends this for an overwritten entry. A node that is certain that the commands had no effect refuses the
+    /// call instead ([`Response::refusal`]).
     NotLeader,
-    /// The commands may take effect.
+    /// The outcome of the forwarded commands is unknown: they may take effect.
     Unknown,
 }
 
 /// The reason why the leader did not propose a command.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum Refused {
-    /// Its disks are full.
+    /// The leader's disks are full.
     Full,
     /// It is overloaded.
     Overloaded,
@@ -68,7 +69,7 @@ pub(crate) struct ConsensusHandler {
 }
 
 impl ConsensusHandler {
-    /// The methods that it handles.
+    /// The RPC methods of the consensus that this handler serves.
     pub(crate) const METHODS: [Method; 4] = [Method::RaftAppend, Method::RaftVote, Method::Propose, Method::ReadIndex];
 
     async fn propose(&self, forwarded: Forwarded) -> Option<Response> {
@@ -115,7 +116,8 @@ impl ConsensusHandler {
 
     /// Returns the log index that a read starting now must see, or `None` if this node cannot determine it.
     async fn read_index(&self) -> Option<u64> {
-        // The request is never forwarded. Two nodes that each consider the other the leader would loop forever.
+        // A ReadIndex request from another node is never forwarded. Two nodes that each consider the other the leader
+        // would loop forever.
         if self.raft.metrics().borrow().current_leader != Some(self.node.0) {
             return None;
         }

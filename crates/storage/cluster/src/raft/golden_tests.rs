@@ -40,7 +40,7 @@ fn deletion() -> Vec<(Command, Vec<u8>)> {
 
 const TIME: UnixMillis = UnixMillis(1_700_000_000_000);
 
-/// Returns every kind of entry, with the feature level that introduced it.
+/// Returns every kind of Raft log entry, with the feature level that introduced it.
 fn entries() -> Vec<(u16, &'static str, Entry)> {
     let raise = encoded(Command::RaiseLevel(RaiseLevel { to: 2 }));
     let entries = [

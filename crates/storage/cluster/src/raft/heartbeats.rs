@@ -25,10 +25,11 @@ use crate::rpc::{Call, Method, Peers};
 /// Interval between checks.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// A check that is this late means that the process was stalled.
+/// If the periodic heartbeat check is this late, the process was stalled.
 const ASLEEP: Duration = Duration::from_millis(300);
 
-/// Minimum interval between stalls that postpone an election. A node that always stalls must still be able to elect.
+/// Minimum interval between two stalls of this process that each postpone an election. A node that always stalls must
+/// still be able to elect.
 const AWAKE_MIN: Duration = Duration::from_secs(3);
 
 /// A follower that was sent nothing for this long gets an extra heartbeat. It is twice openraft's interval.
@@ -92,7 +93,7 @@ impl Heartbeats {
         *self.writing.lock() = since;
     }
 
-    /// Returns the voters that are due an extra heartbeat from the leader described by `metrics`.
+    /// Returns the voters to which the leader described by `metrics` should now send an extra heartbeat.
     fn waiting(&self, metrics: &RaftMetrics<u64, BasicNode>, now: Duration) -> Vec<NodeId> {
         let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
         let hangs = self.writing.lock().is_some_and(|since| since + WRITE_MAX < now);
@@ -114,7 +115,7 @@ pub(super) struct HeartbeatSender {
 }
 
 impl HeartbeatSender {
-    /// Runs until the consensus stops.
+    /// Sends extra heartbeats and watches for a silent leader until the consensus stops.
     pub(super) async fn run(self) {
         let metrics = self.raft.metrics();
         let mut looked = self.env.clock.monotonic();
@@ -145,7 +146,7 @@ impl HeartbeatSender {
             AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let call = Call::new(Method::RaftAppend, &heartbeat, DEADLINE);
         let peers = self.peers.clone();
-        // The response is ignored, because openraft's own calls return the same information.
+        // The response to the extra heartbeat is ignored, because openraft's own calls return the same information.
         self.env.spawn.task("raft-heartbeat", Box::pin(async move { drop(peers.call(node, call).await) }));
     }
 }

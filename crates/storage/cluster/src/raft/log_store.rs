@@ -25,10 +25,10 @@ use super::heartbeats::Heartbeats;
 /// Timeout for the installation of a fully fetched snapshot.
 const INSTALL_WAIT: Duration = Duration::from_secs(60);
 
-/// Interval between checks whether an entry can be appended.
+/// Interval between checks whether a log entry can be appended without a gap.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Maximum payload of the entries in one call. A larger entry is sent alone.
+/// Maximum payload of the log entries in one call to a follower. A larger entry is sent alone.
 const CALL_BYTES_MAX: usize = 4 << 20;
 
 type StorageResult<T> = Result<T, StorageError<u64>>;
@@ -46,7 +46,7 @@ pub(crate) struct LogStore {
     heartbeats: Arc<Heartbeats>,
 }
 
-/// A cache of decoded entries that are appended but not yet applied. Clones share their state.
+/// A cache of decoded log entries that are appended but not yet applied. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct Recent {
     entries: Arc<Mutex<BTreeMap<u64, Entry>>>,
@@ -61,13 +61,13 @@ impl Recent {
         self.entries.lock().split_off(&index);
     }
 
-    /// Evicts the entries up to and including `index`, which have been applied.
+    /// Evicts the cached log entries up to and including `index`, which have been applied.
     pub(crate) fn release(&self, index: u64) {
         let mut entries = self.entries.lock();
         *entries = entries.split_off(&(index + 1));
     }
 
-    /// Returns all entries of `range`, or `None` if some are not cached.
+    /// Returns all log entries of `range` from the cache, or `None` if some are not cached.
     fn get(&self, range: Range<u64>) -> Option<Vec<Entry>> {
         let entries = self.entries.lock();
         range.map(|index| entries.get(&index).cloned()).collect()
@@ -85,8 +85,8 @@ impl LogStore {
         Self { env, log, recent, durable: engine.durable(), highest: engine.highest_level(), heartbeats }
     }
 
-    /// Purges the entries up to and including `id` once their effects are durable. openraft may request the purge while
-    /// the snapshot that replaces them is still being installed.
+    /// Purges the log entries up to and including `id` once their effects are durable. openraft may request the purge
+    /// while the snapshot that replaces them is still being installed.
     async fn let_go(mut self, id: meta_engine::LogId) {
         let is_durable = |durable: &Durable| durable.newest.is_some_and(|newest| id.index <= newest.index);
         tokio::select! {

@@ -24,10 +24,11 @@ use crate::rpc::{Call, CallError, Method, Peers};
 
 pub(super) type RpcResult<T> = Result<T, RPCError<u64, BasicNode, RaftError<u64>>>;
 
-/// Backoff before an unreachable node is tried again.
+/// Backoff before Raft tries an unreachable node again.
 const UNREACHABLE_BACKOFF: Duration = Duration::from_millis(200);
 
-/// Timeout of one snapshot call. The leader repeats the call while the node is still fetching.
+/// Timeout of one call that asks a node to install a metadata snapshot. The leader repeats the call while the node is
+/// still fetching.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
 
 /// Creates the connections to the other voters and learners.
@@ -46,7 +47,7 @@ pub(super) struct Link {
     target: NodeId,
 }
 
-/// openraft's connection to one node: a [`Link`] and its append in flight.
+/// openraft's connection to one node: a [`Link`] and its AppendEntries call in flight.
 pub(crate) struct Connection {
     link: Link,
     appends: Appends,
@@ -118,7 +119,8 @@ impl RaftNetwork<Types> for Connection {
         self.link.request(Method::RaftVote, &request, option.hard_ttl()).await
     }
 
-    /// Announces the snapshot repeatedly until the node has installed it. Pages fetched before a timeout are kept.
+    /// Announces the metadata snapshot to the node repeatedly until it has installed it. Pages fetched before a timeout
+    /// are kept.
     async fn full_snapshot(
         &mut self,
         vote: Vote<u64>,

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use super::entry::{self, Entry};
 use crate::error::{Error, Result};
 
-/// Entries read at a time.
+/// The number of log entries that are read at a time while Raft is not running.
 const STEP: u64 = 256;
 
 /// Refuses a log that raises the feature level above `highest`. Blocks on the disk.
@@ -59,7 +59,7 @@ pub(crate) fn effective_membership(opened: &Opened) -> Result<Membership<u64, Ba
     Ok(applied.map_err(unreadable)?.unwrap_or_default().membership().clone())
 }
 
-/// Returns this node's stored vote, if it has ever voted.
+/// Returns this node's stored Raft vote, if it has ever voted.
 ///
 /// # Errors
 ///
@@ -68,7 +68,7 @@ pub(crate) fn kept_vote(opened: &Opened) -> Result<Option<Vote<u64>>> {
     opened.log.vote().map(|bytes| postcard::from_bytes(&bytes)).transpose().map_err(unreadable)
 }
 
-/// Replaces the stored vote. Durable on return.
+/// Replaces this node's stored Raft vote. Durable on return.
 ///
 /// # Errors
 ///
@@ -77,7 +77,7 @@ pub(crate) async fn keep_vote(opened: &Opened, vote: Vote<u64>) -> Result<()> {
     Ok(opened.log.save_vote(postcard::to_stdvec(&vote).map_err(unreadable)?.into()).await?)
 }
 
-/// Appends a membership entry in the term of `vote`. Durable on return.
+/// Appends a membership entry to the Raft log, in the term of `vote`. Durable on return.
 ///
 /// # Errors
 ///

@@ -58,7 +58,7 @@ pub(super) fn settled(result: meta::Result<Outcome>, attempted: bool) -> meta::R
     }
     match result {
         Ok(Ok(reply)) => Ok(Ok(reply)),
-        // A used write ID most likely means that the earlier attempt was applied.
+        // A refusal for a used write ID is not final: it most likely means that the earlier attempt was applied.
         Ok(Err(refusal)) if !refusal.may_be_lifted() && refusal != Refusal::WriteIdUsed => Ok(Err(refusal)),
         Ok(Err(_)) | Err(_) => Err(meta::Error::OutcomeUnknown),
     }
@@ -76,9 +76,9 @@ mod tests {
     #[derive(Default)]
     struct State {
         taken: bool,
-        /// A temporary reason for refusal.
+        /// Whether a temporary condition makes the model refuse the command.
         forbids: bool,
-        /// A permanent reason for refusal.
+        /// Whether a permanent condition makes the model refuse the command.
         is_over: bool,
     }
 
@@ -93,13 +93,14 @@ mod tests {
             Ok(Reply::Done)
         }
 
-        /// Applies random concurrent changes, and delivers some delayed attempts.
+        /// Applies random concurrent changes to the model state machine, and delivers some delayed attempts of the
+        /// command.
         fn live(&mut self, rng: &mut impl FnMut(u64) -> u64, on_their_way: &mut u32) {
             self.forbids = rng(2) == 0;
             self.is_over |= rng(8) == 0;
             while 0 < *on_their_way && rng(3) == 0 {
                 *on_their_way -= 1;
-                // The result of a delayed attempt is lost.
+                // The proposer never receives the result of a delayed attempt.
                 let _ = self.apply();
             }
         }

@@ -10,10 +10,11 @@ use placement::NodeId;
 use super::transfer::Source;
 use crate::rpc::{Call, Method, Peers};
 
-/// How long startup tries to get a snapshot from a peer. After that, the node continues with what it can read.
+/// How long startup tries to get a metadata snapshot from a peer to replace damaged metadata. After that, the node
+/// continues with what it can read.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Backoff before all nodes are tried again.
+/// Backoff before all nodes are asked for a metadata snapshot again.
 const BACKOFF: Duration = Duration::from_millis(500);
 
 /// Timeout for a peer to flush its state and return the snapshot header.

@@ -16,7 +16,7 @@ use super::heartbeats::Heartbeats;
 use super::outcome::{self, ProposalOutcome};
 use crate::timekeeping::{CONFIRMED_FROM, ERROR_MILLIS, Timekeeper, Times};
 
-/// Proposes batches while this node is the leader. Clones share their state.
+/// Proposes batches of commands to Raft while this node is the leader. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Proposer {
     pub(super) env: Env,
@@ -27,7 +27,7 @@ pub(super) struct Proposer {
 }
 
 impl Proposer {
-    /// Proposes `commands`, each paired with its encoding, as one entry.
+    /// Proposes `commands`, each paired with its encoding, as one Raft log entry.
     pub(super) async fn commit(&self, commands: Vec<(Command, Vec<u8>)>) -> ProposalOutcome {
         if self.heartbeats.step_aside() {
             return ProposalOutcome::Nothing;
@@ -63,8 +63,8 @@ impl Proposer {
         self.timekeeper.times(is_only_voter || self.engine.view().level() < CONFIRMED_FROM)
     }
 
-    /// Removes the commands that the log's clock would allow too early. Returns the remaining commands, and the
-    /// position and refusal of each removed one.
+    /// Removes the commands that would be allowed too early because the log's timestamps are ahead of the confirmed
+    /// time. Returns the remaining commands, and the position and refusal of each removed one.
     async fn hold_back(
         &self,
         commands: Vec<(Command, Vec<u8>)>,

@@ -22,7 +22,7 @@ use super::heartbeats::Heartbeats;
 use super::leader::LeaderWatch;
 use crate::rpc::{Call, Method, Peers};
 
-/// Maximum number of queued reads. Further reads are refused.
+/// Maximum number of reads that are queued for a ReadIndex round. Further reads are refused.
 pub(super) const QUEUE_LENGTH: usize = 4096;
 
 /// Timeout for voters to confirm the leader, after which they are queried again.
@@ -60,18 +60,18 @@ pub(super) struct Reader {
     /// The last entry in the log when this node started. In openraft 0.9, a leader that restarts in its own term stays
     /// leader, but does not know which entries were committed. Reads therefore wait for all of them.
     pub(super) inherited: Option<LogId<u64>>,
-    /// Timeout of one round.
+    /// Timeout of one ReadIndex round.
     pub(super) deadline: Duration,
 }
 
 impl Reader {
-    /// Runs rounds until all senders are gone.
+    /// Runs ReadIndex rounds for the queued reads until all senders are gone.
     pub(super) async fn run(self, mut queue: mpsc::Receiver<Waiting>) {
         let mut waiting = Vec::new();
         while queue.recv_many(&mut waiting, QUEUE_LENGTH).await != 0 {
             let index = self.round().await;
             for reader in waiting.drain(..) {
-                // The reader may have stopped waiting.
+                // Sending the read index fails if the reader has stopped waiting.
                 let _ = reader.send(index);
             }
         }
@@ -114,7 +114,8 @@ impl Reader {
         }
         let asked = self.raft.with_raft_state(|state| {
             let voters = state.membership_state.effective().membership().get_joint_config().clone();
-            // The vote is read from the same state. A later vote may belong to a candidate or to another leader.
+            // The vote is read from the same Raft state that shows this node as leader. A later vote may belong to a
+            // candidate or to another leader.
             (state.server_state == ServerState::Leader).then_some((*state.vote_ref(), state.committed, voters))
         });
         let (vote, committed, voters) = asked.await.ok()??;
@@ -125,7 +126,8 @@ impl Reader {
         if decided < self.inherited {
             CoveragePoint::LeaderResumed.note();
         }
-        // Log IDs are compared by term first, because a later term may have overwritten the inherited entries.
+        // Log IDs are compared by term first, because a later term may have overwritten the entries that the log had
+        // when this node started.
         let index = decided.max(self.inherited).map_or(0, |id| id.index);
         self.has_majority(vote, voters).await.then_some(index)
     }

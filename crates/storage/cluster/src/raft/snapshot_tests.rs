@@ -1,4 +1,4 @@
-//! Tests the transfer of a snapshot between two state machines, in the order that openraft uses.
+//! Tests the transfer of a metadata snapshot between two state machines, in the order that openraft uses.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

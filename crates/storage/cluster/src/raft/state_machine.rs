@@ -26,11 +26,11 @@ pub(crate) struct StateMachine {
     progress: Arc<Progress>,
 }
 
-/// The progress that other tasks wait for.
+/// The progress of the state machine, which other tasks wait for.
 struct Progress {
-    /// Index of the entry applied last.
+    /// Index of the last applied log entry.
     applied: watch::Sender<u64>,
-    /// Counts the entries that changed documents or the placement table.
+    /// Counts the log entries that changed metadata documents or the placement table.
     documents: watch::Sender<u64>,
 }
 
@@ -46,7 +46,7 @@ impl StateMachine {
         self.progress.applied.subscribe()
     }
 
-    /// Returns a receiver that signals possible changes to a document or the placement table.
+    /// Returns a receiver that signals possible changes to a metadata document or the placement table.
     pub(crate) fn documents(&self) -> watch::Receiver<u64> {
         self.progress.documents.subscribe()
     }
@@ -142,7 +142,8 @@ impl RaftStateMachine<Types> for StateMachine {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        // Collected first: the iterator of a generic caller may not be held across an await.
+        // The log entries are collected first, because the iterator of a generic caller may not be held across an
+        // await.
         let entries: Vec<Entry> = entries.into_iter().collect();
         let mut responses = Vec::with_capacity(entries.len());
         for entry in entries {
@@ -177,7 +178,7 @@ impl RaftStateMachine<Types> for StateMachine {
         let installed = self.engine.install_snapshot(fetched).await;
         installed.map_err(|error| failure(subject(), ErrorVerb::Write, error))?;
         self.recent.release(index);
-        // The skipped entries may have changed anything, so all watchers are notified.
+        // The log entries that the installed snapshot replaces may have changed anything, so all watchers are notified.
         self.progress.applied.send_replace(index);
         self.progress.documents.send_modify(|count| *count += 1);
         Ok(())

@@ -17,37 +17,38 @@ use super::entry::Types;
 use super::state_machine::StateMachine;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
-/// Timeout for one batch of pages.
+/// Timeout for fetching one batch of pages of a metadata snapshot.
 const PAGES_DEADLINE: Duration = Duration::from_secs(20);
 
-/// The announcement of a snapshot by the leader with `vote`.
+/// The announcement of a metadata snapshot by the leader with `vote`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Transfer {
     pub(super) vote: Vote<u64>,
     pub(super) header: SnapshotHeader,
 }
 
-/// Fetches snapshots of the leader, and serves the pages of this node's own.
+/// Fetches metadata snapshots from the leader, and serves the pages of this node's own snapshots.
 pub(crate) struct TransferHandler {
     pub(super) raft: Raft<Types>,
     pub(super) engine: Arc<MetaEngine>,
     pub(super) state_machine: StateMachine,
     pub(super) peers: Arc<Peers>,
-    /// Held during a fetch, so that only one snapshot is fetched at a time.
+    /// A lock that is held during a fetch, so that only one metadata snapshot is fetched at a time.
     pub(super) fetching: Mutex<()>,
 }
 
-/// The node that a snapshot is fetched from.
+/// The node that a metadata snapshot is fetched from.
 pub(super) struct Source {
     pub(super) node: NodeId,
     pub(super) peers: Arc<Peers>,
 }
 
 impl TransferHandler {
-    /// The methods that it handles.
+    /// The RPC methods for snapshot transfer that this handler serves.
     pub(crate) const METHODS: [Method; 3] = [Method::RaftSnapshot, Method::Offer, Method::Pages];
 
-    /// Fetches and installs the snapshot, and returns Raft's response. Returns `None` if either step fails.
+    /// Fetches and installs the announced metadata snapshot, and returns Raft's response. Returns `None` if either step
+    /// fails.
     async fn take_over(&self, from: NodeId, transfer: Transfer) -> Option<SnapshotResponse<u64>> {
         let _turn = self.fetching.lock().await;
         let source = Source { node: from, peers: self.peers.clone() };

@@ -8,11 +8,11 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use env::{Buffer, Buffers};
 
-/// Messages in this size range, mostly shards, use a pooled buffer, because fresh memory costs page faults. Larger
+/// RPC messages in this size range, mostly shards, use a pooled buffer, because fresh memory costs page faults. Larger
 /// messages get memory as their data arrives, not for the size that the sender declares.
 const POOLED_SIZES: RangeInclusive<usize> = 256 << 10..=2 << 20;
 
-/// A partly received message.
+/// The buffer for a partly received RPC message.
 pub(super) enum Assembly {
     Growing(Vec<u8>),
     Pooled { buffer: Buffer, size: usize },
@@ -29,7 +29,7 @@ impl Assembly {
         }
     }
 
-    /// Appends the next frame. Returns `None` if it exceeds the pooled buffer for the declared size.
+    /// Appends the next frame of the RPC message. Returns `None` if it exceeds the pooled buffer for the declared size.
     pub(super) fn push(&mut self, frame: &[u8]) -> Option<()> {
         match self {
             Self::Growing(bytes) => bytes.extend_from_slice(frame),

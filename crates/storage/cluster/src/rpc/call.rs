@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 pub(crate) enum Class {
     /// Small, latency-sensitive calls, such as votes and gossip.
     Control,
-    /// Log entries and Raft heartbeats, commands and queries.
+    /// Calls with log entries, Raft heartbeats, metadata commands and queries.
     Metadata,
     /// Shards and pages.
     Bulk,
@@ -57,7 +57,7 @@ pub(crate) enum Method {
     DiskRooms,
     /// A query or command for background work.
     Work,
-    /// Stores a shard. Like the other shard operations, it identifies the disk in its head.
+    /// Stores a shard. Like the other shard operations, it identifies the disk in its arguments (the head).
     ShardAppend,
     /// Reads part of a shard. See [`Method::ShardAppend`].
     ShardRead,
@@ -128,7 +128,7 @@ impl Method {
         }
     }
 
-    /// Returns whether callers without a certificate may use the method.
+    /// Returns whether callers without a certificate may use the RPC method.
     pub(crate) fn is_open(self) -> bool {
         matches!(self, Self::Join | Self::Introduce)
     }
@@ -169,7 +169,7 @@ pub(crate) struct Call {
     pub(crate) method: Method,
     /// The method's postcard-encoded arguments.
     pub(crate) head: Bytes,
-    /// The bulk data, in consecutive pieces.
+    /// The bulk data of the request, in consecutive pieces.
     pub(crate) body: Vec<Bytes>,
     /// The timeout, which limits both the caller's wait and the callee's work.
     pub(crate) deadline: Duration,
@@ -177,12 +177,12 @@ pub(crate) struct Call {
     pub(crate) reaches: FeatureLevel,
 }
 
-/// An RPC response. Errors that are specific to the method are encoded in its head.
+/// An RPC response. Errors that are specific to the method are part of its encoded result (the head).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Response {
     /// The method's postcard-encoded result.
     pub(crate) head: Bytes,
-    /// The bulk data, in consecutive pieces. A received body has at most one piece.
+    /// The bulk data of the response, in consecutive pieces. A received body has at most one piece.
     pub(crate) body: Vec<Bytes>,
     /// If set, the response is sent as 'overloaded': the call had no effect, and can be retried later or elsewhere.
     pub(crate) is_refusal: bool,
@@ -224,7 +224,7 @@ pub(crate) enum CallError {
     Behind {
         /// The node.
         node: NodeId,
-        /// The highest feature level that it supports.
+        /// The highest feature level that the called node supports.
         highest: FeatureLevel,
     },
     /// Too many calls to the node are in flight, or the node refused the call. It had no effect. Retry later.
@@ -243,7 +243,7 @@ impl CallError {
 }
 
 impl Call {
-    /// Creates a call with a head and no body.
+    /// Creates an RPC with the arguments `head` and no bulk data.
     ///
     /// # Panics
     ///
@@ -252,14 +252,14 @@ impl Call {
         Self { method, head: encode(head), body: Vec::new(), deadline, reaches: level::FIRST }
     }
 
-    /// Decodes the head. Returns `None` if it is malformed.
+    /// Decodes the arguments of the RPC. Returns `None` if they are malformed.
     pub(crate) fn parse<T: DeserializeOwned>(&self) -> Option<T> {
         postcard::from_bytes(&self.head).ok()
     }
 }
 
 impl Response {
-    /// Creates a response with a head and no body.
+    /// Creates an RPC response with the result `head` and no bulk data.
     pub(crate) fn new(head: &impl Serialize) -> Self {
         Self { head: encode(head), ..Self::default() }
     }
@@ -269,7 +269,7 @@ impl Response {
         Self { is_refusal: true, ..Self::default() }
     }
 
-    /// Decodes the head.
+    /// Decodes the result in the RPC response.
     ///
     /// # Errors
     ///

@@ -13,12 +13,12 @@ pub(super) const HIGHEST: HeaderName = HeaderName::from_static("x-highest-level"
 /// The current and the highest supported feature level of this node.
 pub(crate) struct FeatureLevels {
     highest: FeatureLevel,
-    /// Unset until the metadata is open.
+    /// The metadata engine, which has the current feature level. Unset until the metadata is open.
     engine: OnceLock<Arc<MetaEngine>>,
 }
 
 impl FeatureLevels {
-    /// Creates the levels for a release that supports feature level `highest`.
+    /// Creates the feature levels of a node whose release supports feature level `highest`.
     pub(crate) fn new(highest: FeatureLevel) -> Self {
         Self { highest, engine: OnceLock::new() }
     }

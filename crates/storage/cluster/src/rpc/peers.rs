@@ -31,19 +31,19 @@ const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 /// handshakes, which cost more than most calls.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Maximum number of rounds whose remaining calls are completed in the background.
+/// Maximum number of quorum requests whose remaining calls to slow nodes are completed in the background.
 const STRAGGLERS_MAX: usize = 8;
 
 /// The addresses of the nodes, `HOST:PORT`.
 pub(crate) type Addresses = BTreeMap<NodeId, String>;
 
-/// Connections to the other nodes, pooled by node and class.
+/// Connections to the other nodes, pooled by node and traffic class.
 pub(crate) struct Peers {
     env: Env,
     levels: Arc<FeatureLevels>,
-    /// Unset until the node has a certificate. No call can be made before.
+    /// The TLS configuration. It is unset until the node has a certificate, and no call can be made before.
     tls: OnceLock<Arc<Tls>>,
-    /// The addresses from the list of nodes.
+    /// The peer addresses that the list of nodes in the metadata records.
     addresses: ArcSwap<Addresses>,
     /// The addresses that nodes have announced.
     announced: ArcSwap<Addresses>,
@@ -66,7 +66,7 @@ struct Pool {
 struct Connection {
     address: String,
     sender: SendRequest<Pieces>,
-    /// When it was last used, on the monotonic clock.
+    /// When the connection was last used, on the monotonic clock.
     used_at: Duration,
 }
 
@@ -110,23 +110,23 @@ impl Peers {
         &self.levels
     }
 
-    /// Sets the TLS configuration. Later calls are ignored, because certificates are renewed within it.
+    /// Sets the TLS configuration once. Setting it again has no effect, because certificates are renewed within it.
     pub(crate) fn use_tls(&self, tls: Arc<Tls>) {
         self.tls.get_or_init(|| tls);
     }
 
-    /// Replaces the addresses from the list of nodes.
+    /// Replaces the peer addresses that come from the list of nodes in the metadata.
     pub(crate) fn set_addresses(&self, addresses: Addresses) {
         self.pools.lock().retain(|(node, _), _| addresses.contains_key(node));
         self.addresses.store(Arc::new(addresses));
     }
 
-    /// Replaces the announced addresses, which are tried first.
+    /// Replaces the addresses that peers have announced, which are tried first.
     pub(crate) fn set_announced(&self, addresses: Addresses) {
         self.announced.store(Arc::new(addresses));
     }
 
-    /// Returns all listed and announced addresses.
+    /// Returns all peer addresses, both those in the list of nodes and the announced ones.
     pub(crate) fn all_addresses(&self) -> Vec<String> {
         let (listed, announced) = (self.addresses.load(), self.announced.load());
         listed.values().chain(announced.values()).filter(|address| !address.is_empty()).cloned().collect()
@@ -174,7 +174,7 @@ impl Peers {
                 calls.for_each(|_| std::future::ready(())).await;
                 drop(permit);
             };
-            // The task ends with the calls, which have timeouts.
+            // The task needs no cancellation: it ends with the remaining calls, which have timeouts.
             self.env.spawn.task("stragglers", Box::pin(ending));
         }
     }
@@ -182,7 +182,8 @@ impl Peers {
     /// Queries the highest feature level that `node` supports. Returns `None` if it does not respond within `deadline`.
     pub(crate) async fn highest_level_of(&self, node: NodeId, deadline: Duration) -> Option<FeatureLevel> {
         let mut progress = Progress::default();
-        // Every release supports this call. Any response reveals the level, even a refusal.
+        // Ask for the read watermark, because every release supports that call. Any response reveals the feature level,
+        // even a refusal.
         let _ = self.follow(node, Call::new(Method::OldestReader, &(), deadline), &mut progress).await;
         progress.highest
     }
@@ -262,7 +263,7 @@ impl Peers {
                 tracing::debug!(%error, "connection to a node failed");
             }
         };
-        // Ends when the connection is dropped or breaks.
+        // The task that drives the connection ends when the connection is dropped or breaks.
         self.env.spawn.task("peer-connection", Box::pin(serve));
         Ok(Connection { address, sender, used_at: self.env.clock.monotonic() })
     }
@@ -275,7 +276,7 @@ pub(crate) enum DoorFault {
     AnotherCluster,
     /// The node rejected the call as unknown or malformed, as an older release does.
     NotUnderstood,
-    /// Another failure, which may be temporary.
+    /// The call failed for any other reason, which may be temporary.
     Failed(String),
 }
 
@@ -390,7 +391,8 @@ impl Pool {
                 idle.retain(|it| it.address == address && !it.sender.is_closed() && is_fresh(it));
                 idle.pop()?
             };
-            // The connection's task may not have noticed yet that the previous response was fully read.
+            // Wait until the connection is ready: its task may not have noticed yet that the previous response was
+            // fully read.
             if connection.sender.ready().await.is_ok() {
                 return Some(connection);
             }

@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 
 /// Timeout of a DNS lookup, after which the cached result is used.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
-/// Backoff after a failed lookup, because each hung lookup occupies a thread.
+/// Backoff after a failed DNS lookup, because each hung lookup occupies a thread.
 const LOOKUP_BACKOFF: Duration = Duration::from_secs(2);
-/// Maximum number of cached names, far more than a cluster has at a time.
+/// Maximum number of cached DNS names, far more than a cluster has at a time.
 const NAMES_MAX: usize = 4096;
 
 /// A cache of the last DNS results, by `HOST:PORT`.
@@ -29,7 +29,7 @@ pub(super) struct Resolver {
 #[derive(Clone)]
 struct Known {
     addresses: Vec<SocketAddr>,
-    /// The earliest time of the next lookup, on the monotonic clock.
+    /// The earliest time of the next DNS lookup of the name, on the monotonic clock.
     next_lookup: Duration,
 }
 
@@ -44,7 +44,7 @@ impl Resolver {
         let lookup = || {
             let (resolver, name, resolving) = (self.clone(), name.to_owned(), env.net.resolve(host.to_owned(), port));
             let (sender, response) = oneshot::channel();
-            // The lookup runs in its own task, so that a late result is cached for the next connection.
+            // The DNS lookup runs in its own task, so that a late result is cached for the next connection.
             let task = async move {
                 let known = |addresses: &Vec<_>| Known { addresses: addresses.clone(), next_lookup: Duration::ZERO };
                 drop(sender.send(resolving.await.inspect(|addresses| resolver.remember(&name, known(addresses)))));
@@ -57,7 +57,7 @@ impl Resolver {
         if now < next_lookup {
             return connect_any(env, &addresses).await;
         }
-        // The backoff is set before the lookup, because the caller may be cancelled during it.
+        // The backoff is set before the DNS lookup, because the caller may be cancelled during it.
         self.remember(name, Known { addresses: addresses.clone(), next_lookup: now + LOOKUP_BACKOFF });
         let found = tokio::select! {
             biased;

@@ -27,8 +27,8 @@ const GREETING_DEADLINE: Duration = Duration::from_secs(5);
 /// Maximum number of open connections. Further ones are closed immediately.
 const CONNECTIONS_MAX: usize = 4096;
 
-/// Idle timeout of a connection, whose client uses others or has vanished. Clients close idle connections earlier
-/// (`peers.rs`).
+/// How long the RPC server keeps an idle connection, whose client uses other connections or has vanished. Clients close
+/// idle connections earlier (`peers.rs`).
 const IDLE_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// Timeout for a call to get a concurrency permit.
@@ -144,7 +144,7 @@ impl Server {
                 }
                 drop(permit);
             };
-            // Ends with the connection, or when the server stops.
+            // The task that serves the connection ends with it, or when the server stops.
             self.env.spawn.task("node-connection", Box::pin(serve));
         }
     }
@@ -201,13 +201,14 @@ impl Server {
         if self.levels.highest() < level {
             return Err(StatusCode::BAD_REQUEST);
         }
-        // A joining node is exempt, so that its handler can return the reason for the refusal.
+        // Refuse a caller whose release does not support the cluster's feature level. A joining node is exempt, so that
+        // the join handler can return the reason for the refusal.
         if !method.is_open() && levels::highest_of(request.headers()) < self.levels.own() {
             return Err(StatusCode::SERVICE_UNAVAILABLE);
         }
         let handler = self.handlers.read().get(&method).cloned();
         let handler = handler.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-        // The permit is acquired before the body is read, so that waiting calls hold no buffers.
+        // The concurrency permit is acquired before the body is read, so that waiting calls hold no buffers.
         let _permit = tokio::select! {
             biased;
             permit = self.turns(method.class()).acquire() => permit.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?,
@@ -231,7 +232,7 @@ impl Server {
         let response = tokio::select! {
             biased;
             response = handler.handle(from, call) => response,
-            // The caller has timed out.
+            // The caller has timed out, so the handler is cancelled.
             () = &mut expired => return Err(StatusCode::REQUEST_TIMEOUT),
         };
         let response = response.ok_or(StatusCode::BAD_REQUEST)?;

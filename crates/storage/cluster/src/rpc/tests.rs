@@ -20,7 +20,7 @@ use crate::testing::{CLUSTER, Door, Listening};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Responds with the request and the caller's node ID.
+/// A test handler that responds with the request and the caller's node ID.
 struct Echo;
 
 impl Handler for Echo {
@@ -38,7 +38,7 @@ impl Handler for Silent {
     }
 }
 
-/// Counts the connections made.
+/// A network wrapper that counts the connections made.
 struct Counted {
     net: Arc<dyn Net>,
     made: AtomicUsize,
@@ -193,7 +193,7 @@ async fn a_renewed_certificate_is_used_without_a_restart() {
     running.stop().await;
 }
 
-/// Returns the levels of a node whose data is at feature level `own`.
+/// Returns the feature levels of a node whose data is at level `own`.
 async fn levels(env: &Env, own: FeatureLevel, highest: FeatureLevel) -> Arc<FeatureLevels> {
     let files = SimFiles::new(1);
     files.mount(Path::new("/disk"));
@@ -229,11 +229,11 @@ async fn nodes_answer_each_other_as_far_as_their_programs_reach() {
         listening.server.register(&[Method::ShardRead], Arc::new(Echo));
         let levels = levels(&door.env, caller.0, caller.1).await;
         let peers = door.peers_with(NodeId(1), &[(NodeId(2), &listening.address)], levels);
-        // The call is small. A refusal can arrive before a large call is fully sent, and is then lost with the
+        // Keep the call small: a refusal can arrive before a large call is fully sent, and is then lost with the
         // connection.
         let response = peers.call(NodeId(2), Call::new(Method::ShardRead, &"question", DEADLINE)).await;
         assert!(expected(&response), "{name}: {response:?}");
-        // A refusal also reports the level.
+        // A refused call also reports the node's highest feature level.
         assert_eq!(peers.highest_level_of(NodeId(2), DEADLINE).await, Some(callee.1), "{name}");
         listening.stop().await;
         assert_eq!(peers.highest_level_of(NodeId(2), DEADLINE).await, None, "{name}");

@@ -27,7 +27,7 @@ pub(crate) struct Tls {
     certificate: Arc<Current>,
     acceptor: TlsAcceptor,
     connector: TlsConnector,
-    /// A connector that accepts any member of the cluster.
+    /// A TLS connector that accepts any member of the cluster.
     introducer: TlsConnector,
 }
 
@@ -133,7 +133,7 @@ pub(crate) async fn connect_as_stranger(
         .with_custom_certificate_verifier(verifier)
         .with_no_client_auth();
     let stream = TlsConnector::from(Arc::new(config)).connect(any_member(), stream).await?;
-    // The verifier accepts no peer without a CA certificate.
+    // The peer has always shown a CA certificate here, because the verifier accepts no peer without one.
     let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::last);
     let authority = shown.map(|certificate| fingerprint(certificate)).unwrap_or_default();
     Ok((stream, expected.unwrap_or(authority)))
@@ -186,7 +186,7 @@ impl ResolvesClientCert for Current {
     }
 }
 
-/// The environment's wall clock.
+/// Supplies the environment's wall clock to TLS.
 struct Time(Arc<dyn Clock>);
 
 impl fmt::Debug for Time {

@@ -26,7 +26,8 @@ use super::levels::{self, FeatureLevels};
 const HEAD: HeaderName = HeaderName::from_static("x-head");
 const DEADLINE: HeaderName = HeaderName::from_static("x-deadline");
 
-/// Maximum size of a request or response, including the head. A batch of log entries takes at most half of it.
+/// Maximum size of an RPC request or response, including its encoded arguments or result. A batch of log entries takes
+/// at most half of it.
 const SIZE_MAX: usize = 72 << 20;
 
 /// Maximum time that the server works on one call.
@@ -39,7 +40,7 @@ pub(crate) const PROGRESS_DEADLINE: Duration = Duration::from_secs(3);
 /// Maximum size of a body frame, which is the granularity of progress tracking.
 const FRAME_SIZE: usize = 256 << 10;
 
-/// An HTTP body of known length that sends the head and body pieces without copying them.
+/// An HTTP body of known length that sends the pieces of an RPC message without copying them.
 pub(crate) struct Pieces {
     pieces: VecDeque<Bytes>,
     size: u64,
@@ -145,7 +146,7 @@ pub(crate) fn refusal(status: StatusCode) -> http::Response<Pieces> {
     response
 }
 
-/// Reads the head and body of an HTTP response.
+/// Reads the encoded result and the bulk data of an RPC from an HTTP response.
 pub(crate) async fn read_response(env: &Env, response: http::Response<Incoming>) -> Result<Response, String> {
     let head_size = number(response.headers(), &HEAD).ok_or("the response has no message head")?;
     let (head, body) = read_pieces(env.clock.as_ref(), &env.buffers, head_size, response.into_body()).await?;
@@ -156,7 +157,8 @@ fn number(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
     headers.get(name)?.to_str().ok()?.parse().ok()
 }
 
-/// Reads a message and splits it into head and body. Fails if the transfer stalls.
+/// Reads an RPC message and splits it into its head (the arguments or result) and its bulk data. Fails if the transfer
+/// stalls.
 async fn read_pieces<B>(
     clock: &dyn Clock,
     buffers: &Buffers,

@@ -11,7 +11,7 @@ use crate::error::Result;
 
 const CONTEXT: &str = "stonecrop 2026 node address v1";
 
-/// Size limit, far above that of any real address.
+/// Size limit of an announced node address, far above that of any real address.
 const ADDRESS_SIZE_MAX: usize = 300;
 
 /// A node's signed announcement of its address. The field order is part of the wire format
@@ -20,13 +20,13 @@ const ADDRESS_SIZE_MAX: usize = 300;
 pub(crate) struct Announcement {
     /// The node.
     pub(crate) node: NodeId,
-    /// The sequence number. A later announcement has a higher one.
+    /// The sequence number of the address announcement. A later announcement has a higher one.
     pub(crate) number: u64,
-    /// The `HOST:PORT` on which it listens for other nodes.
+    /// The `HOST:PORT` on which the announcing node listens for other nodes.
     pub(crate) address: String,
     /// The node's certificate, DER.
     certificate: Vec<u8>,
-    /// The Ed25519 signature, made with the certificate's key.
+    /// The Ed25519 signature of the announcement, made with the key of the node's certificate.
     signature: Vec<u8>,
 }
 

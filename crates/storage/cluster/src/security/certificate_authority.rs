@@ -20,7 +20,7 @@ pub(crate) const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 /// How long the CA certificate is valid.
 const CA_LIFETIME: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
-/// Clocks of nodes may differ by this much.
+/// The clock skew between nodes that certificates allow for: their validity starts this long before they are issued.
 const CLOCK_SKEW: Duration = Duration::from_secs(24 * 3600);
 
 /// Signs the certificates of nodes.
@@ -95,7 +95,7 @@ impl CertificateAuthority {
         postcard::to_stdvec(&stored).expect("plain values always encode")
     }
 
-    /// The inverse of [`CertificateAuthority::encode`].
+    /// Decodes the certificate authority from the output of [`CertificateAuthority::encode`].
     ///
     /// # Errors
     ///
@@ -128,7 +128,7 @@ fn name(common_name: String) -> DistinguishedName {
 }
 
 fn dated(env: &Env, lifetime: Duration) -> CertificateParams {
-    // The first byte keeps the number positive and its length fixed.
+    // The first byte of the certificate's serial number is adjusted to keep the number positive and its length fixed.
     let mut serial = env.random_u128().to_be_bytes();
     serial[0] = serial[0] & 0x3f | 0x40;
     let mut params = CertificateParams::default();

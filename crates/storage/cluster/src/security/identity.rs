@@ -36,7 +36,7 @@ pub(crate) struct NodeCredentials {
 }
 
 impl NodeKey {
-    /// Generates a new key.
+    /// Generates a new private key for a node.
     pub(crate) fn generate(env: &Env) -> Self {
         let mut seed = Zeroizing::new([0; 32]);
         env.entropy.fill(seed.as_mut());

@@ -19,7 +19,7 @@ const HASH_SIZE: usize = 32;
 /// The information that a node needs before it can read any metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeFile {
-    /// Its key and certificates.
+    /// The node's key and certificates.
     pub(crate) credentials: NodeCredentials,
     /// Lineage id of the metadata, which all nodes share.
     pub(crate) lineage_id: u128,
@@ -27,7 +27,7 @@ pub(crate) struct NodeFile {
     pub(crate) peers: Vec<(NodeId, String)>,
 }
 
-/// The order of the fields is part of the format.
+/// The stored content of the node file. The order of the fields is part of the format.
 #[derive(Serialize, Deserialize)]
 struct Body {
     cluster_id: u128,

@@ -7,8 +7,8 @@ use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-/// The PBKDF2 iteration count that OWASP recommends. An impostor at a listed address receives a proof that allows
-/// offline guessing, so each guess must be expensive.
+/// The PBKDF2 iteration count for the cluster secret, as OWASP recommends. An impostor at a listed address receives a
+/// proof that allows offline guessing, so each guess must be expensive.
 const ROUNDS: NonZero<u32> = NonZero::new(600_000).expect("not zero");
 
 const SALT: &[u8] = b"stonecrop 2026 cluster secret v1";
@@ -22,15 +22,15 @@ const ADMISSION: &[u8] = b"admission";
 pub struct ClusterSecret(Zeroizing<[u8; 32]>);
 
 impl ClusterSecret {
-    /// Derives the secret from the passphrase `text`. Blocks for a fraction of a second.
+    /// Derives the cluster secret from the passphrase `text`. Blocks for a fraction of a second.
     pub fn new(text: &str) -> Self {
         let mut key = Zeroizing::new([0; 32]);
         pbkdf2::derive(PBKDF2_HMAC_SHA256, ROUNDS, SALT, text.as_bytes(), key.as_mut());
         Self(key)
     }
 
-    /// Returns the caller's proof of the secret for `nonce`. A caller without this proof gets no response that would
-    /// allow offline guessing.
+    /// Returns the caller's proof that it knows the cluster secret, for `nonce`. A caller without this proof gets no
+    /// response that would allow offline guessing.
     pub(crate) fn caller_proof(&self, nonce: &[u8; 32]) -> [u8; 32] {
         self.derive(&[QUESTION, nonce])
     }
@@ -40,8 +40,8 @@ impl ClusterSecret {
         self.caller_proof(nonce).ct_eq(proof).into()
     }
 
-    /// Returns the responder's proof of the secret for `nonce` and `response`. The proof is bound to the `fingerprint`
-    /// of the responder's CA, so that a man in the middle cannot relay it.
+    /// Returns the responder's proof that it knows the cluster secret, for `nonce` and `response`. The proof is bound
+    /// to the `fingerprint` of the responder's CA, so that a man in the middle cannot relay it.
     pub(crate) fn prove(&self, nonce: &[u8; 32], fingerprint: &[u8; 32], response: &[u8]) -> [u8; 32] {
         self.derive(&[PROOF, nonce, fingerprint, response])
     }

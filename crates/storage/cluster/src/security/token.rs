@@ -13,13 +13,13 @@ use zeroize::Zeroize;
 
 use crate::error::{Error, Result};
 
-/// The prefix of every token.
+/// The prefix of every join token.
 const PREFIX: &str = "stonecrop1.";
 
 const SECRET_CONTEXT: &str = "stonecrop 2026 join token v1";
 const FINGERPRINT_CONTEXT: &str = "stonecrop 2026 authority fingerprint v1";
 
-/// The size of a token's cluster ID, fingerprint and secret, in bytes.
+/// The total size of a join token's cluster ID, fingerprint and secret, in bytes.
 const SIZE: usize = 16 + 32 + 32;
 
 /// The credential that a node presents to join. `Display` prints the whole token, so it must not be logged.
@@ -33,11 +33,11 @@ pub(crate) struct JoinToken {
     pub(crate) secret: [u8; 32],
 }
 
-/// The stored record of a token. It has only a hash of the secret, so the token cannot be recovered from it.
+/// The stored record of a join token. It has only a hash of the secret, so the token cannot be recovered from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TokenRecord {
     digest: [u8; 32],
-    /// The expiry time, in milliseconds since 1970.
+    /// The join token's expiry time, in milliseconds since 1970.
     expires: u64,
 }
 
@@ -47,7 +47,7 @@ pub(crate) fn fingerprint(authority: &[u8]) -> [u8; 32] {
 }
 
 impl JoinToken {
-    /// Generates a token for the cluster with the CA certificate `authority`.
+    /// Generates a join token for the cluster with the CA certificate `authority`.
     pub(crate) fn generate(env: &Env, cluster_id: u128, authority: &[u8]) -> Self {
         let mut secret = [0; 32];
         env.entropy.fill(&mut secret);

@@ -11,20 +11,20 @@ use std::time::Duration;
 
 use env::Backoff;
 
-/// The number of consecutive failures that opens the breaker.
+/// The number of consecutive failed calls to a node that opens its circuit breaker.
 const FAILURES_MAX: u32 = 3;
 
-/// The breaker opens when calls have waited this long without any response.
+/// A node's circuit breaker opens when calls have waited this long without any response.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// The backoff between probes.
+/// The backoff between the probe calls that an open circuit breaker lets through.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
 
 /// The circuit breaker of one node. Times are on the monotonic clock.
 #[derive(Debug, Default)]
 pub(crate) struct Breaker {
     state: State,
-    /// Failures since the last response.
+    /// The number of failed calls since the node's last response.
     failures: u32,
     /// Calls in flight.
     pending: u32,
@@ -39,14 +39,15 @@ enum State {
     /// Calls pass.
     #[default]
     Closed,
-    /// Calls fail until `until`. The next call after that is the probe.
+    /// The circuit breaker is open: calls fail until `until`. The next call after that probes the node.
     Open { until: Duration, failed_probes: u32 },
     /// Half-open: one probe is in flight, and its result determines the next state.
     Probing { failed_probes: u32 },
 }
 
 impl Breaker {
-    /// Returns whether a call may start. If so, the caller must report its end with [`Breaker::end`].
+    /// Returns whether the circuit breaker lets a call start. If so, the caller must report its end with
+    /// [`Breaker::end`].
     pub(crate) fn begin(&mut self, now: Duration) -> bool {
         let silence = self.silent_since.map_or(self.silence, |since| now.saturating_sub(since));
         match self.state {
@@ -92,7 +93,7 @@ impl Breaker {
                     State::Closed | State::Open { .. } => {}
                 }
             }
-            // A cancelled probe has no result, so another one follows after the same backoff.
+            // A cancelled probe of the circuit breaker has no result, so another one follows after the same backoff.
             None => {
                 if let State::Probing { failed_probes } = self.state {
                     self.open(now, failed_probes);

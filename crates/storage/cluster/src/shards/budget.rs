@@ -1,9 +1,9 @@
 //! A retry budget of one retry per ten successful calls, so that retries cannot double the load on a failing node.
 
-/// The tokens that a retry costs. Each success earns one token.
+/// The tokens that a retry costs in the retry budget. Each successful call earns one token.
 const PRICE: u32 = 10;
 
-/// Maximum saved tokens, enough for a burst of retries after the node restarts.
+/// Maximum number of tokens in a node's retry budget, enough for a burst of retries after the node restarts.
 const TOKENS_MAX: u32 = 32 * PRICE;
 
 /// A token bucket for the retries of calls to one node.
@@ -19,7 +19,7 @@ impl Default for RetryBudget {
 }
 
 impl RetryBudget {
-    /// Records a successful call.
+    /// Adds a token to the retry budget for a successful call.
     pub(crate) fn earn(&mut self) {
         self.tokens = (self.tokens + 1).min(TOKENS_MAX);
     }

@@ -1,4 +1,4 @@
-//! The heads of shard calls: postcard values, described in `docs/formats/shard-calls.md`.
+//! The arguments and results (heads) of shard RPCs: postcard values, described in `docs/formats/shard-calls.md`.
 
 use disk::ShardEntry;
 use erasure::{BlockChecksum, ShardIdentity, block_count};
@@ -95,7 +95,7 @@ pub(crate) struct Delete {
     pub(crate) writes: Vec<u128>,
 }
 
-/// The head of a response.
+/// The result in the response to a shard RPC.
 pub(crate) type Outcome<T> = Result<T, ShardError>;
 
 /// Returns the offset of the payload in an [`Append`] body of `body_size` bytes, or `None` if that size is invalid.
@@ -107,7 +107,7 @@ pub(crate) fn payload_offset(body_size: usize) -> Option<usize> {
     (block_count(payload_size) == blocks).then_some(offset)
 }
 
-/// Encodes the checksums for the wire.
+/// Encodes a shard's block checksums for the wire.
 pub(crate) fn encode_checksums(checksums: &[BlockChecksum]) -> Vec<u8> {
     checksums.concat()
 }

@@ -53,16 +53,16 @@ pub struct RemoteDisk {
     admission: Admission,
 }
 
-/// Which calls are sent to a node.
+/// Whether calls to a node are subject to its circuit breaker.
 #[derive(Clone, Copy)]
 enum Admission {
-    /// The node's circuit breaker decides.
+    /// A call is sent only if the node's circuit breaker allows it.
     ByBreaker,
-    /// Every call is sent.
+    /// Every call is sent, even if the node's circuit breaker is open.
     Always,
 }
 
-/// The state that all disks of one node share.
+/// The client state that all disks of one remote node share, such as the circuit breaker and the retry budget.
 struct Link {
     env: Env,
     peers: Arc<Peers>,
@@ -139,7 +139,7 @@ impl RemoteDisk {
     }
 }
 
-/// A guard that reports the end of a call to the breaker when it is dropped.
+/// A guard that reports the end of a call to the circuit breaker when it is dropped.
 struct Counted<'a> {
     link: &'a Link,
     responded: Option<bool>,
@@ -157,7 +157,8 @@ impl Link {
         self.attempt(call, admission).await.map_err(|error| self.unavailable(error))
     }
 
-    /// As [`Link::call`], for idempotent calls. Retries once after a broken connection, if the retry budget allows it.
+    /// Calls the node like [`Link::call`], for idempotent calls. Retries once after a broken connection, if the retry
+    /// budget allows it.
     async fn call_again(&self, call: Call, admission: Admission) -> Result<Response, ShardError> {
         match self.attempt(call.clone(), admission).await {
             Ok(response) => {
@@ -184,7 +185,7 @@ impl Link {
         }
         let mut counted = Counted { link: self, responded: None };
         let response = self.peers.call(node, call).await;
-        // An overloaded node is still alive.
+        // An overloaded node is still alive, so the circuit breaker counts its refusal as a response.
         counted.responded = Some(matches!(response, Ok(_) | Err(CallError::Overloaded { .. })));
         response
     }

@@ -31,13 +31,13 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    /// Assumes that `node` is down.
+    /// Returns these observations with `node` assumed to be down, for a what-if check.
     pub(crate) fn without_node(mut self, node: NodeId) -> Self {
         self.without_nodes.insert(node);
         self
     }
 
-    /// Assumes that `disks` are absent.
+    /// Returns these observations with `disks` assumed to be absent, for a what-if check.
     pub(crate) fn without_disks(mut self, disks: BTreeSet<DiskId>) -> Self {
         self.without_disks = disks;
         self
@@ -92,7 +92,7 @@ impl Evidence {
             LiveVoter { rack: self.rack(*node), mirrors }
         };
         let live = self.voters.iter().filter(|node| self.can_commit && !self.is_down(**node)).map(voter);
-        // A node without a working disk exits.
+        // A voter without a working disk does not count as available, because its process exits.
         Voters { count: self.voters.len(), live: live.filter(|voter| 0 < voter.mirrors).collect() }
     }
 
@@ -184,7 +184,7 @@ impl Evidence {
     /// Returns remarks on the configuration that are not faults.
     pub(super) fn notes(&self) -> Vec<String> {
         let mut live = self.live_disks();
-        // A disk's file system is unknown briefly after startup, and on nodes with earlier releases.
+        // Ignore disks whose file system is unknown, as it is briefly after startup and on nodes with earlier releases.
         live.retain(|id, _| self.availability.file_systems.contains_key(id));
         let file_systems: BTreeSet<u64> = live.values().map(|disk| disk.device).collect();
         if self.topology.table().profile().parity() == 0 {
@@ -233,7 +233,7 @@ fn fewest_with(mut devices: Vec<u64>, wanted: usize) -> usize {
 }
 
 impl Cluster {
-    /// Returns this node's current observations. Performs no I/O.
+    /// Returns this node's current observations of disks, nodes and voters. Performs no I/O.
     pub(crate) fn evidence(&self) -> Evidence {
         let (topology, now) = (self.topology(), self.env.clock.monotonic());
         self.availability_tracker.see_disks(now, &topology);

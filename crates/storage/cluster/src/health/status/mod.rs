@@ -32,7 +32,7 @@ pub enum HealthState {
 }
 
 impl HealthState {
-    /// Returns the machine-readable name.
+    /// Returns the machine-readable name of the health state.
     pub fn word(self) -> &'static str {
         match self {
             Self::Healthy => "healthy",
@@ -44,7 +44,7 @@ impl HealthState {
         }
     }
 
-    /// Returns the label that starts the status sentence.
+    /// Returns the label of the health state, such as `DEGRADED`, that starts the one-line health status.
     fn title(self) -> &'static str {
         match self {
             Self::Healthy => "HEALTHY",
@@ -76,7 +76,7 @@ pub struct HealthStatus {
     unreadable: String,
     /// Remarks on the configuration that are not faults.
     notes: Vec<String>,
-    /// The further failures that are tolerated, as complete sentences.
+    /// A description of the further failures that the cluster tolerates, as complete sentences.
     outlook: String,
 }
 
@@ -98,7 +98,8 @@ impl HealthStatus {
         }
     }
 
-    /// Adds the number of `stripes` that wait for repair. Any such stripe makes the status at least degraded.
+    /// Adds the number of `stripes` that wait for repair to the health status. Any such stripe makes the status at
+    /// least degraded.
     #[must_use]
     pub fn with_waiting_stripes(mut self, stripes: u64) -> Self {
         if 0 < stripes {
@@ -108,7 +109,8 @@ impl HealthStatus {
         self
     }
 
-    /// Adds the `objects` that lack more shards than their parity. Readiness does not change.
+    /// Adds to the health status the `objects` that lack more shards than their parity. The node's readiness does not
+    /// change.
     #[must_use]
     pub fn with_unreadable(mut self, objects: &UnreadableObjects) -> Self {
         if objects.count == 0 {
@@ -117,7 +119,8 @@ impl HealthStatus {
         self.state = self.state.max(HealthState::Unavailable);
         if objects.are_lost() {
             self.state = HealthState::Lost;
-            // A slot with a lost shard stays open, and must not look like a repair in progress.
+            // Do not report a rebuild: a slot with a lost shard never finishes rebuilding, and must not look like a
+            // repair in progress.
             self.missing.retain(|phrase| !phrase.ends_with(BEING_REBUILT));
         }
         self.unreadable = objects.phrase();
@@ -126,7 +129,8 @@ impl HealthStatus {
         self
     }
 
-    /// Adds warnings about failing replication, notifications or backups. Readiness does not change.
+    /// Adds warnings about failing replication, notifications or backups to the health status. The node's readiness
+    /// does not change.
     #[must_use]
     pub fn with_warnings(mut self, warnings: Vec<String>) -> Self {
         if !warnings.is_empty() {

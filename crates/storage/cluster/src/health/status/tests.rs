@@ -16,7 +16,7 @@ use crate::topology::Publisher;
 
 const NOW: Duration = Duration::from_secs(10_000);
 
-/// A cluster whose disk `n` is on node `n / per_node + 1`, at `/disk{n}`.
+/// A test cluster whose disk `n` is on node `n / per_node + 1`, at `/disk{n}`.
 struct Scene {
     profile: (u8, u8),
     disks: u64,

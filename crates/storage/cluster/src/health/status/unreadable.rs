@@ -16,23 +16,24 @@ use crate::topology::Topology;
 /// Objects that lack more shards than their parity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct UnreadableObjects {
-    /// The number of objects.
+    /// The number of unreadable objects.
     pub count: usize,
-    /// There may be more than `count`.
+    /// Whether there may be more unreadable objects than `count`.
     pub is_truncated: bool,
-    /// The names of some of them.
+    /// The names of some of the unreadable objects.
     pub names: Vec<String>,
     /// Disks that were not searched for the missing shards.
     pub absent_disks: Vec<String>,
 }
 
 impl UnreadableObjects {
-    /// Returns whether the loss is permanent, which requires that every disk was searched.
+    /// Returns whether the unreadable objects are permanently lost, which requires that every disk was searched for
+    /// their shards.
     pub fn are_lost(&self) -> bool {
         0 < self.count && self.absent_disks.is_empty()
     }
 
-    /// Describes the objects for the health status.
+    /// Describes the unreadable objects for the health status.
     pub(super) fn phrase(&self) -> String {
         let objects = format!("{}{}", if self.is_truncated { "at least " } else { "" }, count(self.count, "object"));
         match self.absent_disks.len() {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use placement::{FaultTolerance, Losses};
 
-/// Maximum number of nodes or disks that are listed individually. Above it, only their number is shown.
+/// Maximum number of nodes or disks that the health status lists individually. Above it, only their number is shown.
 pub(super) const NAMED_MAX: usize = 3;
 
-/// The phrase about slots that wait for their shards.
+/// The phrase in the health status for slots whose shards are being rebuilt.
 pub(super) const BEING_REBUILT: &str = "missing data is being rebuilt";
 
 /// Formats a count: `1 disk`, `2 disks`.

@@ -43,7 +43,7 @@ impl RaftConsensus {
         };
         match reason {
             Some(reason) if self.queues.lock().is_some() && !self.condemned.load(Ordering::Acquire) => reason,
-            // The node is shutting down, or has diverged.
+            // There is no failure to report: the node is shutting down, or has diverged.
             _ => std::future::pending().await,
         }
     }

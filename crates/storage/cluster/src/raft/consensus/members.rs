@@ -25,7 +25,7 @@ impl RaftConsensus {
     ///
     /// [`Error::Consensus`].
     pub(crate) async fn set_address(&self, node: NodeId, address: &str) -> Result<()> {
-        // Adding an existing node again would not change its address.
+        // Use `SetNodes`, because adding an existing node again would not change its address.
         let moved = ChangeMembers::SetNodes(BTreeMap::from([(node.0, BasicNode::new(address))]));
         self.raft.change_membership(moved, true).await.map_err(refused)?;
         Ok(())

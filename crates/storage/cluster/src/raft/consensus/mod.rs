@@ -48,10 +48,11 @@ const FOLLOWERS_SILENT_MILLIS_MAX: u64 = 3000;
 /// How long a leader that steps down waits for a successor: twice the duration of an election.
 const STEP_ASIDE_MAX: Duration = Duration::from_secs(4);
 
-/// The number of tasks, at the end of the task list, that run until Raft stops.
+/// The number of tasks, at the end of the consensus's task list, that run until Raft stops, so that closing aborts them
+/// instead of waiting.
 const FOLLOWERS: usize = 3;
 
-/// Maximum entries in one call to a follower.
+/// Maximum number of log entries in one call to a follower.
 const ENTRIES_PER_CALL_MAX: u64 = 64;
 
 /// This node's Raft instance for the metadata.
@@ -71,7 +72,7 @@ pub(crate) struct RaftConsensus {
     heartbeats: Arc<Heartbeats>,
     /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::suspend_timeouts`].
     quorum_waits: Arc<AtomicUsize>,
-    /// `None` once the node is stopping.
+    /// The queues for proposals and reads. `None` once the node is stopping.
     queues: Mutex<Option<Queues>>,
     tasks: Mutex<Vec<Task>>,
 }
@@ -108,7 +109,8 @@ impl RaftConsensus {
         let raft = match raft {
             Ok(raft) => raft,
             Err(fatal) => {
-                // The likely cause is a log written by a later release, which gets a clearer error.
+                // Raft most likely failed to start because a later release wrote the log. Check for that, to return a
+                // clearer error.
                 let (log, highest) = (log.clone(), opened.engine.highest_level());
                 let reached = env.blocking(move || offline::refuse_unreached(&log, highest)).await;
                 opened.engine.close().await;
@@ -186,7 +188,7 @@ impl RaftConsensus {
             let members = BTreeMap::from([(self.node.0, BasicNode::new(address))]);
             self.raft.initialize(members).await.map_err(refused)?;
         }
-        // The metrics lag behind the Raft state.
+        // Read the voters from the Raft state, because openraft's metrics lag behind it.
         let voters = self.raft.with_raft_state(|state| state.membership_state.effective().voter_ids().collect());
         let voters: BTreeSet<u64> = voters.await.map_err(stopped)?;
         if voters != BTreeSet::from([self.node.0]) {
@@ -195,7 +197,7 @@ impl RaftConsensus {
         self.raft.trigger().elect().await.map_err(stopped)?;
         let wait = self.raft.wait(None);
         wait.current_leader(self.node.0, "the only voter elects itself").await.map_err(refused)?;
-        // Once this entry of the new term is applied, all earlier entries are applied too.
+        // Commit an empty entry in the new term. Once it is applied, all earlier entries are applied too.
         let empty = entry::Batch::new(env::UnixMillis(0), Vec::new());
         self.raft.client_write(empty).await.map_err(refused)?;
         let highest = self.engine.highest_level();
@@ -238,7 +240,7 @@ impl RaftConsensus {
         &self.engine
     }
 
-    /// Returns this node's timekeeper.
+    /// Returns this node's timekeeper, which determines the confirmed time.
     pub(crate) fn timekeeper(&self) -> &Arc<Timekeeper> {
         &self.proposer.timekeeper
     }
@@ -260,8 +262,8 @@ impl RaftConsensus {
         }
     }
 
-    /// Returns a receiver that signals possible changes to a document or the placement table in [`Self::engine`]'s
-    /// view.
+    /// Returns a receiver that signals possible changes to a metadata document or the placement table in
+    /// [`Self::engine`]'s view.
     pub(crate) fn documents(&self) -> watch::Receiver<u64> {
         self.state_machine.documents()
     }
@@ -272,7 +274,7 @@ impl RaftConsensus {
     ///
     /// [`Error::Consensus`] when the log has failed.
     pub(crate) async fn addresses(&self) -> Result<Vec<(NodeId, String)>> {
-        // The metrics lag behind the Raft state.
+        // Read the members from the Raft state, because openraft's metrics lag behind it.
         let nodes = self.raft.with_raft_state(|state| {
             let membership = state.membership_state.effective();
             membership.nodes().map(|(id, node)| (NodeId(*id), node.addr.clone())).collect::<Vec<_>>()
@@ -309,13 +311,14 @@ impl RaftConsensus {
         let is_sound = !self.condemned.load(Ordering::Acquire) && metrics.running_state.is_ok();
         is_sound
             && metrics.current_leader.is_some_and(|leader| {
-                // In openraft 0.9, a leader that has lost its quorum never steps down.
+                // Check when a quorum last acknowledged this leader: in openraft 0.9, a leader that has lost its quorum
+                // never steps down.
                 let silence = metrics.millis_since_quorum_ack;
                 leader != metrics.id || silence.is_some_and(|silence| silence < FOLLOWERS_SILENT_MILLIS_MAX)
             })
     }
 
-    /// Completes the queued requests, flushes, and stops. Later proposals are refused.
+    /// Completes the queued requests, flushes the metadata, and stops Raft. Later proposals are refused.
     ///
     /// # Errors
     ///
@@ -324,7 +327,7 @@ impl RaftConsensus {
     pub(crate) async fn close(&self) -> Result<()> {
         drop(self.queues.lock().take());
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
-        // These tasks run until Raft stops.
+        // The last tasks in the list run until Raft stops, so they are aborted instead of awaited.
         let followers = tasks.split_off(tasks.len().saturating_sub(FOLLOWERS));
         for task in tasks {
             task.join().await?;
@@ -358,7 +361,8 @@ impl RaftConsensus {
         if !matches!(command, Command::RaiseLevel(_)) && self.engine.view().level() < command.level() {
             return Err(meta::Error::UpgradeUnfinished);
         }
-        // A logged command must be applied, so a full disk or a flush backlog refuses it before it is logged.
+        // A logged command must be applied, so with a full disk or a flush backlog, the command is refused before it is
+        // logged.
         if !self.engine.admits() {
             return Err(meta::Error::Overloaded);
         }
@@ -399,7 +403,7 @@ impl RaftConsensus {
         let mut applied = self.state_machine.applied();
         let caught_up = async {
             let index = receiver.await.map_err(|_| meta::Error::Stopping)??;
-            // The state machine lives as long as `self`.
+            // The channel of the applied index stays open, because the state machine lives as long as `self`.
             let is_seen = |applied: &u64| index <= *applied || Bug::ReadsBeforeApplied.is_injected();
             applied.wait_for(is_seen).await.map_err(|_| meta::Error::Stopping)?;
             Ok(())
@@ -426,7 +430,7 @@ impl Consensus for RaftConsensus {
     }
 
     fn newest(&self) -> Reading {
-        // The index is read first, so that the view is at least as new as the index.
+        // The applied log index is read before the view, so that the view is at least as new as the index.
         let index = self.engine.applied().map_or(0, |id| id.index);
         Reading { index, view: self.engine.view() }
     }
@@ -447,7 +451,8 @@ fn config(node: NodeId) -> Result<Config> {
         cluster_name: "stonecrop".to_owned(),
         heartbeat_interval: HEARTBEAT_MILLIS,
         election_timeout_min: election,
-        // The range has a single value, because openraft would otherwise use its own random number generator.
+        // The range of election timeouts has a single value, because openraft would otherwise use its own random number
+        // generator.
         election_timeout_max: election + 1,
         max_payload_entries: ENTRIES_PER_CALL_MAX,
         snapshot_policy: SnapshotPolicy::Never,

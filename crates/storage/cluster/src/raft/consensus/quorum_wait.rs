@@ -32,7 +32,7 @@ impl RaftConsensus {
         QuorumWait { quorum_waits: self.quorum_waits.clone() }
     }
 
-    /// Returns whether to retry after `error`. If so, it first sleeps for the backoff.
+    /// Returns whether to retry a read or a proposal after `error`. If so, it first sleeps for the backoff.
     async fn waits_after(&self, error: &meta::Error) -> bool {
         let passes = matches!(error, meta::Error::NoQuorum | meta::Error::Overloaded | meta::Error::OutcomeUnknown);
         let waits = passes && 0 < self.quorum_waits.load(Ordering::Acquire);
@@ -53,7 +53,7 @@ impl RaftConsensus {
     }
 
     pub(super) async fn propose_with_retries(&self, command: Command) -> meta::Result<Outcome> {
-        // This is the common case, and it avoids cloning the command.
+        // Usually timeouts are not suspended, so propose once without cloning the command for retries.
         if self.quorum_waits.load(Ordering::Acquire) == 0 {
             return self.enqueue(command).await;
         }

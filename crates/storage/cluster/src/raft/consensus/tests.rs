@@ -89,7 +89,8 @@ impl Node {
     async fn set(&self, expected: u64, value: u8) {
         let expected = if expected == 0 { DocumentState::Absent } else { DocumentState::Version(expected) };
         let set = SetDocument { name: "document".to_owned(), expected, value: Some(vec![value]) };
-        // The timeout is short, so the proposal may be retried. A retry sees the version that the first attempt set.
+        // The test's commit timeout is short, so the proposal may be retried. A retry sees the document version that
+        // the first attempt set.
         let _quorum_wait = self.consensus.suspend_timeouts();
         let outcome = self.consensus.propose(Command::SetDocument(set)).await.unwrap();
         assert!(matches!(outcome, Ok(_) | Err(meta::Refusal::VersionChanged { .. })), "{outcome:?}");
@@ -109,7 +110,8 @@ impl Node {
     }
 }
 
-/// Two voters with their disks, the leader first. Entries to the follower are dropped while the flag is set.
+/// Two voters with their disks, the leader first. Log entries for the follower are dropped while the test's flag is
+/// set.
 struct Two {
     door: Door,
     disks: [SimFiles; 2],
@@ -170,7 +172,7 @@ async fn a_leader_that_starts_again_in_its_term_does_not_answer_what_was_before(
     }
 }
 
-/// Records the votes with which the other node claims to lead.
+/// A test handler that records the Raft votes with which the other node claims to lead.
 struct Claims {
     consensus: ConsensusHandler,
     votes: Arc<Mutex<Vec<Vote<u64>>>>,
@@ -204,7 +206,7 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
     let ((reads, queue), (sender, read)) = (mpsc::channel(1), oneshot::channel());
     reads.try_send(sender).unwrap();
     drop(reads);
-    // The round requests the Raft state, and is not polled again until this node follows another leader.
+    // The ReadIndex round requests the Raft state, and is not polled again until this node follows another leader.
     let mut round = Box::pin(reader.run(queue));
     assert!(round.as_mut().now_or_never().is_none());
     let vote = Vote::new_committed(raft.metrics().borrow().current_term + 1, SECOND.0);
@@ -256,7 +258,7 @@ async fn a_node_whose_disks_take_no_metadata_says_that_it_has_failed() {
     });
     assert!(reason.contains("all metadata mirrors have failed"), "{reason}");
     leader.kill().await;
-    // Its Raft has ended already.
+    // Only the follower's listener needs to stop, because its Raft task has already ended.
     follower.listening.stop().await;
 }
 
