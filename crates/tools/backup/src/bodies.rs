@@ -14,11 +14,11 @@ use crate::pack::{Blob, Chunk, PackId};
 use crate::point::{Entry, PageLink};
 use crate::repository::{READS_AT_ONCE, Repository};
 
-/// Minimum size of an indexed body. Smaller bodies are not deduplicated.
+/// Minimum size in bytes of an object body in the backup's deduplication index. Smaller bodies are not deduplicated.
 const SIZE_MIN: u64 = 256 << 10;
-/// Maximum number of indexed bodies. It bounds the memory use to about 150 MiB.
+/// Maximum number of object bodies in the deduplication index. It bounds the memory use to about 150 MiB.
 const COUNT_MAX: usize = 1 << 20;
-/// New index entries are saved once they cover this many chunks, which is at most 1 GiB of data.
+/// New entries of the deduplication index are saved once they cover this many chunks, which is at most 1 GiB of data.
 const UNSAVED_CHUNKS_MAX: usize = 256;
 
 type BodyId = [u8; 16];
@@ -32,8 +32,8 @@ pub(crate) struct Bodies {
 impl Bodies {
     pub(crate) const FOLDER: &str = "bodies";
 
-    /// Loads the bodies in `files` whose chunks are all `usable`. `usable` is called for every chunk, without
-    /// short-circuiting. Later files take precedence.
+    /// Loads the deduplication index from `files`, keeping the bodies whose chunks are all `usable`. `usable` is called
+    /// for every chunk, without short-circuiting. Later files take precedence.
     pub(crate) async fn load(
         repository: &Repository,
         files: Vec<String>,
@@ -52,7 +52,8 @@ impl Bodies {
         Ok(bodies)
     }
 
-    /// Collects the bodies that can replace unreadable ones: the large ones of all points, and all in these pages.
+    /// Collects the saved object bodies that can replace unreadable ones: the large bodies of all restore points, and
+    /// all bodies in `pages`.
     pub(crate) async fn for_repair(repository: &Repository, pages: &[PageLink]) -> Result<Self> {
         let packs = repository.storage.list(PackId::FOLDER).await?;
         let files = repository.storage.list(Self::FOLDER).await?.into_keys().collect();
@@ -69,12 +70,12 @@ impl Bodies {
         Ok(bodies)
     }
 
-    /// Removes the bodies that have a chunk in one of these packs.
+    /// Removes the object bodies that have a chunk in one of `packs` from the deduplication index.
     pub(crate) fn forget(&mut self, packs: &BTreeSet<PackId>) {
         self.known.retain(|_, blob| !blob.iter().any(|chunk| packs.contains(&chunk.pack)));
     }
 
-    /// Returns the id of the record's body if that is large enough to be indexed.
+    /// Returns the id of a version's body, if the body is large enough for the deduplication index.
     pub(crate) fn id_of(record: &Record) -> Option<BodyId> {
         record.local.body_id.filter(|_| record.object.as_ref().is_some_and(|object| SIZE_MIN <= object.content.size))
     }
@@ -83,7 +84,7 @@ impl Bodies {
         self.known.get(&record.local.body_id?)
     }
 
-    /// Indexes a new body. Returns whether [`Bodies::save`] is due.
+    /// Adds a new object body to the deduplication index. Returns whether [`Bodies::save`] is due.
     pub(crate) fn add(&mut self, record: &Record, blob: &Blob) -> bool {
         let Some(id) = Self::id_of(record) else { return false };
         self.remember(id, blob.clone());
@@ -91,12 +92,13 @@ impl Bodies {
         UNSAVED_CHUNKS_MAX <= self.unsaved.iter().map(|(_, blob)| blob.len()).sum()
     }
 
-    /// Records the last chunk of a new pack.
+    /// Records the last chunk of a new pack in the deduplication index, and thereby the pack's length.
     pub(crate) fn add_end(&mut self, last: Chunk) {
         self.unsaved.push((last.pack.body_id(), vec![last]));
     }
 
-    /// Saves the new entries. Their packs need not be written yet, because readers check that the packs exist.
+    /// Saves the new entries of the deduplication index. Their packs need not be written yet, because readers check
+    /// that the packs exist.
     pub(crate) async fn save(&mut self, repository: &Repository, generation: u64) -> Result<()> {
         if self.unsaved.is_empty() {
             return Ok(());
@@ -105,7 +107,7 @@ impl Bodies {
         repository.create_file(&name, &std::mem::take(&mut self.unsaved)).await
     }
 
-    /// Saves all entries, compacted into a few files.
+    /// Saves all entries of the deduplication index, compacted into a few files.
     pub(crate) async fn save_all(mut self, repository: &Repository, generation: u64) -> Result<()> {
         let mut chunks = 0;
         while let Some((id, blob)) = self.known.pop_first() {

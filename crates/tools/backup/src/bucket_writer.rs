@@ -15,9 +15,10 @@ use crate::repository::READS_AT_ONCE;
 use crate::run::Output;
 use crate::salvage::{Salvage, copy_blob};
 
-/// Maximum number of entries per page. A change rewrites its whole page, and the index has one link per page.
+/// Maximum number of object versions per backup page. A change rewrites its whole page, and the bucket's index has one
+/// link per page.
 const PAGE_COUNT_MAX: usize = 128;
-/// Limits how many old pages are compared with one listing request.
+/// Limits how many pages of the last backup are compared with one listing request to the cluster.
 const COMPARED_PAGES_MAX: usize = 8;
 /// Maximum number of concurrent requests for object data.
 const FETCHES_AT_ONCE: usize = 4;
@@ -27,11 +28,11 @@ pub(crate) struct BucketWriter<'a, 'b> {
     output: &'a mut Output<'b>,
     source: &'a Peer,
     pin: SnapshotPin,
-    /// The pages of the last backup that have not been reached yet.
+    /// The pages of the bucket's last backup that the writer has not reached yet.
     old: VecDeque<PageLink>,
-    /// The last name in the most recently reached old page.
+    /// The last version name in the most recently reached page of the last backup.
     reached: Option<Name>,
-    /// Entries that have been taken from `old` or added, and are not yet written to `pages`.
+    /// Version entries that were loaded from the last backup or added, and are not yet written to new pages.
     open: BTreeMap<Name, Entry>,
     salvage: Salvage,
     pub(crate) pages: Vec<PageLink>,
@@ -75,7 +76,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         }
     }
 
-    /// Compares all records with those of the last backup, whose snapshot is gone.
+    /// Compares all of the bucket's version records with those of the last backup, whose snapshot is gone.
     pub(crate) async fn compare(&mut self) -> Result<()> {
         let mut span = Span { to: Some(self.pin.name()), ..Span::default() };
         loop {
@@ -95,7 +96,8 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         }
     }
 
-    /// Loads the entries of the old pages up to `end` for whose name range `is_touched` is true. Returns the others.
+    /// Loads the entries of the last backup's pages up to `end` for whose name range `is_touched` is true. Returns the
+    /// untouched pages.
     async fn reach(
         &mut self,
         end: Option<&Name>,
@@ -118,9 +120,10 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Ok(untouched)
     }
 
-    /// Applies `changed` to the open entries. A version that the cluster cannot read keeps its previous entry.
+    /// Applies `changed` to the version entries that are not yet written. A version that the cluster cannot read keeps
+    /// its previous entry.
     async fn apply(&mut self, changed: BTreeMap<Name, Option<Record>>) -> Result<()> {
-        // If several versions share a body, the first one fetches it and the others find it in the index.
+        // If several versions share a body, the first one fetches it and the others find it in the deduplication index.
         let (mut first, mut others, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
         for (name, record) in changed {
             match record {
@@ -153,7 +156,8 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Ok(())
     }
 
-    /// Returns an entry whose body is copied from the repository. Its annotations come from the cluster.
+    /// Returns the backup entry for an unreadable version, with its body copied from the repository. Its annotations
+    /// come from the cluster.
     async fn with_saved_body(&mut self, record: Record) -> Result<Option<Entry>> {
         let (repository, mut excerpts) = (self.output.repository, Vec::new());
         let Some(body) = self.salvage.find_body(repository, &record).await? else { return Ok(None) };
@@ -166,7 +170,8 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Ok(Some(entry))
     }
 
-    /// Returns an entry with the pieces that the repository already has. Adds the missing chunks to `excerpts`.
+    /// Returns a version's backup entry with the body and annotation data that the repository already has. Adds the
+    /// chunks that must be fetched to `excerpts`.
     fn plan(&self, record: Record, excerpts: &mut Vec<Excerpt>) -> Entry {
         let old = self.open.get(&record.name);
         let new = BTreeMap::from_iter(record.pieces_beyond(old.map(|old| &old.record)));
@@ -183,8 +188,8 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Entry { record, pieces }
     }
 
-    /// Fetches `excerpts` into their entries. Removes entries with an unreadable excerpt, and returns their records
-    /// with the reasons.
+    /// Fetches the byte ranges `excerpts` from the cluster into their backup entries. Removes entries with an
+    /// unreadable range, and returns their records with the reasons.
     async fn fetch(
         &mut self,
         entries: &mut BTreeMap<Name, Entry>,
@@ -209,13 +214,14 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         Ok(unreadable)
     }
 
-    /// Returns the record that each changed name should have. The repository's own files get none.
+    /// Returns the record that each changed version should have in the backup. The repository's own files get none.
     fn wanted(&self, changes: Vec<Change>) -> BTreeMap<Name, Option<Record>> {
         let omitted = self.output.omitted.as_ref().filter(|own| own.bucket == self.source.bucket);
         let wanted = |change: Change| {
             let name = change.name()?.clone();
             if omitted.is_some_and(|own| own.contains(&name.key)) {
-                // Release 0.6 saved these files if their bucket was selected explicitly.
+                // Drop any saved entry of a repository file: release 0.6 saved these files if their bucket was selected
+                // explicitly.
                 return change.before.map(|_| (name, None));
             }
             Some((name, change.after))
@@ -223,7 +229,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
         changes.into_iter().filter_map(wanted).collect()
     }
 
-    /// Writes the open entries up to `end` as pages of equal length.
+    /// Writes the unwritten version entries up to the name `end` as backup pages of equal length.
     async fn close(&mut self, end: Option<&Name>) -> Result<()> {
         let mut entries = Vec::new();
         while let Some(first) = self.open.first_entry().filter(|first| is_up_to(first.key(), end)) {

@@ -16,10 +16,10 @@ use crate::restore::is_being_restored;
 
 /// Maximum number of backup pages that are sampled to check whether a bucket still has the saved versions.
 const SAMPLED_PAGES_MAX: usize = 8;
-/// The bits of a snapshot's tag that identify its bucket. The others are random.
+/// The bits of a pinned snapshot's tag that identify its bucket. The other bits are random.
 const BUCKET_BITS: u64 = 0xffff_ffff << 32;
 
-/// Returns a new snapshot name whose tag identifies `bucket`. A later run then recognizes the bucket even if the
+/// Returns a new snapshot name whose tag identifies `bucket`. A later backup run then recognizes the bucket even if the
 /// snapshot is gone.
 pub(crate) fn pin_for(holder: u64, bucket: &Description, random: u128) -> SnapshotPin {
     SnapshotPin { holder, tag: bucket_bits(bucket) | (SnapshotPin::new(holder, random).tag & !BUCKET_BITS) }
@@ -31,7 +31,8 @@ fn bucket_bits(bucket: &Description) -> u64 {
 }
 
 impl Repository {
-    /// Checks that `cluster` continues the series of `selection`. A new series continues the other backups of `names`.
+    /// Checks that `cluster` is not an unrestored replacement of the cluster that the earlier backups of `selection`
+    /// saved. A new backup series is checked against the other backups of the buckets `names`.
     ///
     /// # Errors
     ///
@@ -43,10 +44,12 @@ impl Repository {
         selection: &BTreeSet<String>,
         names: &BTreeSet<String>,
     ) -> Result<()> {
-        // Another series may already have saved the replacement cluster, so other series apply only to a new series.
+        // Another backup series may already have saved the replacement cluster, so other series are consulted only for
+        // a new series.
         let is_new = !points.intact.iter().any(|point| point.selection == *selection);
         let counts = |point: &&Point| is_new || point.selection == *selection;
-        // `heads` lists the newest point first. It is reversed so that the newest point's buckets take precedence.
+        // `heads` lists the newest restore point first. It is reversed so that the newest point's buckets take
+        // precedence.
         let heads = points.heads().into_iter().rev().filter(counts);
         let saved: BTreeMap<_, _> = heads.flat_map(|point| &point.buckets).collect();
         let mut others = Vec::new();
@@ -55,13 +58,15 @@ impl Repository {
             let found = match bucket.describe().await.map_err(Error::from) {
                 Ok(found) => Some(found),
                 Err(Error::Cluster(error)) if error.has_code("NoSuchBucket") => None,
-                // The run reports this bucket, and keeps its last backup.
+                // Skip a bucket that the cluster refuses to describe. The backup run reports it, and keeps its last
+                // backup.
                 Err(error) if error.is_refusal() => continue,
                 Err(error) => return Err(error),
             };
             let pin = points.intact.iter().rev().filter(counts).find_map(|point| point.buckets.get(name)?.pin);
             if let Some((found, pin)) = found.as_ref().zip(pin) {
-                // The tags of release 0.6 are entirely random, so only the snapshot identifies the bucket.
+                // The snapshot tags of release 0.6 are entirely random, so for its backups only the snapshot itself
+                // identifies the bucket.
                 if pin.tag & BUCKET_BITS == bucket_bits(found) || bucket.is_unchanged(pin).await?.is_some() {
                     return Ok(());
                 }
@@ -76,8 +81,8 @@ impl Repository {
         Ok(())
     }
 
-    /// Returns whether `bucket` has none of the versions in a sample of `saved`. Returns `false` if there is no sample,
-    /// for example because the backup is damaged.
+    /// Returns whether `bucket` has none of the versions in a sample of its backup `saved`. Returns `false` if there is
+    /// no sample, for example because the backup is damaged.
     async fn lacks_all(&self, bucket: &Peer, saved: &SavedBucket) -> Result<bool> {
         let Some(Index { pages, .. }) = unless_damaged(self.read(&saved.index).await)? else { return Ok(false) };
         let mut has_sample = false;

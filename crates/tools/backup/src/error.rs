@@ -15,49 +15,52 @@ pub enum Error {
     /// The key file does not contain a valid key.
     #[error("invalid key file: expected 64 hexadecimal digits")]
     NoKey,
-    /// The key does not belong to this repository.
+    /// The encryption key does not belong to this backup repository.
     #[error("the key does not belong to this repository")]
     WrongKey,
-    /// A file is missing or corrupt. `stonecrop backup run --full` creates a point that needs no older file.
+    /// A repository file is missing or corrupt. `stonecrop backup run --full` creates a restore point that needs no
+    /// older file.
     #[error("{name} is missing or corrupt")]
     Damaged {
-        /// The affected file, or the affected item within a file.
+        /// The missing or corrupt repository file, or the affected item within a file.
         name: String,
     },
-    /// A concurrent run has added a restore point first. This run can be repeated.
+    /// A concurrent backup run has added a restore point first. The failed run can be repeated.
     #[error("a concurrent backup run finished first, so this run added no restore point")]
     Overtaken,
     /// The repository was unmounted or replaced during the command. It must be mounted again before a retry.
     #[error("the repository was removed or replaced while the command was running")]
     Exchanged,
-    /// The cluster appears to be an unrestored replacement. The operator must restore it, or accept the loss.
+    /// The cluster lacks the data of the last backup, and appears to be an unrestored replacement. The operator must
+    /// restore it, or accept the loss.
     #[error(
         "nothing was saved, because the cluster has none of the buckets of the last backup and lacks the data of \
          {bucket}. Restore the backup first. If the data was deleted on purpose, run once with --allow-missing"
     )]
     Replaced {
-        /// The first bucket whose data is missing.
+        /// The first backed-up bucket whose data is missing from the cluster.
         bucket: String,
     },
     /// The bucket is only partly restored. The operator must complete the restore, or promote the bucket.
     #[error("the bucket was not saved, because its restore is incomplete")]
     BeingRestored,
-    /// A point that pruning would keep is damaged. The operator must replace the damaged files, or delete the point.
+    /// A restore point that pruning would keep is damaged. The operator must replace the damaged files, or delete the
+    /// point.
     #[error(
         "nothing was deleted, because a restore point that would be kept cannot be restored: {problem}. Run \
          `stonecrop backup verify` to list all corrupt restore points"
     )]
     KeptPointDamaged {
-        /// The first problem that the verification has found.
+        /// The first problem that the verification of the kept restore points has found.
         problem: String,
     },
-    /// The target bucket may be public. The operator must make it private, or restore into another bucket.
+    /// The target bucket of a restore may be public. The operator must make it private, or restore into another bucket.
     #[error(
         "nothing was restored, because the bucket has its own policy or ACL that may make the objects public. Remove \
          it (`stonecrop public s3://BUCKET none`), or specify a new bucket with --into"
     )]
     Public,
-    /// The target bucket holds other objects. The backup can be restored under another name.
+    /// The target bucket of a restore holds other objects. The backup can be restored under another name.
     #[error(
         "the bucket exists and contains other objects, which a restore never replaces: specify another bucket with \
          --into"
@@ -66,7 +69,7 @@ pub enum Error {
     /// A local file operation failed, for example because of permissions or a full disk.
     #[error("cannot access {path:?}: {source}")]
     File {
-        /// The file or directory.
+        /// The file or directory on which the operation failed.
         path: PathBuf,
         /// The operating system's error.
         source: io::Error,
@@ -79,7 +82,7 @@ pub enum Error {
     Cluster(#[from] replication_client::Error),
 }
 
-/// Result of this crate.
+/// The result of an operation on a backup repository.
 pub type Result<T> = std::result::Result<T, Error>;
 
 impl Error {

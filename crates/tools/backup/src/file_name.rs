@@ -1,10 +1,11 @@
-//! Recognizes the names of a repository's files. A run omits these files, and pruning deletes no others.
+//! Recognizes the names of a repository's files. A backup run omits these files, and pruning deletes no others.
 
 use crate::bodies::Bodies;
 use crate::pack::PackId;
 use crate::point::Point;
 
-/// Returns the point number in the name of a point, a pack or a body index file, or `None` for any other name.
+/// Returns the restore point number in the file name of a restore point, a pack or a body index, or `None` for any
+/// other name.
 pub(crate) fn generation(name: &str) -> Option<u64> {
     let name = match name.strip_suffix(".partial") {
         Some(rest) => rest.rsplit_once('.').filter(|(_, random)| is_hexadecimal(random, random.len()))?.0,

@@ -8,7 +8,7 @@ use crate::file_name::generation;
 use crate::repository::{HEAD, Repository, holder_of};
 use crate::storage::Storage;
 
-/// The location of the repository in the cluster.
+/// The location of a backup repository that is stored in the cluster that it backs up.
 #[derive(Clone, Debug)]
 pub struct OwnFiles {
     /// The bucket that holds the repository.

@@ -1,4 +1,4 @@
-//! Packs: files that consist of individually encrypted chunks.
+//! Packs: files of a backup repository that consist of individually encrypted chunks.
 
 use std::collections::BTreeMap;
 
@@ -14,15 +14,15 @@ const PACK_SIZE: usize = 16 << 20;
 pub(crate) const CHUNK_SIZE: usize = 4 << 20;
 const _: () = assert!(CHUNK_SIZE as u64 <= READ_SIZE_MAX);
 
-/// The identifier of a pack.
+/// The identifier of a pack file in a backup repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct PackId {
-    /// The number of the point that the pack's run intended to create.
+    /// The number of the restore point that the backup run which wrote the pack intended to create.
     pub(crate) generation: u64,
     random: u64,
 }
 
-/// The location of an encrypted chunk.
+/// The location of an encrypted chunk in a pack file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Chunk {
     pub(crate) pack: PackId,
@@ -38,11 +38,11 @@ pub(crate) struct PackWriter<'a> {
     repository: &'a Repository,
     id: PackId,
     content: Vec<u8>,
-    /// The last chunk of `content`.
+    /// The last chunk of the pack that is being filled.
     last: Option<Chunk>,
     /// The total size of the packs written so far, in bytes.
     pub(crate) written: u64,
-    /// The last chunk of each pack whose length the run has not recorded yet.
+    /// The last chunk of each written pack whose length the backup run has not yet recorded in the body index.
     pub(crate) ends: Vec<Chunk>,
 }
 
@@ -76,7 +76,8 @@ impl<'a> PackWriter<'a> {
         Self { repository, id, content: Vec::new(), last: None, written: 0, ends: Vec::new() }
     }
 
-    /// Encrypts and appends `plain`. The blob is readable after the next [`PackWriter::flush`].
+    /// Encrypts `plain` and appends it to the current pack. The returned blob is readable after the next
+    /// [`PackWriter::flush`].
     pub(crate) async fn append(&mut self, plain: &[u8]) -> Result<Blob> {
         let mut blob = Blob::new();
         for chunk in plain.chunks(CHUNK_SIZE) {

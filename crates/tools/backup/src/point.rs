@@ -1,4 +1,5 @@
-//! [`Point`]: a restore point, and the structures that lead from it to the records. Field order is part of the format.
+//! [`Point`]: a restore point, and the structures that lead from it to the saved object versions. Field order is part
+//! of the format.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,15 +12,16 @@ use crate::pack::{Blob, PackId};
 /// A restore point.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Point {
-    /// The sequence number, starting at 1.
+    /// The sequence number of the restore point, starting at 1.
     pub number: u64,
-    /// The start time of the run, in milliseconds since 1970.
+    /// The start time of the backup run, in milliseconds since 1970.
     pub taken: u64,
-    /// The buckets that the run was asked to save; empty for all. Points with the same selection form a *series*.
+    /// The buckets that the backup run was asked to save; empty for all. Restore points with the same selection form a
+    /// *series*.
     pub selection: BTreeSet<String>,
     /// The saved buckets, by name.
     pub buckets: BTreeMap<String, SavedBucket>,
-    /// The number of versions and buckets that could not be read.
+    /// The number of versions and buckets that the backup run could not read.
     pub failed: u64,
     pub(crate) identities: Option<Blob>,
 }
@@ -27,11 +29,13 @@ pub struct Point {
 /// A point-in-time backup of one bucket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SavedBucket {
-    /// The time of the backup. It is earlier than the point's if the run could not read the bucket.
+    /// The time of the bucket's backup. It is earlier than that of the restore point if the backup run could not read
+    /// the bucket.
     pub taken: u64,
     /// The digest of all saved versions.
     pub digest: Digest,
-    /// The pinned snapshot in the cluster with the same content; `None` if some versions could not be read.
+    /// The pinned snapshot in the cluster that has the same content as this backup; `None` if some versions could not
+    /// be read.
     pub(crate) pin: Option<SnapshotPin>,
     /// The location of the bucket's [`Index`].
     pub(crate) index: Blob,
@@ -43,16 +47,16 @@ pub(crate) struct Index {
     pub(crate) versioning: Versioning,
     pub(crate) settings: Settings,
     pub(crate) set_digest: SetDigest,
-    /// The pages, in name order.
+    /// The pages that list the bucket's saved versions, in name order.
     pub(crate) pages: Vec<PageLink>,
 }
 
-/// A reference to a page, which is a list of [`Entry`]s.
+/// A reference to a backup page, which lists saved versions as [`Entry`]s.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct PageLink {
     pub(crate) last: Name,
     pub(crate) blob: Blob,
-    /// All packs that contain the page or the data of its entries.
+    /// All pack files that contain the backup page or the data of its versions.
     pub(crate) packs: BTreeSet<PackId>,
 }
 
@@ -70,7 +74,7 @@ impl Point {
         format!("{}/{number:010}", Self::FOLDER)
     }
 
-    /// Returns whether the point includes accounts, users and policies.
+    /// Returns whether the restore point includes accounts, users and policies.
     pub fn has_identities(&self) -> bool {
         self.identities.is_some()
     }

@@ -11,11 +11,11 @@ use crate::pack::PackId;
 use crate::point::{Index, Point};
 use crate::repository::Repository;
 
-/// A plan of the points and packs that pruning will delete.
+/// A plan of the restore points and pack files that pruning will delete.
 pub struct Pruning {
-    /// The numbers of the points to delete.
+    /// The numbers of the restore points to delete.
     pub removed: Vec<u64>,
-    /// The number of points that are kept.
+    /// The number of restore points that pruning keeps.
     pub kept: usize,
     /// The total size of the packs to delete, in bytes. The space is freed unless the storage keeps deleted files.
     pub freed: u64,
@@ -25,9 +25,9 @@ pub struct Pruning {
 }
 
 impl Repository {
-    /// Plans a pruning without deleting anything. `keeps` receives the timestamps of one series, oldest first, and
-    /// returns which of them to keep. The newest point of a series is always kept, and so is its newest point without
-    /// failures.
+    /// Plans a pruning without deleting anything. `keeps` receives the timestamps of one series of restore points,
+    /// oldest first, and returns which of them to keep. The newest point of a series is always kept, and so is its
+    /// newest point without failures.
     ///
     /// # Errors
     ///
@@ -65,7 +65,8 @@ impl Repository {
         Ok(Pruning { removed, kept: kept.len(), freed, newest: points.newest, needed, unneeded })
     }
 
-    /// Executes the plan. Points are deleted first, so that an interruption never leaves a point without its packs.
+    /// Executes a pruning plan. Restore points are deleted first, so that an interruption never leaves a point without
+    /// its packs.
     ///
     /// # Errors
     ///
@@ -87,7 +88,8 @@ impl Repository {
         Ok(())
     }
 
-    /// Lists the files in `folder` up to generation `newest`. Later files belong to a run that may still add its point.
+    /// Lists the files in `folder` that were written for restore points up to number `newest`. Later files belong to a
+    /// backup run that may still add its point.
     async fn files_up_to(&self, folder: &'static str, newest: u64) -> Result<BTreeMap<String, u64>> {
         let mut files = self.storage.list(folder).await?;
         files.retain(|name, _| generation(name).is_some_and(|generation| generation <= newest));

@@ -20,27 +20,27 @@ use crate::storage::Storage;
 
 pub(crate) const HEAD: &str = "repository";
 const MAGIC: &[u8] = b"stonecrop backup 1\n";
-/// Maximum number of concurrent small reads.
+/// Maximum number of concurrent small reads from a backup repository.
 pub(crate) const READS_AT_ONCE: usize = 8;
 
-/// An open repository. Clones share it.
+/// An open backup repository. Clones share it.
 #[derive(Clone)]
 pub struct Repository {
     pub(crate) env: Env,
     pub(crate) storage: Storage,
     pub(crate) key: Arc<Key>,
-    /// The holder id of the repository's pinned snapshots in the cluster.
+    /// The id that marks pinned snapshots in the cluster as belonging to this repository.
     pub(crate) holder: u64,
 }
 
 /// The restore points of a repository.
 #[derive(Default)]
 pub struct Points {
-    /// The readable points, oldest first.
+    /// The readable restore points, oldest first.
     pub intact: Vec<Point>,
-    /// One error for each unreadable point.
+    /// One error for each unreadable restore point.
     pub damaged: Vec<Error>,
-    /// The highest point number, whether intact or damaged; 0 if there is no point.
+    /// The highest number of any restore point, whether intact or damaged; 0 if there is none.
     pub(crate) newest: u64,
 }
 
@@ -94,7 +94,8 @@ impl Repository {
         Ok(points)
     }
 
-    /// Returns whether deleted files remain as noncurrent versions, or `None` if the versioning state cannot be read.
+    /// Returns whether deleted repository files remain in their bucket as noncurrent versions, or `None` if its
+    /// versioning state cannot be read.
     pub async fn keeps_deleted_files(&self) -> Option<bool> {
         let Storage::Bucket(service, bucket, _) = &self.storage else { return Some(false) };
         service.versioning_and_lock(bucket).await.ok().map(|(is_versioned, _)| is_versioned)
@@ -147,14 +148,15 @@ impl Points {
         self.intact.iter().rev().find_map(|point| point.buckets.get(bucket)?.pin)
     }
 
-    /// Returns the newest point of each series, newest first. Runs build on these points, and pruning keeps them.
+    /// Returns the newest restore point of each series, newest first. Backup runs build on these points, and pruning
+    /// keeps them.
     pub(crate) fn heads(&self) -> Vec<&Point> {
         let mut seen = BTreeSet::new();
         self.intact.iter().rev().filter(|point| seen.insert(&point.selection)).collect()
     }
 }
 
-/// Derives the holder id of a repository's snapshots from its header file.
+/// Derives the id that marks a repository's pinned snapshots from the repository's header file.
 pub(crate) fn holder_of(head: &[u8]) -> u64 {
     u64::from_be_bytes(*blake3::hash(head).as_bytes().first_chunk().expect("a hash has 32 bytes"))
 }

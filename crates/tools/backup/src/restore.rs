@@ -26,29 +26,29 @@ use crate::error::{Error, Result};
 use crate::point::{Entry, Index, Point, SavedBucket};
 use crate::repository::{READS_AT_ONCE, Repository};
 
-/// Chunks of one object that are read ahead.
+/// The number of chunks of one object that a restore reads ahead.
 const CHUNKS_AT_ONCE: usize = 2;
-/// A flag in the source id of a binding that only replaces unreadable versions. It distinguishes such a binding from
-/// that of an unfinished restore.
+/// A flag in the source id of a bucket's binding (its fencing token), set when a restore only replaces unreadable
+/// versions. It distinguishes such a binding from that of an unfinished restore.
 const REPAIR_SOURCE: u128 = 1 << 64;
 
 /// The form in which a bucket is restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// The original bucket, with its owner, settings and ACLs.
+    /// Restore as the original bucket, with its owner, settings and ACLs.
     Original(LifecycleRules),
-    /// A private bucket that the caller owns, with the same versions.
+    /// Restore as a private bucket that the caller owns, with the same versions.
     Copy,
 }
 
 /// The result of restoring one bucket.
 #[derive(Debug)]
 pub struct RestoreReport {
-    /// The state of the bucket.
+    /// The state of the bucket after the restore.
     pub restored: Restored,
     /// Whether the bucket was filled from the backup. Otherwise it had objects, and its settings are unchanged.
     pub was_filled: bool,
-    /// The key that the restored default encryption names, if the cluster cannot use it.
+    /// The encryption key that the bucket's restored default encryption names, if the cluster cannot use it.
     pub missing_key: Option<String>,
 }
 
@@ -65,34 +65,34 @@ pub enum Restored {
     Compared,
     /// The bucket already had objects, and still differs from the backup or has unreadable versions.
     Kept {
-        /// The number of repaired versions.
+        /// The number of unreadable versions that were repaired from the backup.
         repaired: u64,
-        /// The versions that stay unreadable.
+        /// The bucket's versions that stay unreadable after the repair.
         unreadable: Failures,
         /// Whether the bucket has the digest of the backup.
         is_same: bool,
     },
-    /// The bucket lacks these versions and the named settings, and stays read-only.
+    /// The restore is incomplete: the bucket lacks the listed versions and settings, and stays read-only.
     Incomplete(Failures, Vec<&'static str>),
 }
 
-/// A saved bucket, as the source for the reconciler.
+/// A bucket's backup, as the source from which the reconciler fills or repairs a bucket in the cluster.
 struct Saved<'a> {
     repository: &'a Repository,
     index: &'a Index,
     target: Target,
-    /// The entries that the reconciler has requested last.
+    /// The saved versions that the reconciler has requested last.
     entries: Mutex<BTreeMap<Name, Entry>>,
-    /// The errors of unreadable pages, by the last key of each page.
+    /// The errors of unreadable backup pages, by the last key of each page.
     lost: Mutex<BTreeMap<String, String>>,
-    /// The bucket that is filled or repaired.
+    /// The bucket in the cluster that is filled or repaired from the backup.
     bucket: &'a Peer,
     /// The index of saved bodies, loaded when a repair first fails to find a version by name.
     bodies: OnceLock<Bodies>,
 }
 
 impl Repository {
-    /// Atomically adds the identities of a point to a cluster.
+    /// Atomically adds the identities of a restore point to a cluster.
     ///
     /// # Errors
     ///
@@ -102,8 +102,8 @@ impl Repository {
         Ok(request_cluster(cluster, &Cluster::PutIdentities(None, self.read(blob).await?)).await?)
     }
 
-    /// Fills a missing or empty bucket, or resumes an interrupted restore. Any other bucket is only repaired.
-    /// `is_private` returns whether the cluster confirms that the bucket is not public.
+    /// Fills a missing or empty bucket from a backup, or resumes an interrupted restore. Any other bucket is only
+    /// repaired. `is_private` returns whether the cluster confirms that the bucket is not public.
     ///
     /// # Errors
     ///
@@ -145,7 +145,8 @@ impl Repository {
         }
         let reconciler = Reconciler { env: &self.env, source: &copy, target: bucket, binding, base: None };
         let mut failures = reconciler.send().await?;
-        // The versions of this attempt were verified on arrival. Those of an earlier one may be damaged by now.
+        // Reread all data only when resuming a restore. The versions of this attempt were verified on arrival, but
+        // those of an earlier one may be damaged by now.
         let readability =
             reconciler.repair(if expected.is_some() { Depth::Bytes } else { Depth::Index }).await?.readability;
         let restored = if readability == ReadabilityStatus::Readable { Restored::Verified } else { Restored::Compared };
@@ -174,12 +175,13 @@ impl Saved<'_> {
         let (found, source) = (bucket.describe().await?, u128::from(self.repository.holder) | REPAIR_SOURCE);
         let binding = FencingToken { source, round: 1 };
         let reconciler = Reconciler { env: &self.repository.env, source: self, target: bucket, binding, base: None };
-        // An interrupted restore may have left settings set aside. This request reinstates them, and applies no others.
+        // An interrupted restore may have left bucket settings suspended. The promotion request reinstates them, and
+        // applies no others.
         if found.binding.is_none() && bucket.compare_settings().await?.is_some_and(|it| !it.differences.is_empty()) {
             bucket.order(&Receive::Promote).await?;
         }
         let mut count = 0;
-        // The bucket has this binding if an earlier repair was interrupted.
+        // The bucket is already bound to the repair's fencing token if an earlier repair was interrupted.
         if found.binding != Some(binding) {
             let in_place = reconciler.repair(depth).await?;
             if !in_place.needs_binding || found.binding.is_some() {
@@ -194,7 +196,8 @@ impl Saved<'_> {
         Ok(replaced.map(|replaced| Repaired { count: count + replaced.count, ..replaced })?)
     }
 
-    /// Adds entries for those of `names` whose body was saved under another name. They have no annotations.
+    /// Adds backup entries for those versions in `names` whose body was saved under another name. These entries have no
+    /// annotations.
     async fn add_renamed(&self, mut names: &[Name], entries: &mut BTreeMap<Name, Entry>) -> Result<()> {
         while !names.is_empty() {
             let found = self.bucket.look_up(None, names).await?;
@@ -245,7 +248,7 @@ async fn missing_key(bucket: &Peer, index: &Index) -> replication_client::Result
     Ok(is_refused.then_some(key))
 }
 
-/// Returns the outcome for a bucket that already had objects.
+/// Returns the outcome of a restore into a bucket that already had objects.
 fn outcome(Repaired { count, readability, .. }: Repaired, is_same: bool) -> Result<Restored> {
     match (readability, count) {
         (ReadabilityStatus::Readable, 0) if is_same => Ok(Restored::AlreadyThere),
@@ -256,8 +259,8 @@ fn outcome(Repaired { count, readability, .. }: Repaired, is_same: bool) -> Resu
     }
 }
 
-/// Binds the bucket. The cluster sets aside the settings that would obstruct the restore, and keeps those of the backup
-/// for a promotion.
+/// Binds the bucket to the restore with a fencing token. The cluster suspends the settings that would obstruct the
+/// restore, and keeps those of the backup until the bucket is promoted.
 async fn acquire(bucket: &Peer, acquire: Acquire, index: &Index, target: Target) -> replication_client::Result<()> {
     let (offer, rules) = match target {
         Target::Original(rules) => {
@@ -267,7 +270,8 @@ async fn acquire(bucket: &Peer, acquire: Acquire, index: &Index, target: Target)
         Target::Copy => (None, LifecycleRules::Disabled),
     };
     match bucket.order(&Receive::ClaimForRestore(acquire, offer, rules)).await {
-        // An older cluster, and a user other than root, can still fill a bucket that has no such settings.
+        // Fall back to a plain claim, so that an older cluster, or a user other than root, can still fill a bucket
+        // whose settings do not obstruct the restore.
         Err(error) if error.is_unknown_request() || error.has_code("AccessDenied") => {
             bucket.order(&Receive::Claim(acquire)).await
         }
@@ -332,7 +336,7 @@ impl Source for Saved<'_> {
             let Some(page) = pages.get(number) else { continue };
             match self.repository.read::<Vec<Entry>>(&page.blob).await {
                 Ok(read) => entries.extend(read.into_iter().map(|entry| (entry.record.name.clone(), entry))),
-                // The repair reports that these versions have no good copy.
+                // Skip a damaged backup page. The repair reports that its versions have no good copy.
                 Err(Error::Damaged { .. }) => {}
                 Err(error) => return Err(replication_client::Error::of_source(error)),
             }
@@ -356,7 +360,8 @@ impl Source for Saved<'_> {
         stream::iter(blob.unwrap_or_default()).map(read).buffered(CHUNKS_AT_ONCE).boxed()
     }
 
-    /// Removes nothing once a page is unreadable, because an earlier attempt may have restored versions from it.
+    /// Lets the restore remove no version once a backup page is unreadable, because an earlier attempt may have
+    /// restored versions from that page.
     fn removes(&self, _: &Name) -> bool {
         self.lost.lock().is_empty()
     }

@@ -16,10 +16,10 @@ use crate::error::{Error, Result};
 use crate::point::Point;
 use crate::repository::Repository;
 
-/// The document names in the text of [`Cluster::Identities`].
+/// The names of the identity documents in the text of [`Cluster::Identities`], without their contents.
 #[derive(Deserialize)]
 struct Names {
-    /// Zero until the first change of an identity.
+    /// The change stamp of the cluster's identities. It is zero until the first change of an identity.
     stamp: u64,
     documents: BTreeMap<String, IgnoredAny>,
 }
@@ -44,7 +44,8 @@ impl Repository {
     }
 }
 
-/// Omits access keys. The document of an owner lists its keys, so a key returns only together with its owner.
+/// Returns a label such as `user ann` for an identity document, or `None` for an access key. The document of an owner
+/// lists its keys, so a key is restored only together with its owner.
 fn describe(document: &str) -> Option<String> {
     let (kind, rest) = document.strip_prefix("iam/")?.split_once('/')?;
     let name = rest.split_once('/').map_or(rest, |(_account, name)| name);

@@ -24,11 +24,11 @@ use crate::salvage::Salvage;
 pub struct RunOptions {
     /// The buckets to save. If empty, all buckets of all accounts and the identities are saved.
     pub buckets: BTreeSet<String>,
-    /// Whether the identities include access keys.
+    /// Whether the backed-up identities include access keys.
     pub secrets: Secrets,
-    /// Whether the run is a full backup, which shares no data with earlier points.
+    /// Whether the run is a full backup, which shares no data with earlier restore points.
     pub is_full: bool,
-    /// Whether the run proceeds even if the cluster lacks the data of the previous point.
+    /// Whether the backup proceeds even if the cluster lacks the data of the previous restore point.
     pub allows_missing: bool,
 }
 
@@ -40,11 +40,12 @@ pub struct RunReport {
     pub added: u64,
     /// The versions and buckets that could not be read, as `BUCKET/KEY` or `BUCKET`.
     pub failures: Failures,
-    /// The repository's own files, if they are stored in one of the selected buckets.
+    /// The repository's own files, which the backup omits if they are stored in one of the selected buckets.
     pub omitted: Option<OwnFiles>,
 }
 
-/// The output state of a run. Pages are stored in separate packs, because they become obsolete sooner than bodies.
+/// The output state of a backup run. Pages of version records get their own packs, because they become obsolete sooner
+/// than object bodies.
 pub(crate) struct Output<'a> {
     pub(crate) repository: &'a Repository,
     generation: u64,
@@ -75,7 +76,8 @@ impl Repository {
         output.omitted = self.own_files(cluster).await.filter(|own| names.contains(&own.bucket));
         let sources: Vec<_> = names.into_iter().map(|bucket| Peer { service: cluster.clone(), bucket }).collect();
         let point = output.point(cluster, &sources, options).await;
-        // Failed runs must not accumulate snapshots. Any that remain are released by the next run, or expire.
+        // Failed backup runs must not accumulate pinned snapshots. Any that remain are released by the next run, or
+        // expire.
         let releases = match &point {
             Err(Error::Cluster(error)) => {
                 matches!(error, replication_client::Error::Request(s3_client::Error::Refused { .. }))
@@ -114,8 +116,8 @@ async fn describe(source: &Peer) -> Result<Description> {
 }
 
 impl<'a> Output<'a> {
-    /// Prepares the output. It reuses only data that a concurrent pruning keeps: the newest point of each series, and
-    /// packs that are newer than all points.
+    /// Prepares the output of a backup run. It reuses only data that a concurrent pruning keeps: the newest restore
+    /// point of each series, and packs that are newer than all points.
     async fn open(repository: &'a Repository, points: &Points, options: &RunOptions) -> Result<Self> {
         let (generation, present) = (points.newest + 1, repository.storage.list(PackId::FOLDER).await?);
         let (mut bases, mut fallback, mut kept) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
@@ -127,7 +129,8 @@ impl<'a> Output<'a> {
             bases.push((name, saved, packs));
         }
         let (mut bodies, mut last) = (Bodies::default(), BTreeMap::new());
-        // A full run is the remedy for damage, so it does not even reuse the packs of an interrupted run.
+        // A full backup is the remedy for a damaged repository, so it does not even reuse the packs of an interrupted
+        // run.
         if !options.is_full {
             let is_lost = |pack: &PackId| present.get(&pack.name()).is_none_or(|size| *size == 0);
             let mut damaged: BTreeSet<PackId> = kept.iter().copied().filter(is_lost).collect();
@@ -163,7 +166,8 @@ impl<'a> Output<'a> {
                 Some(pin) => self.bucket(source, *pin, taken).await?,
                 None => None,
             };
-            // An unreadable bucket keeps its previous backup in this point. Otherwise pruning would delete it.
+            // An unreadable bucket keeps its previous backup in the new restore point. Otherwise pruning would delete
+            // that backup.
             let saved = saved.or_else(|| self.fallback.get(&source.bucket).cloned());
             let saved = saved.filter(|saved| !(options.buckets.is_empty() && self.is_only_repository(source, saved)));
             point.buckets.extend(saved.map(|saved| (source.bucket.clone(), saved)));
@@ -178,12 +182,13 @@ impl<'a> Output<'a> {
         is_empty && self.omitted.as_ref().is_some_and(|own| own.bucket == source.bucket)
     }
 
-    /// Takes the snapshots in quick succession, and returns them by bucket name.
+    /// Takes a pinned snapshot of each bucket in quick succession, and returns them by bucket name.
     async fn pin_all(&mut self, sources: &[Peer], options: &RunOptions) -> Result<BTreeMap<String, SnapshotPin>> {
         let (repository, mut held) = (self.repository, BTreeMap::new());
         for source in sources {
             let pin = async {
-                // A restore that ends after the snapshot must not go unnoticed, so the bucket is described before it.
+                // Check for an unfinished restore before taking the snapshot, so that a restore that ends just after
+                // the snapshot is not missed.
                 let pin = pin_for(repository.holder, &describe(source).await?, repository.env.random_u128());
                 source.pin(pin, Duration::from_millis(BACKUP_PIN_MILLIS)).await?;
                 Ok::<_, Error>(pin)
@@ -200,7 +205,7 @@ impl<'a> Output<'a> {
 
     async fn bucket(&mut self, source: &Peer, pin: SnapshotPin, taken: u64) -> Result<Option<SavedBucket>> {
         let written = match self.write_bucket(source, pin, taken).await {
-            // A page of the last backup is damaged, so the bucket is saved again without that base.
+            // A page of the last backup is damaged, so the bucket is saved again without building on that backup.
             Err(Error::Damaged { .. }) if self.last.remove(&source.bucket).is_some() => {
                 self.write_bucket(source, pin, taken).await
             }
@@ -209,7 +214,7 @@ impl<'a> Output<'a> {
         written.map(Some).or_else(|error| self.note(source, error).map(|()| None))
     }
 
-    /// Records an error that affects only this bucket. Returns any other error.
+    /// Records a backup error that affects only the bucket `source`. Returns any other error.
     fn note(&mut self, source: &Peer, error: Error) -> Result<()> {
         if !error.is_refusal() && !matches!(error, Error::BeingRestored) {
             return Err(error);
@@ -242,7 +247,7 @@ impl<'a> Output<'a> {
         Ok(SavedBucket { taken, digest, pin: (failures.count == 0).then_some(pin), index })
     }
 
-    /// Adds the next chunk of a piece to its entry.
+    /// Saves the next chunk of a version's body or annotation, and adds it to the version's backup entry.
     pub(crate) async fn save(
         &mut self,
         entry: &mut Entry,
@@ -270,7 +275,7 @@ impl<'a> Output<'a> {
         self.data.flush().await?;
         self.pages.flush().await?;
         self.save_bodies().await?;
-        // If a newer point exists, pruning may have deleted data that this run refers to.
+        // Fail if a newer restore point exists, because pruning may then have deleted data that this run refers to.
         if Some(&point.number) <= self.repository.point_numbers().await?.last() {
             return Err(Error::Overtaken);
         }

@@ -11,12 +11,12 @@ use crate::pack::{Blob, Chunk, PackWriter};
 use crate::point::{Entry, Index, PageLink};
 use crate::repository::Repository;
 
-/// The previous backup of one bucket.
+/// The previous backup of one bucket, which supplies the versions that the cluster cannot read.
 pub(crate) struct Salvage {
-    /// The location of the index. It is read lazily, when the first version is requested.
+    /// The location of the previous backup's index. It is read lazily, when the first version is requested.
     index: Option<Blob>,
     pages: Vec<PageLink>,
-    /// The position and the entries of the page that was read last. Versions are requested in order of name.
+    /// The position and the entries of the backup page that was read last. Versions are requested in order of name.
     cached: Option<(usize, Vec<Entry>)>,
     /// The index of saved bodies, loaded on first use.
     bodies: Option<Bodies>,
@@ -27,8 +27,8 @@ impl Salvage {
         Self { index, pages: Vec::new(), cached: None, bodies: None }
     }
 
-    /// Copies the saved version `name` into `data`, so that the result needs no older file. Returns `None` if the
-    /// previous backup lacks the version, or if its copy is damaged.
+    /// Copies the saved version `name` into the new packs `data`, so that the result needs no older file. Returns
+    /// `None` if the previous backup lacks the version, or if its copy is damaged.
     pub(crate) async fn copy(
         &mut self,
         repository: &Repository,
@@ -70,7 +70,7 @@ impl Salvage {
     }
 }
 
-/// Copies `blob` into `data`. Returns `None` if it is damaged.
+/// Copies the saved bytes `blob` into the new packs `data`. Returns `None` if the blob is damaged.
 pub(crate) async fn copy_blob(
     repository: &Repository,
     data: &mut PackWriter<'_>,

@@ -11,7 +11,7 @@ use crate::repository::Repository;
 pub struct Search<'a> {
     repository: &'a Repository,
     key: &'a str,
-    /// The number of matching versions in each page that was read.
+    /// The number of versions that match the search, for each backup page that was read.
     pages: BTreeMap<Blob, u64>,
 }
 
@@ -23,7 +23,7 @@ impl Repository {
 }
 
 impl Search<'_> {
-    /// Returns the number of matching versions whose bytes `saved` holds.
+    /// Returns the number of versions that match the search and whose data the bucket backup `saved` holds.
     ///
     /// # Errors
     ///

@@ -85,7 +85,8 @@ impl Storage {
         let unless_there = HeaderMap::from_iter([(http::header::IF_NONE_MATCH, HeaderValue::from_static("*"))]);
         match self.put(name, content.clone(), unless_there).await {
             Err(Error::Storage(error)) if error.has_code("NotImplemented") => self.write(name, content.clone()).await?,
-            // A retry may have created the file. The comparison below detects that.
+            // The file exists, possibly because this request was retried. The comparison of its content below detects
+            // that.
             Err(Error::Storage(error)) if error.has_code("PreconditionFailed") => {}
             written => written?,
         }
@@ -156,7 +157,8 @@ fn read(files: &dyn Files, path: &Path, range: Option<Range<u64>>) -> io::Result
     count.map(|count| file.read_at(range.start, count)).transpose()
 }
 
-/// Writes a file atomically by renaming `partial`, unless it exists. Syncs its `depth` ancestor directories.
+/// Writes a file atomically through the temporary file `partial`, unless `path` exists. Syncs its `depth` ancestor
+/// directories.
 fn write(files: &dyn Files, (path, depth): (&Path, usize), partial: &Path, content: &[u8]) -> io::Result<()> {
     let directory = path.parent().unwrap_or(path);
     if !files.exists(directory)? {

@@ -20,7 +20,7 @@ pub struct Verification {
     pub points: usize,
     /// The number of bytes of object data that were read and decrypted.
     pub read: u64,
-    /// For each bucket of each point that cannot be restored, the first reason.
+    /// The first problem of each bucket that cannot be restored, in each restore point.
     pub problems: Vec<String>,
 }
 
@@ -28,14 +28,14 @@ struct Verifier<'a> {
     repository: &'a Repository,
     packs: BTreeMap<String, u64>,
     percent: u8,
-    /// For each bucket, the last index that passed verification. Only pages that differ from it are read.
+    /// For each bucket, the last backup index that passed verification. Only pages that differ from it are read.
     intact: BTreeMap<String, Index>,
     read: u64,
 }
 
 impl Repository {
-    /// Recomputes the digest of each bucket in each point from its records, checks that all their chunks exist, and
-    /// reads a random sample of `percent` percent of the chunks.
+    /// Recomputes the digest of each bucket in each restore point from its records, checks that all their chunks exist,
+    /// and reads a random sample of `percent` percent of the chunks.
     ///
     /// # Errors
     ///
@@ -48,7 +48,7 @@ impl Repository {
         Ok(found)
     }
 
-    /// Verifies these points only.
+    /// Verifies only the given restore points.
     pub(crate) async fn verify_points(&self, points: &[Point], percent: u8) -> Result<Verification> {
         let packs = self.storage.list(PackId::FOLDER).await?;
         let mut verifier = Verifier { repository: self, packs, percent, intact: BTreeMap::new(), read: 0 };

@@ -8,13 +8,14 @@ use crate::error::{Error, Result};
 use crate::write::body::BodyError;
 use crate::write::put::ExpectedBody;
 
-/// Larger chunks are hashed off the reactor. In 100 µs, SHA-256 processes 128 KiB and a CRC processes 2 MiB.
+/// Body chunks larger than this many bytes are hashed off the async reactor. In 100 µs, SHA-256 processes 128 KiB and a
+/// CRC processes 2 MiB.
 const INLINE_SIZE_MAX: usize = 128 * 1024;
 const INLINE_CRC_SIZE_MAX: usize = 2 * 1024 * 1024;
 
 /// The running checksums of a body.
 pub(crate) struct BodyDigests {
-    /// All requested algorithms except MD5, which is always computed separately.
+    /// One hasher for each requested checksum algorithm except MD5, which is always computed separately.
     checksums: Vec<(ChecksumAlgorithm, Hasher)>,
 }
 

@@ -11,7 +11,8 @@ use crate::error::Result;
 use crate::etag::Etag;
 use crate::layout;
 
-// The `meta` crate computes encrypted sizes from its own copies of these constants.
+// The `meta` crate computes encrypted sizes from its own copies of the cipher's chunk and tag sizes, so they must
+// match.
 const _: () =
     assert!(EncryptionRecord::CHUNK_SIZE == CHUNK_SIZE as u64 && EncryptionRecord::TAG_SIZE == TAG_SIZE as u64);
 
@@ -32,12 +33,12 @@ impl ObjectEncryptor {
         record_of(&self.envelope)
     }
 
-    /// Returns the data keys.
+    /// Returns the data keys that encrypt the object.
     pub(crate) fn keys(&self) -> &DataKeys {
         &self.keys
     }
 
-    /// Returns the encryption method.
+    /// Returns the object's encryption method.
     pub(crate) fn method(&self) -> &Method {
         &self.envelope.method
     }
@@ -57,7 +58,7 @@ impl ObjectEncryptor {
     }
 }
 
-/// Returns the encryption record for `envelope`.
+/// Returns the encryption record that stores the key envelope `envelope` in an object's metadata.
 pub(crate) fn record_of(envelope: &Envelope) -> EncryptionRecord {
     EncryptionRecord { layers: envelope.format().layers(), envelope: envelope.encode().into() }
 }

@@ -24,7 +24,7 @@ use crate::write::body_writer::{BodyPlan, Content, store_body};
 use crate::write::encrypt::ObjectEncryptor;
 use crate::write::retarget::WrittenTargets;
 
-/// Largest body of a PUT, of a part and of a copy.
+/// Maximum size in bytes of the body of a PUT, of a part and of a copy.
 pub(crate) const OBJECT_SIZE_MAX: u64 = 5 << 30;
 
 /// The checksum that S3 has computed since 2024 when the client specifies no algorithm.
@@ -37,7 +37,7 @@ pub struct PutRequest {
     pub headers: BTreeMap<String, String>,
     /// User metadata, names in lower case and without `x-amz-meta-`.
     pub user_metadata: BTreeMap<String, String>,
-    /// Storage class to echo; `None` is `STANDARD`.
+    /// The storage class that responses report for the object; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
@@ -47,7 +47,7 @@ pub struct PutRequest {
     pub protection: Option<Protection>,
     /// The Object Lock settings. The bucket's default applies where they are unset.
     pub lock: VersionLock,
-    /// The precondition on the current version.
+    /// The precondition that the key's current version must meet for the PUT to succeed.
     pub condition: Precondition,
     /// The declared size and digests of the body.
     pub expected: ExpectedBody,
@@ -62,11 +62,11 @@ pub struct ExpectedBody {
     pub size: Option<u64>,
     /// `Content-MD5`.
     pub md5: Option<[u8; 16]>,
-    /// `x-amz-checksum-*` and related headers.
+    /// The checksum that the client declared or requested with `x-amz-checksum-*` and related headers.
     pub checksum: ChecksumRequest,
 }
 
-/// The result of a PUT, a part upload, a copy or a completion.
+/// The result of a PUT, a part upload, a copy or the completion of a multipart upload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutResult {
     /// ETag.
@@ -75,7 +75,7 @@ pub struct PutResult {
     pub checksum: Option<Checksum>,
     /// Size in bytes.
     pub size: u64,
-    /// When it was committed.
+    /// The time at which the object or part was committed.
     pub modified: UnixMillis,
     /// The version id. `None` for a part, and in a bucket that has never had versioning.
     pub version: Option<VersionName>,
@@ -115,7 +115,7 @@ impl Store {
         self.commit_put(prepared, StoredAnnotations::none(self.bodies())).await
     }
 
-    /// Stores `body` without committing it.
+    /// Stores and verifies `body` without committing the object to the metadata.
     pub(crate) async fn prepare_put(
         &self,
         bucket: &Bucket,
@@ -187,7 +187,8 @@ impl Store {
 }
 
 impl PutResult {
-    /// Converts the reply to a put or a completion. The reply lacks the encryption method, so the caller sets it.
+    /// Converts the metadata's reply to a PUT or a multipart completion. The reply lacks the encryption method, so the
+    /// caller sets it.
     pub(crate) fn of(reply: Reply) -> Result<Self> {
         let Reply::ObjectPut(put) = reply else { return Err(Error::unexpected_reply()) };
         let ObjectPut { modified, etag, checksum, size, version } = put;

@@ -10,8 +10,8 @@ use crate::layout::Layout;
 use crate::shards::{Shards, Stripe};
 
 impl Shards {
-    /// Copies each shard that `segment` expects on a disk without a slot to the disk of its own slot. A shard that
-    /// cannot be copied is marked as missing, and the commit decides whether enough are left.
+    /// Copies each shard of `segment` whose disk has no placement slot any more to the disk of the shard's own slot. A
+    /// shard that cannot be copied is marked as missing, and the commit decides whether enough are left.
     pub(crate) async fn relocate(&self, segment: &mut Segment, topology: &Topology, intent_epoch: IntentEpoch) {
         let mut stranded: Vec<(u32, u8)> = Vec::new();
         for (&number, exception) in &segment.exceptions {

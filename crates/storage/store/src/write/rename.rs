@@ -1,4 +1,4 @@
-//! RenameObject: metadata only, whatever the size of the object.
+//! RenameObject, which changes only metadata, whatever the size of the object.
 
 use meta::Command;
 pub use meta::command::RenameCondition;
@@ -14,11 +14,11 @@ use crate::write::put::PutResult;
 /// The source and the conditions of a rename.
 #[derive(Clone, Debug, Default)]
 pub struct RenameRequest {
-    /// The current key of the object.
+    /// The current key of the object to rename.
     pub source: String,
-    /// The precondition on the object.
+    /// The precondition on the object to rename.
     pub source_condition: RenameCondition,
-    /// The precondition on the object that it replaces.
+    /// The precondition on the object that the rename replaces at the target key.
     pub target_condition: RenameCondition,
     /// An idempotency token: a repeated request with the same token takes effect only once.
     pub token: Option<String>,
@@ -56,12 +56,12 @@ impl Store {
     }
 }
 
-/// Returns a digest of the parameters, to detect the reuse of a token for a different rename.
+/// Returns a digest of a rename's parameters, to detect the reuse of an idempotency token for a different rename.
 fn fingerprint(bucket: BucketId, source: (&str, &RenameCondition), target: (&str, &RenameCondition)) -> u128 {
     digest_of(&(bucket.0, source, target))
 }
 
-/// Derives the write id from a client's token.
+/// Derives the write id of a rename from the client's idempotency token.
 fn token_id(bucket: BucketId, token: &str) -> WriteId {
     WriteId(digest_of(&("rename", bucket.0, token)))
 }
@@ -79,7 +79,7 @@ mod tests {
 
     use super::*;
 
-    /// These values identify a repeated request, so they must be the same in every release.
+    /// The fingerprint and the write id identify a repeated rename, so they must be the same in every release.
     #[test]
     fn golden_identities_of_requests() {
         let tags = Precondition { if_size: Some(300), ..Precondition::absent() };

@@ -10,7 +10,7 @@ use cluster::Topology;
 use meta::record::{Hlc, Segment, StripeException, StripeSlot};
 use placement::{DiskId, Epoch, GroupId, StripeId};
 
-/// The disks of each group's slots when stripes were written to it.
+/// For each placement group and epoch, the disks that its slots had when stripes were written to it.
 pub(crate) type WrittenTargets = BTreeMap<(GroupId, Epoch), Vec<Option<DiskId>>>;
 
 /// Updates every stripe of `segment` to its group's current epoch, and records where its shards are actually stored. A

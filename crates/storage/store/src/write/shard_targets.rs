@@ -10,11 +10,11 @@ use placement::{DiskId, Epoch, Group, GroupId, NodeId, StripeId};
 pub(crate) struct ShardTargets {
     pub(crate) group: GroupId,
     pub(crate) epoch: Epoch,
-    /// The disk of each slot, if it is writable.
+    /// The disk of each slot in the stripe's placement group, if that disk is writable.
     targets: Vec<Option<DiskId>>,
     stripe: StripeId,
     topology: Arc<Topology>,
-    /// The handoff candidates, computed on first use.
+    /// The disks that can take a shard in place of a failed disk, computed on first use.
     substitutes: Option<Substitutes>,
 }
 
@@ -22,14 +22,15 @@ pub(crate) struct ShardTargets {
 struct Substitutes {
     candidates: Vec<(DiskId, NodeId)>,
     given: BTreeMap<NodeId, usize>,
-    /// The parity count. The failure of a node with more shards than this makes the stripe unreadable.
+    /// The limit of shards per node, which is the parity count. The failure of a node with more shards makes the stripe
+    /// unreadable.
     given_max: usize,
-    /// Nodes with a failed or slow disk. They are tried last.
+    /// Nodes with a failed or slow disk. Their disks are tried last for handoff.
     doubtful: BTreeSet<NodeId>,
 }
 
 impl ShardTargets {
-    /// Returns the targets of `stripe` in the group `id`, or `None` if there is no such group.
+    /// Returns the target disks of `stripe` in the placement group `id`, or `None` if there is no such group.
     pub(crate) fn new(topology: Arc<Topology>, id: GroupId, stripe: StripeId) -> Option<Self> {
         let group = topology.table().group(id)?;
         let writable = |disk: &DiskId| topology.is_writable(*disk);
@@ -38,7 +39,7 @@ impl ShardTargets {
         Some(Self { group: id, epoch, targets, stripe, topology, substitutes: None })
     }
 
-    /// Returns the slot indices.
+    /// Returns the indices of the placement group's slots.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u8> + use<> {
         (0..self.targets.len()).map(|index| u8::try_from(index).expect("a stripe has at most 256 shards"))
     }
@@ -69,7 +70,7 @@ impl ShardTargets {
         }
     }
 
-    /// Makes a disk available for handoff, because another disk has also stored its shard.
+    /// Makes a disk available for handoff again, because another disk has also stored the shard that was sent to it.
     pub(crate) fn give_back(&mut self, disk: DiskId) {
         if let (Some(substitutes), Some(node)) = (&mut self.substitutes, node_of(&self.topology, disk)) {
             substitutes.given.entry(node).and_modify(|count| *count -= 1);
@@ -81,17 +82,17 @@ impl ShardTargets {
 impl Substitutes {
     fn new(topology: &Topology, group: GroupId, targets: &[Option<DiskId>], stripe: StripeId) -> Self {
         let slots = topology.table().group(group).map_or(&[][..], |row: &Group| &row.slots);
-        // The old disk of a moving slot does not count as a member of the group for new stripes.
+        // The old disk of a slot that is being moved does not count as a member of the placement group for new stripes.
         let in_group: BTreeSet<DiskId> = slots.iter().filter_map(|slot| slot.write_target()).collect();
         let outside = topology.disks().iter().filter(|(disk, _)| !in_group.contains(disk));
-        // A disk without a slot may be removed before the write is committed.
+        // A disk without a placement slot is no handoff candidate: it may be removed before the write is committed.
         let writable = outside.filter(|(disk, _)| topology.is_writable(**disk) && topology.has_slot(**disk));
         let mut candidates: Vec<(DiskId, NodeId)> =
             writable.map(|(disk, cluster_disk)| (*disk, cluster_disk.node)).collect();
         if !candidates.is_empty() {
             let turn = stripe.hash() % candidates.len() as u64;
             candidates.rotate_left(usize::try_from(turn).expect("the remainder is less than a usize length"));
-            // Draining disks come last, because their shards would have to move again.
+            // Draining disks are the last handoff candidates, because their shards would have to move again.
             candidates.sort_by_key(|(disk, _)| {
                 topology.disks().get(disk).is_some_and(|cluster_disk| cluster_disk.state().is_draining())
             });

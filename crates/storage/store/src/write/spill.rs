@@ -23,7 +23,7 @@ pub(crate) struct Spill<'a> {
     ticket: WriteTicket,
     cipher: Arc<SegmentCipher>,
     pieces: Vec<Piece>,
-    /// The number of chunks encrypted so far. Chunk numbers must never repeat.
+    /// The number of spilled chunks encrypted so far. Chunk numbers must never repeat.
     chunks: u64,
     // Field order matters: the write must end before its shards are discarded.
     _write: ActiveWrite,
@@ -38,7 +38,7 @@ struct Piece {
 }
 
 impl<'a> Spill<'a> {
-    /// Creates an empty spill for the bytes of one stripe.
+    /// Creates an empty spill: temporary disk storage for the received bytes of one stripe.
     ///
     /// # Errors
     ///
@@ -57,7 +57,8 @@ impl<'a> Spill<'a> {
         })
     }
 
-    /// Appends `plain` to the spill. `memory` is the reservation for the write, normally twice the size of `plain`.
+    /// Appends `plain` to the temporary data on disk. `memory` is the reservation for the write, normally twice the
+    /// size of `plain`.
     ///
     /// # Errors
     ///

@@ -14,19 +14,20 @@ use crate::error::Result;
 use crate::write::body::BodyReader;
 use crate::write::spill::Spill;
 
-/// Bytes that each upload can buffer without a reservation. Most bodies are smaller, and never wait for this buffer.
+/// Bytes that each upload can buffer without a memory reservation. Most bodies are smaller, and never wait for this
+/// buffer.
 const FREE_SIZE: usize = 16 * 1024;
 
-/// A client that sends [`FREE_SIZE`] bytes within this time is treated as fast.
+/// A client that sends [`FREE_SIZE`] bytes within this time is treated as fast, and gets memory for a whole stripe.
 const FIRST_TIME: Duration = Duration::from_millis(20);
 
-/// A fast client must send its fraction of a stripe in each interval of this length.
+/// To keep its stripe buffer, a client must send `1/STEPS` of the stripe in each interval of this length.
 const STEP_TIME: Duration = Duration::from_millis(50);
 
-/// The number of intervals in which a fast client must fill a stripe.
+/// The number of `STEP_TIME` intervals in which a client must fill a stripe to count as fast.
 const STEPS: usize = 5;
 
-/// Minimum number of bytes that are worth spilling.
+/// Minimum number of buffered bytes that an upload spills to disk without first waiting for memory.
 const SPILL_SIZE_MIN: usize = 64 * 1024;
 
 /// How long an upload with less than `SPILL_SIZE_MIN` buffered waits for memory before it spills anyway.
@@ -35,17 +36,17 @@ const SPILL_TIMEOUT: Duration = Duration::from_secs(1);
 /// The parameters for receiving one stripe.
 #[derive(Clone, Copy)]
 pub(crate) struct StripePlan {
-    /// Bytes to receive, unless the body ends earlier.
+    /// The number of body bytes to receive for the stripe, unless the body ends earlier.
     pub(crate) size: usize,
     /// Size of the stripe buffer, including padding.
     pub(crate) padded: usize,
-    /// Memory needed to write the stripe.
+    /// The bytes of memory needed to write the stripe.
     pub(crate) footprint: usize,
-    /// Whether to wait until it is known whether more bytes follow.
+    /// Whether receiving the stripe also waits until it is known whether the body continues after it.
     pub(crate) seeks_end: bool,
 }
 
-/// The bytes of a stripe.
+/// The bytes of one stripe, as received from the client.
 pub(crate) struct ReceivedStripe {
     pub(crate) buffer: Buffer,
     pub(crate) size: usize,
@@ -88,14 +89,16 @@ impl<'a> StripeReceiver<'a> {
         }
     }
 
-    /// Waits for the memory of a stripe. The first stripe of a body has the shorter timeout.
+    /// Waits until the memory for a stripe is reserved. The first stripe of a body has a shorter timeout than the
+    /// others.
     async fn reserve(&mut self, footprint: usize) -> Result<Reservation> {
         let has_begun = std::mem::replace(&mut self.has_begun, true);
         let budget = &self.store.budget;
         if has_begun { budget.reserve_more(footprint).await } else { budget.reserve(footprint).await }
     }
 
-    /// Fills `buffer` from offset `size`. Returns `false` if the client is too slow to keep the buffer.
+    /// Receives body bytes into `buffer` from offset `size`. Returns `false` if the client is too slow to keep the
+    /// buffer.
     async fn fill(
         &self,
         reader: &mut BodyReader,
@@ -133,7 +136,7 @@ struct StripeBuffer<'a> {
     spill: Option<Spill<'a>>,
     size: usize,
     ended: bool,
-    /// How long it took to store the last chunk. The client's connection was not read during that time.
+    /// How long it took to buffer or spill the last body chunk. The client's connection was not read during that time.
     stalled: Duration,
 }
 
@@ -142,7 +145,8 @@ impl<'a> StripeBuffer<'a> {
         Self { store, bytes: Vec::new(), held: Vec::new(), spill: None, size: 0, ended: false, stalled: Duration::ZERO }
     }
 
-    /// Receives the bytes that need no reservation. Returns whether the client is fast.
+    /// Receives the first bytes of a stripe, which need no memory reservation. Returns whether the client sent them
+    /// quickly.
     async fn begin(&mut self, reader: &mut BodyReader, size_max: usize) -> Result<bool> {
         let clock = &self.store.env().clock;
         let mut begun = None;
@@ -190,7 +194,8 @@ impl<'a> StripeBuffer<'a> {
         Ok(())
     }
 
-    /// Grows the buffer to `capacity`. If memory is short, spills the buffer and makes room for one chunk instead.
+    /// Grows the receive buffer to `capacity`. If memory is short, spills the buffer to disk and makes room for one
+    /// chunk instead.
     async fn grow(&mut self, capacity: usize, chunk_size: usize) -> Result<()> {
         let more = capacity - self.bytes.capacity();
         if capacity <= FREE_SIZE || self.hold(more).await? {
@@ -241,8 +246,9 @@ impl<'a> StripeBuffer<'a> {
         }
     }
 
-    /// Takes back the first `size` bytes of `buffer` after a client has turned out to be slow. If they cannot be
-    /// buffered, they are spilled using `memory`, because the holder of a reservation must not wait for more.
+    /// Takes back the first `size` bytes of the stripe buffer `buffer` after a client has turned out to be slow. If
+    /// they cannot be buffered, they are spilled to disk using `memory`, because the holder of a memory reservation
+    /// must not wait for more.
     async fn put_back(&mut self, buffer: Buffer, size: usize, memory: Reservation) -> Result<()> {
         let bytes = buffer.as_ref()[..size].to_vec();
         drop(buffer);

@@ -16,8 +16,8 @@ use crate::error::{Error, Result};
 use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 use crate::write::shard_targets::ShardTargets;
 
-/// Maximum number of attempts to write a stripe. A write is retried when the placement changes, and once as the last
-/// resort.
+/// Maximum number of attempts to write a stripe. A write is retried when the placement changes, and once as a last
+/// resort on nodes that appear unreachable.
 const ATTEMPTS_MAX: usize = 5;
 
 /// Where the shards of a stripe were stored.
@@ -25,16 +25,16 @@ const ATTEMPTS_MAX: usize = 5;
 pub(crate) struct WrittenStripe {
     pub(crate) group: GroupId,
     pub(crate) epoch: Epoch,
-    /// Shards that were not durable in time.
+    /// The indices of the stripe's shards that did not become durable in time.
     pub(crate) missing: BTreeSet<u8>,
     /// Shards that were stored on a handoff disk.
     pub(crate) overrides: BTreeMap<u8, DiskId>,
-    /// The disk of each slot.
+    /// The disk of each slot in the placement group when the stripe was written.
     pub(crate) holders: Vec<Option<DiskId>>,
 }
 
 impl WrittenStripe {
-    /// Returns whether every shard is on its slot's disk.
+    /// Returns whether every shard of the stripe is on its assigned disk, with none missing or handed off.
     pub(crate) fn is_regular(&self) -> bool {
         self.missing.is_empty() && self.overrides.is_empty()
     }
@@ -112,8 +112,8 @@ fn is_sampled(write_id: u128, stripe: u32) -> bool {
     (write_id ^ u128::from(stripe)).is_multiple_of(SAMPLE_PERIOD)
 }
 
-/// Reconstructs the data from as many parity shards as possible, and compares it with the original. A faulty CPU or
-/// SIMD kernel would otherwise be noticed only after a disk is lost.
+/// Checks an encoded stripe: reconstructs the data from as many parity shards as possible, and compares it with the
+/// original. A faulty CPU or SIMD kernel would otherwise be noticed only after a disk is lost.
 fn check_decodes(codec: &Codec, data: &[Bytes], parity: &[&[u8]]) -> Result<()> {
     let replaced = data.len().min(parity.len());
     let data_present = data.iter().zip(0..).skip(replaced).map(|(shard, index)| (index, shard.as_ref()));
@@ -146,9 +146,10 @@ type Appended = (u8, DiskId, Result<(), AppendFault>);
 /// The outcome of one attempt to write a stripe.
 enum Attempt {
     Written(WrittenStripe),
-    /// The placement has changed. Retry with the table of this version.
+    /// The placement has changed. The stripe must be written again with the placement table of this version.
     Stale(Epoch),
-    /// The quorum was missed, and some nodes were unreachable without being down. Retry as the last resort.
+    /// The write quorum was missed, and some nodes were unreachable without being down. The write must be retried as a
+    /// last resort that bypasses their circuit breakers.
     Unreachable,
 }
 
@@ -158,9 +159,10 @@ struct StripeWrite<'a> {
     targets: ShardTargets,
     framed: &'a [FramedShard],
     pending: FuturesUnordered<BoxFuture<'a, Appended>>,
-    /// The appends in flight, by shard and disk. A hedged shard has more than one.
+    /// The shard appends in flight, by shard index and disk. A shard that was hedged to a handoff disk has more than
+    /// one.
     running: BTreeSet<(u8, DiskId)>,
-    /// Slow disks whose shards were hedged.
+    /// Slow disks whose shards were also sent to handoff disks (hedged).
     slow: BTreeSet<DiskId>,
     /// Shards whose disk is slow or has failed, and for which no handoff disk was available.
     unplaced: BTreeSet<u8>,
@@ -265,7 +267,7 @@ impl<'a> StripeWrite<'a> {
             Err(AppendFault::Stale(version)) => self.stale = self.stale.max(Some(version)),
             Err(_) if self.is_durable(index) || self.is_running(index) => {}
             Err(fault) => {
-                // A slow disk was already counted as failed when its shard was hedged.
+                // A slow disk was already counted as failed when its shard was hedged, so it is not counted again.
                 let failed = (!self.slow.contains(&disk)).then_some(disk);
                 self.substitute(index, failed, fault);
             }
@@ -317,15 +319,15 @@ impl<'a> StripeWrite<'a> {
         }
     }
 
-    /// Retries unplaced shards on the handoff disks that were given back. When all disks are late at once, the first
-    /// shards take the handoff disks, and they may not be the shards whose disks hang.
+    /// Retries the shards that found no handoff disk, on the handoff disks that have become free. When all disks are
+    /// late at once, the first shards take the handoff disks, and they may not be the shards whose disks hang.
     fn retry_unplaced(&mut self) {
         for index in std::mem::take(&mut self.unplaced) {
             self.start_elsewhere(index, None);
         }
     }
 
-    /// Starts an append on a handoff disk. Returns `false` if there is none.
+    /// Starts to append a shard on a handoff disk. Returns `false` if no such disk is available.
     fn start_elsewhere(&mut self, index: u8, failed: Option<DiskId>) -> bool {
         let Some(disk) = self.targets.take_substitute(failed) else {
             self.unplaced.insert(index);

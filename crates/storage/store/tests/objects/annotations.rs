@@ -13,7 +13,7 @@ use store::{Deletion, Error, EtagCondition, PutRequest, PutResult, ReadCondition
 use crate::encryption as encrypted;
 use crate::node::Node;
 
-/// Sizes that are stored inline, in one stripe, and in several stripes.
+/// Annotation sizes that are stored inline, in one stripe, and in several stripes.
 const SIZES: [usize; 3] = [100, 20_000, 1 << 20];
 
 /// Returns non-repeating text.
@@ -252,7 +252,7 @@ async fn copies_have_annotations_of_their_own() {
     node.store.delete_object(&bucket, Deletion::of("source")).await.unwrap();
     node.maintenance.garbage_collector().run().await.unwrap();
     assert_annotated(&node, "target").await;
-    // In a copy onto itself, the old and the new annotations have the same names.
+    // Copy an object onto itself, so that its old and new annotations have the same names.
     copy(&node, "target", "target", AnnotationDirective::Copy { protection: None }).await.unwrap();
     node.maintenance.garbage_collector().run().await.unwrap();
     assert_annotated(&node, "target").await;

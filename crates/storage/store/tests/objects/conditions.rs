@@ -1,4 +1,4 @@
-//! Declared sizes and digests, conditional writes, copies and deletions.
+//! Tests of declared sizes and digests, conditional writes, copies and deletions.
 
 use bytes::Bytes;
 use env::SimFiles;
@@ -182,7 +182,7 @@ async fn many_large_copies_at_once_do_not_wait_for_each_other_for_ever() {
         customer_key: None,
     };
     let keys: Vec<String> = (0..12).map(|number| format!("copy-{number}")).collect();
-    // A different checksum algorithm forces a data copy.
+    // A different checksum algorithm forces each copy to rewrite the data instead of sharing it.
     let request = CopyRequest { checksum_algorithm: Some(store::ChecksumAlgorithm::Crc32), ..CopyRequest::default() };
     let copies = keys.iter().map(|key| node.store.copy_object(&source, &source.bucket, key, request.clone()));
     for (copied, key) in future::join_all(copies).await.into_iter().zip(&keys) {

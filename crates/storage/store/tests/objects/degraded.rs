@@ -14,7 +14,7 @@ use crate::node::{Node, bytes, disk_path, held_by};
 
 const BLOCK: usize = 64 << 10;
 
-/// Objects of several sizes: inline, one stripe, several stripes with a short last one.
+/// Puts objects of several sizes: inline, one stripe, several stripes with a short last one.
 async fn put_some(node: &Node) -> Vec<(String, Vec<u8>)> {
     let mut objects = Vec::new();
     for (size, seed) in [100, 20_000, 4 * BLOCK, 11 * BLOCK + 333].into_iter().zip(0..) {
@@ -155,7 +155,8 @@ async fn an_upload_survives_that_its_groups_change_meanwhile() {
         for chunk in first.chunks(250_000) {
             sender.send(Bytes::copy_from_slice(chunk)).await.unwrap();
         }
-        // The shards that were written to the disk are lost, and its slots move to the replacement.
+        // Replace a disk during the upload: the shards that were written to it are lost, and its slots move to the
+        // replacement.
         node.replace(&[1]).await;
         for chunk in rest.chunks(250_000) {
             sender.send(Bytes::copy_from_slice(chunk)).await.unwrap();

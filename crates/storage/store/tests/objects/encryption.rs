@@ -20,7 +20,7 @@ const INLINE: usize = 16 << 10;
 const CHUNK: usize = 64 << 10;
 const STRIPE: usize = 4 * CHUNK;
 
-/// Starts a node whose store has the managed keys and `testkey`.
+/// Starts a node whose store has the managed encryption keys and a named key `testkey`.
 pub async fn start() -> Node {
     let node = Node::start(6, "4+2").await;
     unlock(&node);

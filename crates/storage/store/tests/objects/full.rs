@@ -40,7 +40,8 @@ async fn full_disks_refuse_objects_and_recover_when_space_returns() {
         member.local().unwrap().compact().await.unwrap();
     }
     node.wait_until_writable().await;
-    // The free space for shards is known by now, but the space for metadata is checked only once a second.
+    // Retry the PUT: the free space for shards is known by now, but the space for metadata is checked only once a
+    // second.
     let mut refusals = 0;
     while let Err(error) = node.put("after", bytes(7, 8 << 20)).await {
         assert!(matches!(error, Error::DiskFull), "{error}");

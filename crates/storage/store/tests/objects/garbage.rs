@@ -1,4 +1,4 @@
-//! Garbage is eventually deleted, and referenced shards never are (I8).
+//! Garbage is eventually deleted, and referenced shards never are (invariant I8).
 
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ async fn a_shard_that_is_being_deleted_where_it_was_is_not_counted_there_again()
         let maintenance = node.maintenance.clone();
         async move { maintenance.rebuilder().run().await }
     });
-    // This is long enough for a rebuild to finish if it wrongly does not wait.
+    // Give the rebuild enough time to finish, in case it wrongly does not wait for the shard's deletion.
     assert!(tokio::time::timeout(Duration::from_millis(500), std::future::pending::<()>()).await.is_err());
     node.files.release(&disk.path().join("extents"));
     collecting.await.unwrap().unwrap();
@@ -86,7 +86,7 @@ fn is_holder(topology: &Topology, disk: DiskId) -> bool {
     slots.any(|slot| slot.write_target() == Some(disk))
 }
 
-/// Rebuilds until all slots are filled and `wish` accepts whether `disk` has a slot.
+/// Rebuilds until all placement slots are filled and `wish` returns true. Its argument is whether `disk` has a slot.
 async fn settle(node: &Node, wish: impl Fn(bool) -> bool, disk: DiskId) {
     loop {
         let mut topologies = node.cluster.subscribe();
@@ -106,7 +106,7 @@ async fn orphans_are_collected_within_three_epochs_and_nothing_else() {
     node.put("kept", bytes(1, 500_000)).await.unwrap();
     let expected = node.shard_count();
     let broken = broken_off(&node);
-    // The discard queue is not processed here, which simulates a crash.
+    // The queue of failed writes whose shards must be discarded is not processed here, which simulates a crash.
     node.store
         .put_object(&bucket(&node.store).await, "lost", PutRequest::default(), Box::new(broken))
         .await

@@ -13,10 +13,10 @@ use tokio::task::JoinHandle;
 use crate::members::{Inventory, Settings, World, get, put};
 use crate::node::{Node, bytes, held_by};
 
-/// Delay between a client's objects, which leaves the CPU to rebalancing.
+/// Delay between the objects that a test client stores, which leaves the CPU to rebalancing.
 const INTERVAL: Duration = Duration::from_millis(10);
 
-/// Stores and reads objects until it is stopped. No operation may fail.
+/// A background client that stores and reads objects until it is stopped. No operation may fail.
 struct Client {
     ending: Arc<AtomicBool>,
     task: JoinHandle<BTreeMap<String, Vec<u8>>>,
@@ -52,14 +52,14 @@ impl Client {
     }
 }
 
-/// The cost of a placement change.
+/// The bytes that a placement change has moved and written.
 #[derive(Debug)]
 struct Cost {
-    /// Bytes of the shards that existed before the change.
+    /// Bytes of the shards that existed before the placement change.
     held: u64,
-    /// Bytes of those shards that were moved or rebuilt.
+    /// Bytes of the existing shards that the placement change moved or rebuilt.
     moved: u64,
-    /// Bytes written for reasons other than new objects.
+    /// Bytes written to disks during the placement change for reasons other than new objects.
     written: u64,
 }
 
@@ -144,7 +144,7 @@ async fn nightly_groups_split_when_a_cluster_grows_and_every_object_stays() {
     let other = Client::start("later", stores);
     objects.extend(client.end().await);
     objects.extend(other.end().await);
-    // 1024 slots are fewer than 16 for each of 67 disks.
+    // The placement groups must have split, because 1024 slots are fewer than 16 for each of 67 disks.
     assert_eq!(groups(&world), 2 * groups_before);
     world.repair().await;
     for _ in 0..3 {

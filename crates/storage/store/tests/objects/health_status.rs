@@ -21,7 +21,7 @@ const LOSSES: [&[(usize, usize)]; 3] = [
     &[(3, 1), (0, 3), (0, 1), (3, 0), (2, 0)],
 ];
 
-/// Four nodes with objects.
+/// Starts a cluster of four nodes and stores objects in it.
 async fn filled() -> World {
     let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("8+4", Node::config()) };
     let world = World::start(settings, 4, DISKS_PER_NODE).await;
@@ -51,7 +51,7 @@ async fn check(world: &World, lost: BTreeSet<(usize, usize)>) {
     let health_status = world.members[node].store.health_status();
     let said = format!("without {lost:?}: {}", health_status.sentence());
     assert_eq!(health_status.tolerance.reads.map(|losses| losses.disks), 4_usize.checked_sub(lost.len()), "{said}");
-    // If only a few groups are unreadable, the objects may have no stripe in them.
+    // If only a few placement groups are unreadable, reads may still succeed: the objects may have no stripe in them.
     let (unreadable, groups) = unreadable_groups(&world.members[node].cluster.topology());
     if unreadable == 0 || groups < 4 * unreadable {
         assert_eq!(health_status.tolerance.reads.is_some(), all_readable(world, node).await, "{said}");
@@ -111,7 +111,7 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
         leaving.kill().await;
     }
     let none = Some(Losses { disks: 0, nodes: 0, racks: 0 });
-    // Disks may be reported as missing shortly before their node is.
+    // Wait for the final health status, because disks may be reported as missing shortly before their node is.
     wait_until(&world, |health_status| {
         health_status.tolerance.reads == none && health_status.sentence().contains("node 5 has been down")
     })
@@ -131,7 +131,8 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
     }
 }
 
-/// Returns the number of groups with more unreachable disks than the parity, and the total number of groups.
+/// Returns the number of placement groups with more unreachable disks than parity shards, and the total number of
+/// groups.
 fn unreadable_groups(topology: &Topology) -> (usize, usize) {
     let is_lost = |slot: &&Slot| slot.write_target().is_none_or(|disk| !topology.disks()[&disk].is_responsive());
     let groups = topology.table().groups();

@@ -100,13 +100,13 @@ impl Member {
     pub async fn kill(self) {
         let _files = self.files.kill();
         drop((self.store, self.maintenance));
-        // Closing fails, because the files belong to a killed process.
+        // The result is ignored: closing the cluster fails, because its files belong to a killed process.
         let _closed = self.cluster.close().await;
     }
 }
 
 impl World {
-    /// A new cluster of `nodes` nodes, with one bucket, all of whose slots are filled.
+    /// Starts a cluster of `nodes` nodes with one bucket, and waits until all placement slots are filled.
     pub async fn start(settings: Settings, nodes: usize, disks_per_node: usize) -> Self {
         let first = Member::start(1, disks_per_node, &settings, Entry::Init).await;
         let mut world = Self { members: vec![first], settings, joined: 1 };
@@ -169,7 +169,8 @@ impl World {
                 for member in &self.members {
                     member.maintenance.rebuilder().run().await.unwrap();
                 }
-                // The leader plans the next round when all nodes know this one.
+                // Wait briefly for a new placement table. The leader plans the next moves when all nodes know the
+                // current table.
                 let _nothing_new = tokio::time::timeout(Duration::from_millis(50), news.changed()).await;
             }
         };

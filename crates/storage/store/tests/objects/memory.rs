@@ -10,7 +10,7 @@ use crate::node::{Node, bytes, disk_path};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_upload_in_progress_that_gets_no_memory_is_refused_with_slow_down() {
-    // The smallest budget holds eight stripes.
+    // A limit of 0 selects the smallest memory budget, which holds eight stripes.
     let config = StoreConfig { memory_size_max: 0, timeout: Duration::from_millis(10), ..Node::config() };
     let (stripe_size, footprint) = (4 * config.shard_unit, 6 * config.shard_unit);
     let node = Node::open_with(SimFiles::new(1), 6, "4+2", config).await;

@@ -23,7 +23,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// A new cluster with one bucket.
+    /// Starts a new single-node cluster with one bucket.
     pub async fn start(disk_count: usize, profile: &str) -> Self {
         let node = Self::open(SimFiles::new(1), disk_count, profile).await;
         node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
@@ -39,17 +39,17 @@ impl Node {
     /// slow even on a busy machine, so that each shard is on its slot's disk.
     pub fn config() -> StoreConfig {
         let shard_timeout = Duration::from_secs(20);
-        // Disable the cache, so that reads reflect the disks.
+        // Disable the shard cache, so that reads reflect the disks.
         let cache_size_max = 0;
         StoreConfig { shard_unit: 64 << 10, cache_size_max, shard_timeout, etag_threads: 1, ..StoreConfig::default() }
     }
 
-    /// As [`Node::open`], with other settings of the store.
+    /// Opens or creates the cluster like [`Node::open`], with the given store configuration.
     pub async fn open_with(files: SimFiles, disk_count: usize, profile: &str, store_config: StoreConfig) -> Self {
         Self::open_in(Env::real(), files, disk_count, profile, store_config).await
     }
 
-    /// As [`Node::open_with`], with the clock and the tasks of `env`.
+    /// Opens or creates the cluster like [`Node::open_with`], with the clock and the tasks of `env`.
     pub async fn open_in(
         env: Env,
         files: SimFiles,
@@ -105,7 +105,7 @@ impl Node {
             self.files.create_directories(&disk_path(*disk)).unwrap();
         }
         self.wait_until_absent(&[]).await;
-        // A disk joins the cluster first, and the placement table afterwards.
+        // Wait for the placement table too: a new disk joins the cluster first, and the table afterwards.
         let mut topologies = self.cluster.subscribe();
         let planned = topologies.wait_for(|topology| {
             let mut slots = topology.table().groups().flat_map(|(_, group)| &group.slots);
@@ -152,20 +152,20 @@ impl Node {
         files
     }
 
-    /// Cuts the power. The node's pending operations fail.
+    /// Simulates a power loss on the node. Its pending operations fail.
     pub async fn cut_power(self, seed: u64) -> SimFiles {
         let files = self.files.power_cut(seed);
         drop((self.store, self.maintenance));
-        // Closing fails, because nothing can be written any more.
+        // The result is ignored: closing the cluster fails, because nothing can be written after the power loss.
         let _ = self.cluster.close().await;
         files
     }
 
-    /// Kills the process. The node's pending operations fail.
+    /// Simulates killing the node's process. Its pending operations fail.
     pub async fn kill(self) -> SimFiles {
         let files = self.files.kill();
         drop((self.store, self.maintenance));
-        // Closing fails, because the files belong to a killed process.
+        // The result is ignored: closing the cluster fails, because its files belong to a killed process.
         let _ = self.cluster.close().await;
         files
     }

@@ -56,7 +56,7 @@ async fn cluster_with_open_breaker(key: &str, body: Vec<u8>) -> World {
     asking.put(key, body).await.unwrap();
     let extents: Vec<PathBuf> = slow.disks().iter().map(|disk| disk.path().join("extents")).collect();
     extents.iter().for_each(|directory| slow.files.hang(directory));
-    // The breaker opens after one second without a response.
+    // Keep the call waiting until the circuit breaker opens, which takes one second without a response.
     let abandoned = tokio::time::timeout(Duration::from_millis(1500), asking.get(key)).await;
     assert!(abandoned.is_err(), "the read needs the slow node");
     extents.iter().for_each(|directory| slow.files.release(directory));

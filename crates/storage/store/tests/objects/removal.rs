@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 
 use crate::node::{Node, bytes, disk_path, held_by};
 
-/// Enough stripes that every disk gets some.
+/// The number of stripes per upload. It is large enough that every disk gets some shards.
 const STRIPES: usize = 24;
 const STRIPE_SIZE: usize = 4 << 10;
 
@@ -25,7 +25,7 @@ struct Upload {
     task: JoinHandle<bool>,
 }
 
-/// A removal that waits for a scan. The scan has taken its view of the metadata already.
+/// A disk removal that is paused at a scan of the manifests. The scan has taken its view of the metadata already.
 struct Removal {
     scan: DeferredWork,
     scans: mpsc::Receiver<DeferredWork>,
@@ -82,7 +82,7 @@ impl History {
             store.put_object(&bucket, &number.to_string(), PutRequest::default(), Box::new(body)).await.is_ok()
         });
         end.send(Bytes::from(bytes(number, STRIPES * STRIPE_SIZE))).await.unwrap();
-        // The last stripes may wait for the end of the body.
+        // Do not wait for the shards of the last stripes, which may not be written until the body ends.
         while self.node.shard_count() < before + STRIPES - 4 {
             tokio::task::yield_now().await;
         }
@@ -105,7 +105,7 @@ impl History {
         }
     }
 
-    /// Starts a removal, or lets it continue until its next scan or its end.
+    /// Starts the disk's removal, or lets it continue until its next scan of the manifests or its end.
     async fn step_removal(&mut self) {
         let (mut scans, task) = match self.removal.take() {
             Some((Removal { scan, scans }, task)) => {
@@ -171,7 +171,8 @@ async fn an_undrain_and_a_drain_during_a_scan_lose_nothing() {
         history.begin_upload().await;
         history.node.cluster.command_disk(&history.disk.to_string(), DiskCommand::Drain).await.unwrap();
         wait_for(&history.node, |topology| !has_slot(topology, |slot| slot.write_target() == Some(history.disk))).await;
-        // The disk keeps one slot, so the commit may still reference it for the shards of its former slots.
+        // Complete all slot moves but one. The draining disk keeps that slot, so the upload's commit may still
+        // reference it for the shards of its former slots.
         let topology = history.node.cluster.topology();
         let seen = |(group, row): (GroupId, &Group)| SlotSeen { group, index: 0, slot: row.slots[0], epoch: row.epoch };
         let moving = topology.table().groups().map(seen).filter(|seen| !seen.slot.is_stable());

@@ -121,7 +121,7 @@ async fn power_lost_while_disks_are_filled_and_shards_repaired_loses_nothing() {
             tokio::task::yield_now().await;
         }
         let files = node.cut_power(round).await;
-        // The repair may have failed, or may be waiting forever.
+        // Abort the repair task: after the power loss it may have failed, or may be waiting forever.
         work.abort();
         let _ = work.await;
 

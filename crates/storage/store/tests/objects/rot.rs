@@ -30,7 +30,8 @@ enum Restart {
     No,
     Orderly,
     Kill,
-    /// The checkpoints are deleted too, so the index is rebuilt from the records alone.
+    /// The node is killed and its disks' checkpoints are deleted, so each shard index is rebuilt from the extent
+    /// records alone.
     KillWithoutCheckpoint,
 }
 
@@ -44,7 +45,7 @@ async fn restarted(node: Node, restart: Restart) -> Node {
         Restart::KillWithoutCheckpoint => {
             let files = node.kill().await;
             for disk in 0..6 {
-                // There may be none yet.
+                // The disk may have no checkpoint yet, so a failed removal is ignored.
                 let _ = files.remove(&disk_path(disk).join("extents/checkpoint"));
             }
             files
@@ -135,7 +136,8 @@ async fn assert_heals(node: &mut Node, objects: &[(String, Vec<u8>)], what: &str
     node.drain_queues().await;
     let repaired = node.maintenance.repairer().run().await.unwrap();
     assert_eq!(repaired.waiting_stripes, 0, "{what}: {repaired:?}");
-    // Without checkpoint and tombstone, deleted shards reappear until orphan collection finds them.
+    // Collect garbage: if checkpoint and tombstone are lost, deleted shards reappear until orphan collection finds
+    // them.
     for _ in 0..3 {
         node.maintenance.intent_epochs().advance().await.unwrap();
         node.maintenance.garbage_collector().run().await.unwrap();
@@ -154,7 +156,7 @@ async fn assert_whole(node: &mut Node, objects: &[(String, Vec<u8>)], what: &str
     assert_readable(node, objects, what).await;
 }
 
-/// Returns the findings of another scrub of all disks.
+/// Scrubs all disks again, and returns the corruption that is found.
 async fn rotten_places(node: &Node) -> Vec<(usize, Finding)> {
     let mut found = Vec::new();
     let topology = node.cluster.topology();

@@ -31,7 +31,7 @@ async fn get(node: &Node, version: VersionName) -> Result<Vec<u8>> {
     Ok(chunks.concat())
 }
 
-/// The null version, versions of all sizes, and a delete marker above them all.
+/// Stores the null version, versions of all sizes, and a delete marker above them all.
 async fn put_versions(node: &Node) -> Vec<Version> {
     let mut versions = vec![put(node, 300_000, 1).await];
     node.store.buckets().set_versioning(&node.bucket().await, Versioning::Enabled).await.unwrap();
@@ -123,7 +123,7 @@ async fn versions_are_collected_when_they_are_deleted_and_not_before() {
     assert_eq!(node.shard_count(), expected);
     assert_whole(&node, &versions).await;
 
-    // The version of 500,000 bytes, neither oldest nor newest.
+    // Pick the version of 500,000 bytes for deletion, because it is neither the oldest nor the newest.
     let (name, _) = versions.remove(4);
     delete(&node, Some(name)).await;
     collect(&node).await;
@@ -153,7 +153,7 @@ async fn versions_survive_the_loss_of_disks() {
     assert_eq!(repaired.waiting_stripes, 0, "{repaired:?}");
     assert_eq!(node.shard_count(), expected);
     assert_whole(&node, &versions).await;
-    // The rebuilt shards and two of the original ones must be enough for reads.
+    // Lose two more disks. The rebuilt shards and two of the original ones must be enough for reads.
     node.lose(&[1, 4]).await;
     assert_readable(&node, &versions).await;
 }

@@ -1,4 +1,4 @@
-//! `stonecrop admin activity` and `certificates` as text.
+//! Formats the output of `stonecrop admin activity` and `stonecrop admin certificates` as text.
 
 use admin_wire::activity::{Activity, Certificate, Certificates, Growth, Requests};
 

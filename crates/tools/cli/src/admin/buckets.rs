@@ -1,4 +1,4 @@
-//! `stonecrop admin bucket` as text.
+//! Formats the output of `stonecrop admin bucket` as text.
 
 use admin_wire::buckets::{BucketQuota, Buckets};
 

@@ -21,7 +21,7 @@ const LACKING: &str =
 pub(super) async fn find(asking: &Session) -> anyhow::Result<Keys> {
     let lacking = || UsageError(LACKING);
     let response = asking.request(Request::plain("/-/credentials-file")).await.map_err(|error| {
-        // Credentials would not help if the server is unreachable or the address is wrong.
+        // Report an unreachable server or a wrong address as such, because credentials would not help in these cases.
         let is_elsewhere = error.is::<s3_client::Error>() || error.is::<S3Address>();
         if is_elsewhere { error } else { error.context(lacking()) }
     })?;

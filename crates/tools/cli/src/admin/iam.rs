@@ -11,12 +11,12 @@ use crate::terminal::plain;
 /// Name-value pairs.
 pub(super) type Parameters<'a> = &'a [(&'a str, &'a str)];
 
-/// An IAM client that uses the credentials of a session.
+/// An IAM client that uses the credentials of an admin session.
 #[derive(Clone, Copy)]
 pub(super) struct Iam<'a>(pub(super) &'a Session);
 
 impl Iam<'_> {
-    /// Calls `action` and returns the whole response document.
+    /// Calls the IAM action `action` and returns the whole XML response.
     pub(super) async fn call(self, action: &str, parameters: Parameters<'_>) -> anyhow::Result<Element> {
         // IAM takes an empty name to mean the caller, so `key create "$UNSET"` would create a key for the root user.
         ensure!(!parameters.contains(&("UserName", "")), "the user name is empty");
@@ -40,7 +40,7 @@ impl Iam<'_> {
         }
     }
 
-    /// Calls a paginated action, and returns the texts at `paths` in each member of `list` from all pages.
+    /// Calls a paginated IAM action, and returns the texts at the XML `paths` in each member of `list` from all pages.
     pub(super) async fn list<const N: usize>(
         self,
         action: &str,
@@ -63,7 +63,7 @@ impl Iam<'_> {
         }
     }
 
-    /// Works like [`Iam::list`], but returns one text per member.
+    /// Calls a paginated IAM action like [`Iam::list`], but returns one text per list member.
     pub(super) async fn names(
         self,
         action: &str,
@@ -75,7 +75,7 @@ impl Iam<'_> {
     }
 }
 
-/// Returns the text at a path such as `Error/Code`, or an empty string.
+/// Returns the text at an XML path such as `Error/Code`, or an empty string.
 pub(super) fn text(element: &Element, path: &str) -> String {
     find(element, path).map(Element::text).unwrap_or_default().to_owned()
 }

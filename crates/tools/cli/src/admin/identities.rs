@@ -47,7 +47,7 @@ fn field_name(title: &str) -> String {
     title.to_lowercase().replace(' ', "_")
 }
 
-/// Runs the command and prints its result.
+/// Runs a user, group, policy or key command and prints its result.
 pub(super) async fn run(
     session: &Session,
     arguments: &AdminArguments,
@@ -90,7 +90,7 @@ async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
             Reply::lists(&[("groups", groups), ("policies", attached), ("inline policies", inline), ("keys", keys)])
         }
         UserAction::Remove { name } => {
-            // Delete the keys first. Removing a deny policy before them could widen their access.
+            // Delete the user's access keys first. Removing a deny policy before them could widen their access.
             for key in keys(name).await? {
                 iam.call("DeleteAccessKey", &[("UserName", name), ("AccessKeyId", &key)]).await?;
             }
@@ -215,7 +215,7 @@ async fn trim_versions(iam: Iam<'_>, arn: &str, kept: usize) -> anyhow::Result<(
     let about = ("PolicyArn", arn);
     let mut versions = iam.list("ListPolicyVersions", &[about], "Versions", ["VersionId", "IsDefaultVersion"]).await?;
     versions.retain(|[_, is_default]| is_default == "false");
-    // v10 is newer than v9.
+    // Sort policy version ids by length first, because v10 is newer than v9.
     versions.sort_by_key(|[version, _]| (version.len(), version.clone()));
     for [version, _] in versions.iter().rev().skip(kept) {
         iam.call("DeletePolicyVersion", &[about, ("VersionId", version)]).await?;

@@ -16,9 +16,9 @@ use crate::terminal::{self, plain};
 const INCOMPLETE: &str = "The list is incomplete: repair has not examined all unreadable objects.\n\
                           Reconnect or replace the missing disks, and run `stonecrop admin heal start --wait`.";
 
-/// Prints one line for each version. The advice goes to standard error.
+/// Prints one line for each lost object version. The recovery advice goes to standard error.
 pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
-    // The status is read first, so that the list has everything that repair had found by then.
+    // The cluster status is read first, so that the list of lost versions has everything that repair had found by then.
     let seen: Overview = read(&terminal::plain_response(&session.request(Request::get("cluster")).await?))?;
     let (mut request, mut count) = (Some(Request::of(&arguments.command)), 0);
     while let Some(asked) = request.take() {
@@ -31,10 +31,12 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
     }
     let status: HealStatus = read(&terminal::plain_response(&session.request(Request::get("heal")).await?))?;
     if let Some(unreadable) = &status.unreadable {
-        // Otherwise only snapshots or unfinished uploads have the data, and the summary names them.
+        // If no version was listed, only snapshots or unfinished uploads have the unreadable data, so print their names
+        // too.
         eprint!("{}", if 0 < count { advice(unreadable) } else { names(unreadable)? + &advice(unreadable) });
     }
-    // Repair finds a lost stripe only when it rebuilds the stripe, which needs a disk for the slot.
+    // The list may be incomplete: repair finds a lost stripe only when it rebuilds the stripe, which needs a disk for
+    // the slot.
     let unexamined =
         seen.verdict.as_ref().filter(|verdict| verdict.reads.is_none() && !seen.is_repair_blocked_by_loss());
     if let Some(verdict) = unexamined {
@@ -48,7 +50,7 @@ fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {
     plain(&format!("{bucket}/{key}{version}")) + "\n"
 }
 
-/// The first objects, and what to do about them.
+/// Formats the names of the first unreadable objects, and advice on recovering them.
 pub(super) fn summary(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
     let mut out = names(unreadable)?;
     if unreadable.lost {

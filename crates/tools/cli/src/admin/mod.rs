@@ -111,7 +111,8 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
     Ok(exit::of_check(!is_no))
 }
 
-/// Repeats the request every `period`. A terminal is redrawn in place, and JSON output has one line per response.
+/// Repeats an admin request every `period` for `--watch`. A terminal is redrawn in place, and JSON output has one line
+/// per response.
 async fn follow(session: &Session, arguments: &AdminArguments, period: Duration) -> anyhow::Result<ExitCode> {
     let AdminArguments { command, json, .. } = arguments;
     if terminal::is_watched() && !json {

@@ -1,4 +1,4 @@
-//! `stonecrop admin info` as text.
+//! Formats the output of `stonecrop admin info` as text.
 
 use std::fmt::Write;
 
@@ -9,7 +9,7 @@ use super::lost;
 use crate::terminal::quantity::{bytes, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone};
 
-/// Clock errors up to this size are not reported.
+/// Clock offsets of up to this many seconds are not reported.
 const CLOCK_ERROR_SECONDS: u64 = 60;
 
 /// Formats the cluster overview.
@@ -26,7 +26,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     if let Some(unreadable) = &seen.unreadable {
         out.push_str(&lost::summary(unreadable)?);
     }
-    // The status sentence already includes the first warning.
+    // Skip the first warning, which the health status sentence already includes.
     for warning in seen.verdict.iter().flat_map(|verdict| verdict.warnings.iter().skip(1)) {
         writeln!(out, "{}: {warning}", Tone::Fair.paint("warning"))?;
     }
@@ -138,7 +138,7 @@ fn clock(offset: Option<i64>) -> String {
     }
 }
 
-/// Writes one line about remaining work. Writes nothing if the work is complete and not paused.
+/// Writes one line about remaining background work. Writes nothing if the work is complete and not paused.
 fn work(out: &mut String, what: &str, paused: &str, progress: &Progress) -> Result<(), std::fmt::Error> {
     let left = match progress.left {
         Some(left) if left.shards == 0 && !progress.paused => return Ok(()),

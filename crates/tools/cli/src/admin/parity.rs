@@ -6,12 +6,13 @@ use super::session::Session;
 use crate::arguments::{AdminCommand, Watch};
 use crate::terminal::Consent;
 
-/// Asks only on a terminal. A script gets a warning, because scripts add a disk in order to drain the old one.
+/// Asks for confirmation before a disk is added to a store without parity, but only on a terminal. A script gets a
+/// warning, because scripts add a disk in order to drain the old one.
 pub(super) async fn confirm_another_disk(session: &Session, consent: Consent, question: &str) -> anyhow::Result<()> {
     if consent == Consent::Given {
         return Ok(());
     }
-    // A server that fails this request also rejects the disk, with a more useful message.
+    // Skip the prompt if the status request fails. Such a server also rejects the new disk, with a more useful message.
     let Ok(overview) = session.send_command(&AdminCommand::Info(Watch { watch: None })).await else { return Ok(()) };
     if !overview["profile"].as_str().is_some_and(|profile| profile.ends_with("+0")) {
         return Ok(());

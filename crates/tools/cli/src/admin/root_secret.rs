@@ -46,8 +46,9 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
     Ok(ExitCode::SUCCESS)
 }
 
-/// A generated secret is durable before any node learns it, so an interrupted command cannot lock the operator out.
-/// Returns the secret, and whether this call has generated it.
+/// Reads the new root secret from `path`, or generates it there. A generated secret is durable before any node learns
+/// it, so an interrupted command cannot lock the operator out. Returns the secret, and whether this call has generated
+/// it.
 fn read_or_generate(session: &Session, path: &Path) -> anyhow::Result<(SecretKey, bool)> {
     let Session { env, hooks, .. } = session;
     let is_generated = match env.create_secret_file(path, (hooks.generate_root_secret)(env).expose()) {

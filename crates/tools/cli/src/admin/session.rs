@@ -37,7 +37,7 @@ pub(super) struct S3Address {
 pub(super) struct Session {
     pub(super) env: Env,
     pub(super) hooks: &'static ServerHooks,
-    /// The URL as the user gave it.
+    /// The admin URL as the user gave it.
     pub(super) url: String,
     pub(super) endpoint: Endpoint,
     /// The access key and the secret key.

@@ -1,4 +1,4 @@
-//! `stonecrop admin bucket shadow`.
+//! The `stonecrop admin bucket shadow` command, which serves a bucket from a migration source while it is copied.
 
 use std::process::ExitCode;
 use std::time::Duration;

@@ -1,10 +1,10 @@
-//! `stonecrop admin table show` as text.
+//! Formats the output of `stonecrop admin table show` as text.
 
 use std::fmt::Write;
 
 use admin_wire::cluster::{SlotState, Table};
 
-/// Formats one line per group: its number, its epoch, and the disk id prefix of each slot.
+/// Formats one line per placement group: its number, its epoch, and the disk id prefix of each slot.
 pub(super) fn of(table: &Table) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     let groups = s3_client::count(table.groups.len() as u64, "placement group");

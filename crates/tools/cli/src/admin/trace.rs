@@ -19,7 +19,7 @@ use crate::arguments::{AdminArguments, TraceArguments};
 use crate::terminal::quantity::bytes;
 use crate::terminal::{self, Tone, plain};
 
-/// Maximum number of responses queued for printing.
+/// Maximum number of trace responses queued for printing.
 const QUEUE_SIZE: usize = 16;
 
 /// Timeout for probing a guessed admin address.
@@ -90,7 +90,7 @@ fn likely_url(endpoint: &str, address: &str) -> Option<String> {
     Some(format!("{}://{host}:{}", endpoint.scheme_str()?, endpoint.port_u16()?))
 }
 
-/// Polls one node until a request fails or the receiver is dropped.
+/// Polls one node for traced requests until a poll fails or the receiver is dropped.
 async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Sender<anyhow::Result<Trace>>) {
     loop {
         let response = session.request(Request::get("trace").with_query(&format!("after={next}&{query}"))).await;

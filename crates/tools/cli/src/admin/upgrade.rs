@@ -1,4 +1,4 @@
-//! `stonecrop admin upgrade` as text.
+//! Formats the output of `stonecrop admin upgrade` as text.
 
 use std::fmt::Write;
 

@@ -14,12 +14,12 @@ use crate::arguments::{
     TableAction, UpgradeAction,
 };
 
-/// Builds the version 1 request for `command`.
+/// Builds the request for `command` in version 1 of the admin API, which release 0.1 serves.
 pub(super) fn of(command: &AdminCommand) -> Request {
     let (method, path) = match command {
         AdminCommand::Info(_) => (Method::GET, "info".to_owned()),
         AdminCommand::Token => (Method::POST, "token".to_owned()),
-        // Release 0.1 lacks these routes and responds with an error.
+        // Release 0.1 lacks the routes of the following commands, and responds to them with an error.
         AdminCommand::Activity => (Method::GET, "activity".to_owned()),
         AdminCommand::Certificates => (Method::GET, "certificates".to_owned()),
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),

@@ -17,32 +17,34 @@ use crate::terminal::quantity::{pace, tally, time_left};
 /// The polling interval.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Number of polls between progress lines when the output is not a terminal.
+/// Number of status polls between the progress lines of `--wait` when the output is not a terminal.
 const LOOKS_PER_LINE: u64 = 30;
 
-/// Number of consecutive polls that must find no work. The work for a command starts shortly after the command.
+/// Number of consecutive status polls that must find no work before `--wait` ends. A command's work starts only shortly
+/// after the command.
 const CALM_LOOKS: u64 = 3;
 
-/// Number of consecutive polls that must find a drain blocked. A healthy drain is also idle between batches of slots.
+/// Number of consecutive status polls that must find a drain blocked before `--wait` gives up. A healthy drain is also
+/// idle between batches of slots.
 const BLOCKED_DRAIN_LOOKS: u64 = 10;
 
-/// The state in which a command is complete.
+/// The cluster state in which a command with `--wait` is complete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// This disk is empty.
+    /// Wait until the disk with this id is empty.
     EmptyDisk(String),
-    /// All disks of this node are empty.
+    /// Wait until all disks of the node with this number are empty.
     EmptyNode(u64),
-    /// This node has left the cluster.
+    /// Wait until the node with this number has left the cluster.
     Gone(u64),
-    /// No slot is being moved or rebuilt.
+    /// Wait until no placement slot is being moved or rebuilt.
     Settled,
-    /// No shard is missing.
+    /// Wait until no shard is missing.
     Healed,
 }
 
 impl Goal {
-    /// Returns the goal of `command` if `--wait` was given. `response` identifies the affected disk.
+    /// Returns the state that `command` waits for if `--wait` was given. `response` identifies the affected disk.
     pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Option<Self>> {
         let (goal, Wait { wait }) = match command {
             AdminCommand::Disk(DiskAction::Drain { wait, .. }) => {
@@ -59,7 +61,7 @@ impl Goal {
         Ok(wait.then_some(goal))
     }
 
-    /// Waits until the goal is reached, and reports progress on standard error.
+    /// Waits until the cluster reaches the awaited state, and reports progress on standard error.
     pub(super) async fn reach(&self, session: &Session) -> anyhow::Result<()> {
         let (mut calm, mut blocked, mut looks) = (0, 0, 0_u64);
         let status = StatusLine::with_bar();
@@ -93,12 +95,12 @@ impl Goal {
         }
     }
 
-    /// Returns the number of consecutive polls that must find the goal reached.
+    /// Returns the number of consecutive status polls that must find the cluster in the awaited state.
     fn looks(&self) -> u64 {
         if *self == Self::Settled { CALM_LOOKS } else { 1 }
     }
 
-    /// Returns whether all possible work is done and lost objects prevent the goal from being reached.
+    /// Returns whether all possible work is done and lost objects keep the cluster from reaching the awaited state.
     fn is_blocked(&self, seen: &Overview) -> bool {
         let is_moved = seen.rebalance.left.is_some_and(|left| left.shards == 0);
         let holders = || seen.disks.iter().filter(|disk| 0 < disk.slots);
@@ -111,7 +113,7 @@ impl Goal {
     }
 
     fn is_seen(&self, seen: &Overview) -> bool {
-        // A disk that was declared lost has no data to move.
+        // A disk that was declared lost counts as empty, because it has no data to move.
         let is_empty = |state: &DiskState| matches!(state, DiskState::Empty | DiskState::Out | DiskState::Removed);
         match self {
             Self::EmptyDisk(id) => seen.disks.iter().filter(|disk| disk.id == *id).all(|disk| is_empty(&disk.state)),
@@ -123,7 +125,7 @@ impl Goal {
         }
     }
 
-    /// Formats the progress as one line.
+    /// Formats the progress toward the awaited state as one line.
     fn progress(&self, seen: &Overview) -> String {
         let is_repair = *self == Self::Healed;
         let Progress { paused, left, rate, seconds_left } = if is_repair { &seen.heal } else { &seen.rebalance };

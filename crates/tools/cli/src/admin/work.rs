@@ -110,7 +110,7 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
     if let Some(unreadable) = &status.unreadable {
         out.push_str(&lost::summary(unreadable)?);
     } else {
-        // Releases up to 0.6.1 report only the names.
+        // Releases up to 0.6.1 report only the names of unreadable objects, without details.
         for key in &status.unreadable_objects {
             writeln!(out, "  unavailable: {key}")?;
         }
@@ -213,7 +213,7 @@ fn scrub_status(status: &ScrubStatus, now: u64) -> Result<String, Error> {
         };
         let ended =
             last.map_or("none yet".to_owned(), |(at, _)| format!("{} ago", span(now.saturating_sub(at) / 1000)));
-        // The findings of a running pass take precedence over those of the last pass.
+        // The findings of a running scrub take precedence over those of the last completed scrub.
         let found = [under_way, last].into_iter().flatten().next().map_or(0, |(_, pass)| pass.findings);
         let (found, tone) = match damaged {
             0 => (found.to_string(), if found == 0 { Tone::Plain } else { Tone::Fair }),

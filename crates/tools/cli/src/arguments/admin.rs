@@ -49,7 +49,7 @@ impl From<ReclaimArguments> for AdminArguments {
     }
 }
 
-/// The flag that repeats a query.
+/// The `--watch` flag, which repeats a status query.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct Watch {
     /// Repeat the query until Ctrl-C, at an interval of 1 to 3600 seconds (2 if no value is given).
@@ -58,7 +58,7 @@ pub(crate) struct Watch {
     pub(crate) watch: Option<u64>,
 }
 
-/// The flag that waits for an operation.
+/// The `--wait` flag, which waits for an admin operation to complete.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct Wait {
     /// Wait until the operation is complete, and report progress on standard error.
@@ -90,15 +90,15 @@ pub(crate) struct TraceArguments {
 /// Flags of `stonecrop admin speedtest`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct SpeedtestArguments {
-    /// Run only these comma-separated parts of the test [default: all parts].
+    /// Run only these comma-separated parts of the speed test [default: all parts].
     #[arg(long, value_name = "PART", value_delimiter = ',')]
     pub(crate) only: Vec<SpeedtestPart>,
 
-    /// Set the object size, from 1 byte to 1GiB.
+    /// Set the size of the test objects, from 1 byte to 1GiB.
     #[arg(long, value_name = "SIZE", default_value = "4MiB", value_parser = read_object_size)]
     pub(crate) size: usize,
 
-    /// Write objects for this many seconds in each step, 1 to 60.
+    /// Write test objects for this many seconds at each number of connections, 1 to 60.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub(crate) seconds: u64,
 
@@ -106,7 +106,7 @@ pub(crate) struct SpeedtestArguments {
     #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub(crate) connections: u16,
 
-    /// Send the load to these comma-separated S3 URLs [default: that of the queried node].
+    /// Send the test's object requests to these comma-separated S3 URLs [default: that of the queried node].
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     pub(crate) s3: Vec<String>,
 }
@@ -189,7 +189,7 @@ pub(crate) enum AdminCommand {
     ///
     /// The exit code is 0 if the node can be stopped. Otherwise the command prints the reasons and exits with code 1.
     SafeToStop {
-        /// Node number [default: the queried node].
+        /// Number of the node to check [default: the queried node].
         node: Option<u64>,
     },
 }
@@ -221,7 +221,8 @@ pub(crate) enum DiskAction {
     Add {
         /// Node number.
         node: u64,
-        /// Absolute path on that node. The directory must be empty, missing, or a disk that was removed.
+        /// Absolute path of the directory on the node that receives the disk. The directory must be empty, missing, or
+        /// a disk that was removed.
         path: PathBuf,
         /// Do not prompt for confirmation if the store has no parity.
         #[arg(long)]

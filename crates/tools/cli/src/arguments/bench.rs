@@ -21,7 +21,7 @@ pub(crate) struct BenchArguments {
     #[arg(long, value_name = "NAME", default_value = "stonecrop-bench")]
     pub(crate) bucket: String,
 
-    /// Start each key with this prefix.
+    /// Start the key of each benchmark object with this prefix.
     #[arg(long, value_name = "TEXT", default_value = "load")]
     pub(crate) prefix: String,
 

@@ -1,6 +1,6 @@
 //! Examples below the help of each client command.
 
-/// The path and the examples of each command. A test in `server` checks that every example parses.
+/// The subcommand names and the usage examples of each command. A test in `server` checks that every example parses.
 pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin", &["admin info", "admin --endpoint http://10.0.0.2:9001 heal status", "admin bucket list --json"]),
     ("admin info", &["admin info", "admin info --watch"]),

@@ -166,10 +166,10 @@ pub(crate) enum AccessKeyAction {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Holder {
-    /// Apply the change to this user.
+    /// Attach the policy to this user, or detach it.
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<String>,
-    /// Apply the change to this group.
+    /// Attach the policy to this group, or detach it.
     #[arg(long, value_name = "NAME")]
     pub(crate) group: Option<String>,
 }

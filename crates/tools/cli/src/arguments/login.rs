@@ -7,10 +7,10 @@ use clap::Args;
 /// Flags of `stonecrop login`.
 #[derive(Debug, Args)]
 pub struct LoginArguments {
-    /// URL of the console.
+    /// URL of the web console to log in to.
     #[arg(value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = "http://127.0.0.1:9001")]
     pub(crate) url: String,
-    /// Store the credentials under this alias.
+    /// Store the temporary credentials of the login under this alias.
     #[arg(long, value_name = "NAME", default_value = "sso")]
     pub(crate) alias: String,
     /// Print the credentials as AWS environment variables for a shell to evaluate, instead of storing them.

@@ -6,9 +6,9 @@ use super::{Wait, read_size};
 
 #[derive(Debug, Args)]
 pub(crate) struct ShadowArguments {
-    /// Name of the bucket in this store.
+    /// Name of the bucket in this store that serves the migration source's objects.
     pub(crate) name: String,
-    /// Action on an existing shadow [default: status].
+    /// Action on an existing shadow bucket [default: status].
     #[arg(conflicts_with = "from")]
     pub(crate) action: Option<ShadowAction>,
     /// Start a shadow of this source bucket, given as a URL or as ALIAS/BUCKET.
@@ -18,7 +18,7 @@ pub(crate) struct ShadowArguments {
     /// URL and the credentials.
     #[arg(long, value_name = "URL")]
     pub(crate) from: Option<String>,
-    /// Start without the background copy. Use this while clients still write to the migration source.
+    /// Start the shadow bucket without its background copy. Use this while clients still write to the migration source.
     #[arg(long, requires = "from", conflicts_with = "wait")]
     pub(crate) paused: bool,
     /// Limit the background copy to this many bytes per second, such as 100MiB. 0 means no limit.
@@ -28,14 +28,14 @@ pub(crate) struct ShadowArguments {
     pub(crate) wait: Wait,
 }
 
-/// An action on an existing shadow.
+/// An action on an existing shadow bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ShadowAction {
-    /// Show the progress. The exit code is 0 if the shadow has ended and nothing is missing.
+    /// Show the progress of the migration. The exit code is 0 if the shadow has ended and nothing is missing.
     Status,
-    /// Pause the background copy. Objects that clients request are still copied.
+    /// Pause the background copy from the migration source. Objects that clients request are still copied.
     Pause,
-    /// Resume the background copy.
+    /// Resume the background copy from the migration source.
     Resume,
     /// End the shadow now. Objects that are not yet copied remain only in the migration source.
     Abandon,

@@ -1,4 +1,4 @@
-//! Hashing of several streams in lockstep.
+//! Computes the MD5 of several upload bodies in lockstep, one per SIMD lane.
 
 use std::collections::VecDeque;
 
@@ -7,7 +7,7 @@ use md5_many::{Md5Many, Md5State};
 
 use super::queue::StreamId;
 
-/// Streams that are hashed at once: the number of AVX-512 lanes. Interleaving more is no faster.
+/// Maximum number of MD5 streams that are hashed at once: the number of AVX-512 lanes. Interleaving more is no faster.
 pub(super) const LANES_MAX: usize = 16;
 
 /// The number of lanes is padded to a multiple of this, with copies of the first lane.
@@ -18,28 +18,29 @@ pub(super) const LANES_MAX: usize = 16;
 /// (`docs/reference/performance.md`).
 pub(super) const LANES_STEP: usize = 8;
 
-/// Bytes of each lane that are hashed before the worker checks for new streams. A stream that joins a running batch
-/// costs almost nothing, whereas one that waits for the end of a long body is hashed alone. The size is a multiple of
-/// the block size. It takes 90 µs in a single lane, and the check takes about 2 µs.
+/// Bytes of each SIMD lane that are hashed before the MD5 worker checks for new streams. A stream that joins a running
+/// batch costs almost nothing, whereas one that waits for the end of a long body is hashed alone. The size is a
+/// multiple of the block size. It takes 90 µs in a single lane, and the check takes about 2 µs.
 pub(super) const SLICE_SIZE: usize = 64 * 1024;
 
-/// Shorter chunks are hashed alone, because in lockstep the shortest chunk limits the step of all lanes.
+/// Chunks shorter than this are hashed alone, because in lockstep the shortest chunk limits the step of all SIMD lanes.
 const ALONE_SIZE_MAX: usize = 512;
 
 /// The MD5 block size in bytes.
 const BLOCK_SIZE: usize = 64;
 
-/// A stream while its chunks are being hashed.
+/// The MD5 state and queued chunks of one upload body, while they are being hashed.
 pub(super) struct Lane {
     pub(super) stream: StreamId,
     pub(super) state: Md5State,
-    /// Chunks not hashed yet, none of them empty.
+    /// The body chunks that are not hashed yet. None of them is empty.
     pub(super) chunks: VecDeque<Bytes>,
-    /// Whether a task is waiting for this lane. Other lanes are hashed opportunistically.
+    /// Whether an upload task is waiting for this lane's data to be hashed. Other lanes are hashed opportunistically.
     pub(super) is_urgent: bool,
 }
 
-/// Hashes up to one slice of each lane, for as long as an urgent lane has data or enough lanes are busy.
+/// Hashes up to `SLICE_SIZE` bytes of each SIMD lane, for as long as an urgent (awaited) lane has data or enough lanes
+/// are busy.
 ///
 /// The remaining data is cheaper to hash in a later, fuller batch.
 pub(super) fn hash(engine: Md5Many, lanes: &mut [Lane]) {
@@ -67,7 +68,7 @@ fn step(engine: Md5Many, lanes: &mut [Lane], size_max: usize) -> usize {
     let size = busy.iter().map(|(_, chunks)| chunks[0].len()).min().expect("a lane is busy");
     let size = size.min(size_max) / BLOCK_SIZE * BLOCK_SIZE;
     let width = if busy.len() == 1 { 1 } else { busy.len().next_multiple_of(LANES_STEP) };
-    // Padding lanes hash the first stream's bytes again, and their states are discarded.
+    // Unused SIMD lanes hash the first stream's bytes again, and their MD5 states are discarded.
     let mut states = [*busy[0].0; LANES_MAX];
     let mut inputs = [&busy[0].1[0][..size]; LANES_MAX];
     for (lane, (state, chunks)) in busy.iter().enumerate() {
@@ -83,8 +84,8 @@ fn step(engine: Md5Many, lanes: &mut [Lane], size_max: usize) -> usize {
 }
 
 impl Lane {
-    /// Hashes up to a block boundary, so that lockstep needs no buffering. Also hashes chunks that are too short for
-    /// lockstep.
+    /// Hashes the lane up to an MD5 block boundary, so that SIMD lockstep needs no buffering. Also hashes chunks that
+    /// are too short for lockstep.
     fn align(&mut self) {
         while let Some(first) = self.chunks.front() {
             let buffered_size = usize::try_from(self.state.bytes_hashed() % BLOCK_SIZE as u64).expect("below 64");
@@ -106,7 +107,7 @@ impl Lane {
     }
 }
 
-/// Drops the first `size` bytes, which all belong to the first chunk.
+/// Drops the first `size` bytes of the queued `chunks`. These bytes all belong to the first chunk.
 fn skip(chunks: &mut VecDeque<Bytes>, size: usize) {
     let first = &mut chunks[0];
     drop(first.split_to(size));

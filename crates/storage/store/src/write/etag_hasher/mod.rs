@@ -24,16 +24,16 @@ use tokio::sync::Notify;
 use batch::Lane;
 use queue::{Progress, Queue, StreamId};
 
-/// Hashes the bodies of concurrent uploads on dedicated workers.
+/// Computes the MD5 ETags of concurrent uploads on dedicated workers.
 pub struct EtagHasher {
     shared: Arc<Shared>,
     workers: Vec<Worker>,
 }
 
-/// The state that streams and workers share.
+/// The state that the MD5 streams of uploads share with the hash workers.
 struct Shared {
     queue: Mutex<Queue>,
-    /// Signalled when there may be a batch to hash, or when the workers may end.
+    /// Wakes the hash workers when there may be a batch to hash, or when they may exit.
     work: Notify,
 }
 
@@ -55,14 +55,14 @@ impl EtagHasher {
         Self { shared, workers }
     }
 
-    /// Starts the hash of one body.
+    /// Starts the MD5 computation of one upload body.
     pub fn stream(&self) -> EtagStream {
         let changed = Arc::new(Notify::new());
         let id = self.shared.queue.lock().open(Arc::clone(&changed));
         EtagStream { open: Arc::new(OpenStream { shared: Arc::clone(&self.shared), id, changed }), size: 0 }
     }
 
-    /// Waits until all streams have ended, then for the workers.
+    /// Waits until all MD5 streams have ended, then until the hash workers have exited.
     ///
     /// # Panics
     ///
@@ -77,7 +77,7 @@ impl EtagHasher {
 }
 
 impl Drop for EtagHasher {
-    /// Lets the workers exit when the last stream ends.
+    /// Lets the hash workers exit when the last MD5 stream ends.
     fn drop(&mut self) {
         self.shared.queue.lock().close();
         self.shared.work.notify_waiters();
@@ -98,7 +98,7 @@ impl Shared {
     async fn next_batch(&self) -> Option<Vec<Lane>> {
         loop {
             let mut work = std::pin::pin!(self.work.notified());
-            // Register before checking the queue, to avoid a lost wakeup.
+            // Register for notifications before checking the hash queue, to avoid a lost wakeup.
             work.as_mut().enable();
             {
                 let mut queue = self.queue.lock();
@@ -134,7 +134,7 @@ pub struct EtagStream {
     size: u64,
 }
 
-/// A stream's registration in the queue.
+/// An MD5 stream's registration in the queue of the hash workers.
 struct OpenStream {
     shared: Arc<Shared>,
     id: StreamId,
@@ -171,10 +171,10 @@ impl EtagStream {
 }
 
 impl OpenStream {
-    /// Waits until at least `position` bytes are hashed.
+    /// Waits until at least `position` bytes of the body are hashed, and returns the MD5 state.
     async fn reach(&self, position: u64) -> Md5State {
         loop {
-            // Create the future before checking the queue, to avoid a lost wakeup.
+            // Create the notification future before checking the hash queue, to avoid a lost wakeup.
             let changed = self.changed.notified();
             let progress = self.shared.queue.lock().demand(self.id, position);
             match progress {
@@ -198,7 +198,7 @@ impl Drop for OpenStream {
         let removed = queue.remove(self.id);
         let is_done = queue.is_done();
         drop(queue);
-        // Free the chunks outside the lock.
+        // Free the stream's unhashed chunks outside the queue's lock.
         drop(removed);
         if is_done {
             self.shared.work.notify_waiters();

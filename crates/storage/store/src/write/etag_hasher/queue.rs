@@ -1,4 +1,4 @@
-//! Tracks the streams that have queued chunks, and decides when to hash a batch of them.
+//! Tracks the MD5 streams that have queued body chunks, and decides when to hash a batch of them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::batch::{LANES_MAX, LANES_STEP, Lane};
 /// wakeups of a round trip to a worker.
 const SHORT_SIZE: usize = 32 * 1024;
 
-/// Identifies a stream. Ids are never reused.
+/// Identifies the MD5 stream of one upload body. Ids are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct StreamId(u64);
 
@@ -31,28 +31,28 @@ pub(super) struct Queue {
 pub(super) struct Stream {
     state: Md5State,
     chunks: VecDeque<Bytes>,
-    /// Whether the stream is being hashed. Meanwhile `state` is the state from before it was taken.
+    /// Whether the stream's chunks have been taken for hashing. Meanwhile `state` is the MD5 state from before that.
     is_taken: bool,
     demand: Option<Demand>,
-    /// Notified when the demand is met.
+    /// Notified when the stream is hashed up to the position that a task waits for.
     changed: Arc<Notify>,
 }
 
 /// A task's request to hash a stream up to a position.
 #[derive(Clone, Copy)]
 struct Demand {
-    /// Demands are served in the order of these numbers.
+    /// The sequence number of this request to hash. Requests are served in the order of these numbers.
     turn: u64,
     position: u64,
 }
 
-/// The response to a demand.
+/// The queue's response to a request to hash a stream up to a position.
 pub(super) enum Progress {
-    /// The stream is hashed at least up to the position.
+    /// The stream is hashed at least up to the requested position.
     Reached(Md5State),
-    /// The remainder is short, so the caller must hash it and return the lane.
+    /// Few bytes remain to be hashed, so the caller must hash them itself and return the lane to the queue.
     Short(Lane),
-    /// A worker will hash the stream. The caller must repeat the demand after the next notification.
+    /// A worker will hash the stream. The caller must repeat its request after the next notification.
     Pending,
 }
 
@@ -65,7 +65,7 @@ impl Queue {
         id
     }
 
-    /// Adds a chunk. Returns whether a worker should be woken.
+    /// Queues a body chunk for hashing. Returns whether a hash worker should be woken.
     pub(super) fn push(&mut self, id: StreamId, chunk: Bytes) -> bool {
         let stream = self.stream(id);
         stream.chunks.push_back(chunk);
@@ -88,12 +88,12 @@ impl Queue {
         Progress::Pending
     }
 
-    /// Removes a stream, finished or not.
+    /// Removes a stream from the hash queue, whether or not it is completely hashed.
     pub(super) fn remove(&mut self, id: StreamId) -> Option<Stream> {
         self.streams.remove(&id)
     }
 
-    /// Takes a batch of streams, oldest demand first. Returns an empty batch if it is better to wait.
+    /// Takes a batch of streams to hash, the longest-awaited first. Returns an empty batch if it is better to wait.
     pub(super) fn take_batch(&mut self) -> Vec<Lane> {
         let are_lanes_full = self.are_lanes_full();
         let mut waiting: Vec<_> =
@@ -104,12 +104,13 @@ impl Queue {
             return Vec::new();
         }
         let mut lanes: Vec<Lane> = waiting.into_iter().take(LANES_MAX).map(|(id, stream)| stream.take(*id)).collect();
-        // The batch must make progress even without a demand.
+        // Mark one lane as urgent, so that the batch is hashed even if no task waits for it.
         lanes[0].is_urgent = true;
         lanes
     }
 
-    /// Returns lanes to their streams. Lanes of streams that were dropped in the meantime are discarded.
+    /// Returns the lanes of a hashed batch to their streams. Lanes of streams that were dropped in the meantime are
+    /// discarded.
     pub(super) fn give_back(&mut self, lanes: impl IntoIterator<Item = Lane>) {
         for lane in lanes {
             if let Some(stream) = self.streams.get_mut(&lane.stream) {
@@ -123,18 +124,19 @@ impl Queue {
         self.is_closed = true;
     }
 
-    /// Returns whether the workers can exit.
+    /// Returns whether the hash workers can exit.
     pub(super) fn is_done(&self) -> bool {
         self.is_closed && self.streams.is_empty()
     }
 
-    /// Records a worker's panic, so that all streams panic too.
+    /// Records a hash worker's panic, so that all MD5 streams panic too.
     pub(super) fn fail(&mut self) {
         self.has_failed = true;
         self.streams.values().for_each(|stream| stream.changed.notify_waiters());
     }
 
-    /// Returns whether waiting cannot make a batch cheaper, because it fills a register or contains all open streams.
+    /// Returns whether waiting cannot make a hash batch cheaper, because it fills a SIMD register or contains all open
+    /// streams.
     fn are_lanes_full(&self) -> bool {
         let wanted = LANES_STEP.min(self.streams.len());
         self.streams.values().filter(|stream| !stream.is_taken && stream.is_long()).take(wanted).count() == wanted
@@ -147,12 +149,12 @@ impl Queue {
 }
 
 impl Stream {
-    /// Returns whether the queued bytes justify a worker.
+    /// Returns whether the stream has enough queued bytes to justify handing it to a hash worker.
     fn is_long(&self) -> bool {
         SHORT_SIZE < self.chunks.iter().map(Bytes::len).sum()
     }
 
-    /// Moves all queued chunks into a lane.
+    /// Moves the stream's queued chunks into a lane for hashing.
     fn take(&mut self, id: StreamId) -> Lane {
         self.is_taken = true;
         Lane {
@@ -168,8 +170,8 @@ impl Stream {
         (self.state, self.is_taken) = (lane.state, false);
         let newer = std::mem::replace(&mut self.chunks, lane.chunks);
         self.chunks.extend(newer);
-        // A waiter for a later position repeats its demand. So does a waiter that arrived while the lane was taken and
-        // not urgent, because no worker may have seen its demand.
+        // Wake the task whose hash position is reached. A task that waits for a later position repeats its request. So
+        // does one that arrived while the lane was taken and not urgent, because no worker may have seen its request.
         let is_met = |demand: &mut Demand| demand.position <= lane.state.bytes_hashed() || !lane.is_urgent;
         if self.demand.take_if(is_met).is_some() {
             self.changed.notify_waiters();

@@ -1,4 +1,4 @@
-//! Compares interleaved streams with the `md-5` crate, and checks the cleanup of cancelled streams.
+//! Compares the digests of interleaved MD5 streams with the `md-5` crate, and checks the cleanup of cancelled streams.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ fn expected(chunks: &[Bytes]) -> [u8; 16] {
     Md5::digest(chunks.concat()).into()
 }
 
-/// Awaits chunks as the body writer does: three at a time, in any order.
+/// Hashes one body, and awaits its chunks as the body writer does: three at a time, in any order.
 async fn upload(hasher: &EtagHasher, chunks: &[Bytes]) -> [u8; 16] {
     let mut stream = hasher.stream();
     for some in chunks.chunks(3) {
@@ -40,7 +40,7 @@ async fn upload(hasher: &EtagHasher, chunks: &[Bytes]) -> [u8; 16] {
     stream.digest().await
 }
 
-/// Uploads all bodies at once and compares each digest with the oracle's.
+/// Hashes all bodies concurrently and compares each digest with that of the `md-5` crate.
 fn check(worker_count: usize, bodies: &[Vec<Bytes>]) {
     let hasher = hasher(worker_count);
     let digests = run(join_all(bodies.iter().map(|chunks| upload(&hasher, chunks))));

@@ -18,7 +18,7 @@ use crate::exit;
 use crate::terminal::{self, StatusLine};
 use report::{Disk, Link, Outcome, Report};
 
-/// Runs the measurements and prints the results. The exit code reports whether all of them succeeded.
+/// Runs the speed test and prints the results. The exit code reports whether all measurements succeeded.
 pub(super) async fn run(
     session: &Session,
     arguments: &AdminArguments,
@@ -48,7 +48,7 @@ pub(super) async fn run(
     Ok(exit::of_check(report.is_complete()))
 }
 
-/// Measures the disks of a node sequentially, because they may share a controller.
+/// Measures the disks of a node sequentially, because they may share a disk controller.
 async fn measure_disks(session: &Session, seen: &Overview, node: u64, status: &StatusLine) -> Vec<Disk> {
     let mut disks = Vec::new();
     for disk in seen.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed) {
@@ -60,7 +60,8 @@ async fn measure_disks(session: &Session, seen: &Overview, node: u64, status: &S
     disks
 }
 
-/// Measures the links in rounds. In each round, every node sends to one node and receives from one.
+/// Measures the network links between nodes in rounds. In each round, every node sends to one node and receives from
+/// one.
 async fn measure_links(session: &Session, nodes: &[Node], status: &StatusLine) -> Vec<Link> {
     let mut links = Vec::new();
     for round in 1..nodes.len() {

@@ -20,16 +20,17 @@ use crate::arguments::{AdminArguments, SpeedtestArguments};
 use crate::exit;
 use crate::terminal::StatusLine;
 
-/// The factor by which a step must exceed all earlier steps to count as a gain.
+/// The factor by which the throughput at one concurrency step must exceed that of all earlier steps to count as a gain.
 const GAIN_MIN: f64 = 1.05;
 
-/// Number of steps without a gain that end the test. A single one may be noise.
+/// Number of concurrency steps without a throughput gain that end the speed test. A single one may be noise.
 const FLAT_STEPS: usize = 2;
 
-/// Minimum free space before a step. A step also needs four times the bytes that the previous step wrote.
+/// Minimum free space in bytes before each step of the speed test. A step also needs four times the bytes that the
+/// previous step wrote.
 const FREE_SIZE_MIN: u64 = 1 << 30;
 
-/// Timeout for one load, in case the server stops responding.
+/// Timeout for one write or read phase of the speed test, in case the server stops responding.
 const LOAD_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// Appends results to `steps` until more connections no longer raise the throughput.
@@ -50,7 +51,8 @@ pub(super) async fn measure(
     service.create_bucket(bucket, HeaderMap::new()).await.with_context(elsewhere)?;
     let test = Test { session, wanted, endpoints, service, bucket };
     let measured = async {
-        // With port mappings, the S3 address may belong to another store with the same credentials.
+        // Check that the admin API sees the test bucket. With port mappings, the S3 address may belong to another store
+        // with the same credentials.
         session.request(Request::get(&format!("buckets/{bucket}/quota"))).await.with_context(elsewhere)?;
         test.raise(status, &is_interrupted, steps).await
     };
@@ -120,7 +122,8 @@ impl Test<'_> {
         };
         let written = self.load(put).await;
         if written.is_err() {
-            // Other connections keep writing until the step ends, and the bucket cannot be emptied before that.
+            // After a failed write, wait until the step ends: other connections keep writing, and the test bucket
+            // cannot be emptied before that.
             self.session.env.clock.sleep(duration).await;
         }
         let written = written?;
@@ -135,7 +138,7 @@ impl Test<'_> {
         Ok(Step { connections: concurrency * self.endpoints.len(), put: Speed::of(&written), get: Speed::of(&read) })
     }
 
-    /// Runs a load on all endpoints concurrently.
+    /// Runs a write or read workload on all S3 endpoints concurrently.
     async fn load(&self, load: impl Fn(usize) -> Load) -> anyhow::Result<Vec<load::Report>> {
         let env = &self.session.env;
         let loads = self
@@ -166,7 +169,7 @@ impl Test<'_> {
     }
 }
 
-/// Returns whether the last steps improved neither write nor read throughput.
+/// Returns whether the last increases of concurrency improved neither write nor read throughput.
 fn is_flat(steps: &[Step]) -> bool {
     let (earlier, last) = steps.split_at(steps.len().saturating_sub(FLAT_STEPS));
     let rates: [fn(&Step) -> f64; 2] = [|step| step.put.objects_per_second, |step| step.get.objects_per_second];

@@ -81,7 +81,7 @@ pub(super) struct Speed {
 }
 
 impl Speed {
-    /// Aggregates the reports of loads that started together.
+    /// Aggregates the reports of workloads that started together on different endpoints.
     #[expect(clippy::cast_possible_truncation, reason = "fractions of a byte are irrelevant")]
     pub(super) fn of(loads: &[load::Report]) -> Self {
         let seconds = loads.iter().map(|load| load.seconds).fold(f64::EPSILON, f64::max);

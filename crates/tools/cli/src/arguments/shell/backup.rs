@@ -20,7 +20,7 @@ pub(crate) enum BackupCommand {
     Locate(In<LocateArguments>),
     /// Check that all restore points can be restored. The cluster is not needed.
     Verify(In<VerifyArguments>),
-    /// Delete the restore points that no rule retains, and the data that only they reference.
+    /// Delete the restore points that no retention rule keeps, and the data that only they reference.
     Prune(In<PruneArguments>),
     /// Restore some buckets or a whole restore point. Existing objects are never replaced.
     Restore(In<RestoreArguments>),
@@ -71,7 +71,7 @@ pub(crate) struct RunArguments {
     #[arg(long, conflicts_with = "every")]
     pub(crate) full: bool,
 
-    /// Run even if the cluster has none of the buckets of the previous restore point and lacks their data. Use this
+    /// Back up even if the cluster has none of the buckets of the previous restore point and lacks their data. Use this
     /// once after deleting them on purpose.
     #[arg(long, conflicts_with = "every")]
     pub(crate) allow_missing: bool,
@@ -83,7 +83,7 @@ pub(crate) struct RunArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct LocateArguments {
-    /// BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
+    /// Key to search for, as BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
     #[arg(value_name = "BUCKET/KEY")]
     pub(crate) key: String,
 }

@@ -81,7 +81,7 @@ pub(crate) struct FolderArguments {
     /// Source folder: s3://BUCKET/FOLDER, ALIAS/BUCKET/FOLDER or a local path.
     pub(crate) source: String,
 
-    /// Target folder, in the same notation.
+    /// Target folder: s3://BUCKET/FOLDER, ALIAS/BUCKET/FOLDER or a local path.
     pub(crate) target: String,
 
     /// Compare files of equal size by checksum instead of modification time.

@@ -30,7 +30,7 @@ pub(crate) struct ImportArguments {
     /// Read every version from both stores after the import, and compare content, metadata, tags and locks.
     #[arg(long, conflicts_with = "no_objects")]
     verify: bool,
-    /// Print the table of differences, without changing anything.
+    /// Print the differences between the migration source and the target, without changing anything.
     #[arg(long)]
     dry_run: bool,
     /// Delete versions that exist only in the target, and replace objects and settings that differ.

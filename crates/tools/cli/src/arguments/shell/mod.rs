@@ -147,7 +147,7 @@ pub struct ServiceArguments {
     pub(crate) no_sign_request: bool,
 
     /// Trust the CA certificates (PEM) in this file, in addition to the system trust store.
-    // Not a `PathBuf`, because clap rejects an empty path. An empty variable means no file.
+    // The CA file is not a `PathBuf`, because clap rejects an empty path. An empty environment variable means no file.
     #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE")]
     pub(crate) ca_bundle: Option<OsString>,
 

@@ -32,7 +32,7 @@ pub(crate) struct VersionsArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct LocateArguments {
-    /// BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
+    /// Key to search for, as BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
     #[arg(value_name = "PATH")]
     pub(crate) place: String,
 }
@@ -73,7 +73,7 @@ pub(crate) struct CatArguments {
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Read this version instead of the latest.
+    /// Read this version of the object instead of the latest.
     #[arg(long, value_name = "ID")]
     pub(crate) version_id: Option<String>,
 }
@@ -91,11 +91,11 @@ pub(crate) struct HeadArguments {
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Print this many lines.
+    /// Print this many lines of each object.
     #[arg(long, short = 'n', value_name = "N", default_value_t = 10)]
     pub(crate) lines: u64,
 
-    /// Read this version instead of the latest.
+    /// Read this version of the object instead of the latest.
     #[arg(long, value_name = "ID")]
     pub(crate) version_id: Option<String>,
 }
@@ -106,7 +106,7 @@ pub(crate) struct StatArguments {
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Read this version instead of the latest.
+    /// Show this version of the object instead of the latest.
     #[arg(long, value_name = "ID")]
     pub(crate) version_id: Option<String>,
 }
@@ -156,10 +156,10 @@ pub(crate) struct UsageArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArguments {
-    /// First folder, bucket or snapshot.
+    /// First folder, bucket or snapshot to compare.
     pub(crate) first: String,
 
-    /// Second folder, bucket or snapshot.
+    /// Second folder, bucket or snapshot to compare.
     pub(crate) second: String,
 
     /// Compare files of equal size by checksum.
@@ -229,7 +229,7 @@ pub(crate) struct ShareArguments {
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Set how long the URL is valid, at most 7d. The units are d, h, m and s.
+    /// Set how long the presigned URL is valid, at most 7d. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", default_value = "7d", value_parser = read_span)]
     pub(crate) expire: Duration,
 
@@ -265,7 +265,7 @@ pub(crate) enum Openness {
 
 #[derive(Debug, Args)]
 pub(crate) struct UndoArguments {
-    /// Object, or a folder with --recursive.
+    /// Object whose changes are reverted, or a folder with --recursive.
     #[arg(value_name = "PATH")]
     pub(crate) place: String,
 

@@ -46,8 +46,8 @@ pub(crate) struct AddArguments {
     #[arg(long, value_name = "TIME", value_parser = read_span, default_value = "10s")]
     pub(crate) every: Duration,
 
-    /// Keep the pinned snapshot of the last round for at most this long while the site is unreachable. The units are d,
-    /// h, m and s.
+    /// Keep the snapshot from which replication resumes for at most this long while the site is unreachable. The units
+    /// are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span, default_value = "30d")]
     pub(crate) hold: Duration,
 
@@ -112,7 +112,7 @@ pub(crate) struct ReplicateArguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReplicateCommand {
-    /// Query both sides for the replication status.
+    /// Query the source and its targets for a bucket's replication status.
     ///
     /// The exit code is 0 if every target is up to date.
     Status(With<StatusArguments>),
@@ -120,7 +120,7 @@ pub(crate) enum ReplicateCommand {
     Conflicts(With<BucketName>),
     /// Stop replicating a bucket to a site. The data at the site is kept.
     Stop(With<StopArguments>),
-    /// Promote a replica or a paired bucket to an ordinary bucket, and fence the other site.
+    /// Promote a replica or a two-way replicated bucket to an ordinary bucket, and fence the other site.
     ///
     /// Run the command against the site that has the bucket. A replica receives the policy, lifecycle rules and other
     /// settings of its source. The command lists the differences.
@@ -132,7 +132,7 @@ pub(crate) struct StatusArguments {
     /// Bucket name.
     pub(crate) bucket: String,
 
-    /// Wait at most this long, such as 5m, until every target is up to date. The units are d, h, m and s.
+    /// Wait at most this long, such as 5m, until every replication target is up to date. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) wait: Option<Duration>,
 }
@@ -154,7 +154,7 @@ pub(crate) struct StopArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct PromoteArguments {
-    /// Name of the replica or paired bucket.
+    /// Name of the replica or two-way replicated bucket to promote.
     pub(crate) bucket: String,
 
     /// Do not prompt for confirmation.

@@ -183,7 +183,7 @@ pub(crate) struct ScheduleArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArguments {
-    /// BUCKET, BUCKET/FOLDER/ or BUCKET/KEY.
+    /// Bucket, folder or key to restore, as BUCKET, BUCKET/FOLDER/ or BUCKET/KEY.
     #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
@@ -192,7 +192,7 @@ pub(crate) struct RestoreArguments {
     #[arg(long, value_name = "SNAPSHOT", required_unless_present = "undo")]
     pub(crate) to: Option<String>,
 
-    /// Revert the last restore or merge of these keys.
+    /// Revert the last restore or merge that included the given keys.
     #[arg(long, conflicts_with = "to")]
     pub(crate) undo: bool,
 
@@ -218,7 +218,7 @@ pub(crate) struct ForkArguments {
     /// Bucket name.
     pub(crate) bucket: String,
 
-    /// Name of the new bucket.
+    /// Name of the new bucket that the fork creates.
     pub(crate) fork: String,
 
     /// Fork from this snapshot of the bucket instead of its current state.
@@ -235,7 +235,7 @@ pub(crate) struct MergeArguments {
     /// Fork, or a snapshot of the fork, whose changes are merged.
     pub(crate) source: String,
 
-    /// Bucket that receives the changes.
+    /// Bucket that receives the fork's changes.
     pub(crate) target: String,
 
     /// Choose the winner for keys that both sides have changed: source, target, newest, or the name of either bucket.
