@@ -25,10 +25,10 @@ pub(crate) enum Error {
     NoAlias {
         /// The given name.
         name: String,
-        /// Stonecrop's alias file. The files of other programs are never changed.
+        /// Stonecrop's alias file, in which the alias was not found. The files of other programs are never changed.
         path: PathBuf,
     },
-    /// No key has this prefix. Check the name with `ls`.
+    /// No key has the given prefix. Check the name with `ls`.
     #[error("no objects found at {}", printable(.name))]
     Nothing {
         /// The given name.
@@ -37,7 +37,7 @@ pub(crate) enum Error {
     /// The bucket policy cannot be parsed. Edit it with another tool.
     #[error("the bucket policy of {} cannot be parsed", printable(.name))]
     Policy {
-        /// The bucket or prefix.
+        /// The bucket or prefix whose policy cannot be parsed.
         name: String,
     },
     /// The alias name is invalid. Choose another.
@@ -55,7 +55,7 @@ pub(crate) enum Error {
          ~/.aws/credentials with --profile, or create an alias. For anonymous access, pass --no-sign-request"
     )]
     NoCredentials {
-        /// The endpoint that has no credentials.
+        /// The endpoint for which no credentials were found.
         endpoint: String,
     },
     /// A configuration or export file is invalid. Correct it.
@@ -71,7 +71,7 @@ pub(crate) enum Error {
     File {
         /// The failed operation.
         operation: &'static str,
-        /// The file or folder.
+        /// The file or folder on which the operation failed.
         path: PathBuf,
         /// The operating system's error.
         source: io::Error,
@@ -87,7 +87,7 @@ pub(crate) enum Error {
     /// The source was modified during the copy. Retry.
     #[error("{} was modified during the copy", printable(.name))]
     Changed {
-        /// The modified file or object.
+        /// The file or object that was modified during the copy.
         name: String,
     },
     /// The received data does not match its checksum. Retry. Repeated failures indicate a faulty disk, memory or
@@ -104,7 +104,7 @@ pub(crate) enum Error {
     /// The server refused a deletion. Check for an object lock or a policy.
     #[error("{} cannot be deleted: {}", printable(.name), printable(.message))]
     Undeleted {
-        /// The object that remains.
+        /// The object that the server refused to delete.
         name: String,
         /// The server's message.
         message: String,
@@ -118,7 +118,7 @@ pub(crate) enum Error {
     /// The target exists and differs. Pass `--overwrite` to replace it.
     #[error("{} already exists and differs: pass --overwrite to replace it", printable(.name))]
     Exists {
-        /// The existing file or object.
+        /// The existing file or object at the target, which differs from the source.
         name: String,
     },
     /// The copy would overwrite a source or another copy. Copy the file separately, to another name.
@@ -128,11 +128,11 @@ pub(crate) enum Error {
         name: String,
         /// Its target.
         target: String,
-        /// Why the target must not be written.
+        /// Why the copy must not write its target.
         reason: &'static str,
     },
-    /// The source and the target may overlap, and the check was denied. Grant the permission, or copy and delete in two
-    /// steps.
+    /// The source and the target may overlap, and the overlap check was denied. Grant `s3:ListMultipartUploadParts` on
+    /// the source, or copy and delete in two steps.
     #[error(
         "{} and {} may be in the same bucket, so nothing was changed: the overlap check requires \
          s3:ListMultipartUploadParts on the source",
@@ -145,7 +145,7 @@ pub(crate) enum Error {
         /// The target.
         target: String,
     },
-    /// The source is empty, so the deletions were skipped. Correct the name, or mount the disk.
+    /// The source has no files, so nothing was deleted from the target. Correct the source's name, or mount its disk.
     #[error(
         "{} contains no files, so nothing was deleted from the target: check the name, or pass --allow-empty-source \
          to delete {}",
@@ -155,39 +155,39 @@ pub(crate) enum Error {
     EmptySource {
         /// The source.
         name: String,
-        /// The number of files that would be deleted.
+        /// The number of files that would be deleted from the target.
         files: u64,
     },
     /// The deletions exceed `--max-delete`. Review them with `--dry-run`.
     #[error("nothing was deleted: deleting {} would exceed --max-delete {limit}", count(*.files, "file"))]
     TooManyDeletions {
-        /// The number of files that would be deleted.
+        /// The number of files that would be deleted from the target.
         files: u64,
         /// The limit.
         limit: u64,
     },
-    /// Anonymous access remains. Change the policy or the ACL.
+    /// Anonymous access remains after `public none`. Change the bucket policy or the ACL.
     #[error("{} is still public because of {reason}", printable(.name))]
     StillPublic {
-        /// The bucket or prefix.
+        /// The bucket or prefix that is still public.
         name: String,
-        /// The policy statement or ACL that grants the access.
+        /// The policy statement or ACL that still grants anonymous access.
         reason: String,
     },
-    /// The service's listing is not sorted. Copy without comparing.
+    /// The service's listing is not sorted by key, so it cannot be compared. Copy without comparing.
     #[error(
         "{} is listed out of order: the service does not sort keys in UTF-8 byte order, so its listing cannot be \
          compared",
         printable(.name)
     )]
     Disorder {
-        /// The first name that is out of order.
+        /// The first name that the service listed out of order.
         name: String,
     },
     /// An S3 request failed. The message gives the cause and, if known, the remedy.
     #[error("{}", explain(.place, .source))]
     Service {
-        /// The subject of the request.
+        /// The service, bucket or object for which the request failed.
         place: String,
         /// Why it failed.
         source: s3_client::Error,
@@ -195,7 +195,7 @@ pub(crate) enum Error {
     /// The server or the command refused the operation. The message gives the reason.
     #[error("{}: {}", printable(.place), printable(.message))]
     Refused {
-        /// The subject of the operation.
+        /// The bucket, object or other item for which the operation was refused.
         place: String,
         /// The reason.
         message: String,
@@ -203,7 +203,7 @@ pub(crate) enum Error {
     /// The service does not support snapshots. Use a Stonecrop release that does.
     #[error("{}: this service does not support snapshots and forks", printable(.place))]
     NoSnapshots {
-        /// The subject of the request.
+        /// The location for which snapshots were requested.
         place: String,
     },
     /// The snapshot does not exist. See `stonecrop snapshot list`.
@@ -211,7 +211,7 @@ pub(crate) enum Error {
     NoSnapshot {
         /// The bucket.
         bucket: String,
-        /// A description of the requested snapshot.
+        /// A description of the snapshot that was not found, such as its name or time.
         wanted: String,
     },
     /// A merge has conflicts. Choose the winning side with `--conflicts`.
@@ -220,13 +220,13 @@ pub(crate) enum Error {
         count(*.keys, "key")
     )]
     Conflicts {
-        /// The number of conflicting keys.
+        /// The number of keys that both sides of the merge have changed.
         keys: u64,
     },
-    /// Some keys were skipped because of concurrent writes. Retry.
+    /// A restore or a merge skipped some keys because of concurrent writes. Retry.
     #[error("skipped {} because of concurrent writes", count(*.keys, "key"))]
     Skipped {
-        /// The number of skipped keys.
+        /// The number of keys that were skipped because of concurrent writes.
         keys: u64,
     },
     /// The user declined a confirmation prompt.
@@ -237,7 +237,7 @@ pub(crate) enum Error {
     Pipe(io::Error),
 }
 
-/// Result of this crate.
+/// The result of a client command.
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 impl Error {

@@ -8,13 +8,13 @@ use anyhow::Context;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-/// The command was rejected or failed, or a check had a negative result.
+/// The exit code for a command that was rejected or failed, or for a check with a negative result.
 pub const NO: u8 = 1;
 
-/// A usage or configuration error. The command line parser exits with the same code.
+/// The exit code for a usage or configuration error. The command line parser exits with the same code.
 pub const WRONG_USE: u8 = 2;
 
-/// Terminated by Ctrl-C after an earlier Ctrl-C or SIGTERM. Shells use the same code for SIGINT.
+/// The exit code for termination by Ctrl-C after an earlier Ctrl-C or SIGTERM. Shells use the same code for SIGINT.
 pub(crate) const CUT_SHORT: u8 = 130;
 
 /// The exit codes with their descriptions for users.
@@ -25,7 +25,8 @@ pub const TABLE: [(u8, &str); 4] = [
     (CUT_SHORT, "a second Ctrl-C ended the process immediately"),
 ];
 
-/// Missing or conflicting flags or variables. The process exits with [`WRONG_USE`] if its error contains this one.
+/// The error for missing or conflicting flags or variables. The process exits with [`WRONG_USE`] if its error contains
+/// this one.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct UsageError(pub(crate) &'static str);
@@ -43,7 +44,7 @@ pub fn of_check(is_yes: bool) -> ExitCode {
 /// Fails if a signal handler cannot be installed.
 pub fn end_on_second_interrupt() -> anyhow::Result<Arc<AtomicBool>> {
     let asked = Arc::new(AtomicBool::new(false));
-    // The order matters: the first signal must test the flag before it sets the flag.
+    // The order of the two handlers matters: the first signal must test the shutdown flag before it sets that flag.
     flag::register_conditional_shutdown(SIGINT, CUT_SHORT.into(), asked.clone())
         .and_then(|_| flag::register(SIGINT, asked.clone()))
         .and_then(|_| flag::register(SIGTERM, asked.clone()))

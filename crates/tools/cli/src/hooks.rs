@@ -18,7 +18,7 @@ pub struct ServerHooks {
     pub decode_root_keys: fn(&[u8]) -> Option<Keys>,
     /// Generates a root secret, as the first start of a server does.
     pub generate_root_secret: fn(&Env) -> SecretKey,
-    /// Takes the current and the new root secret, and returns the proof that a rotation requires.
+    /// Takes the current and the new root secret, and returns the proof that the server requires to rotate the secret.
     pub rotation_proof: fn(&str, &SecretKey) -> String,
     /// Parses the rules of `backup prune`, which are those of a snapshot schedule without locks.
     pub parse_retention: fn(&str) -> Option<Retention>,

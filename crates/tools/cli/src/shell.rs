@@ -8,7 +8,7 @@ use crate::Error;
 use crate::services::{ClientConfig, Services};
 use crate::terminal::output::Output;
 
-/// The commands and their shared state. Clones share that state.
+/// The state that the commands for buckets and files share. Each command is a method, and clones share the state.
 #[derive(Clone)]
 pub(crate) struct Shell {
     pub(crate) env: Env,

@@ -31,7 +31,7 @@ pub(crate) struct Signing {
     secret_key: Option<String>,
 
     /// Trust the CA certificates (PEM) in this file, in addition to the system trust store.
-    // Not a `PathBuf`, because clap rejects an empty path. An empty variable means no file.
+    // The CA file is not a `PathBuf`, because clap rejects an empty path. An empty environment variable means no file.
     #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE", global = true, help_heading = CONNECTION)]
     ca_bundle: Option<OsString>,
 }
@@ -48,12 +48,12 @@ impl Signing {
         self.endpoint_as(url, access_key, secret_key)
     }
 
-    /// Returns the given access key and secret key.
+    /// Returns the access key and secret key from the flags or the environment, if both were given.
     pub(crate) fn keys(&self) -> Option<(&str, &str)> {
         self.access_key.as_deref().zip(self.secret_key.as_deref())
     }
 
-    /// Works like [`Signing::endpoint`], but with other credentials.
+    /// Creates an endpoint like [`Signing::endpoint`], but signs with the credentials in the arguments.
     pub(crate) fn endpoint_as(&self, url: &str, access_key: &str, secret_key: &str) -> anyhow::Result<Endpoint> {
         let endpoint = Endpoint::new(url, &self.region, access_key, secret_key)?;
         match self.ca_bundle.as_deref().map(Path::new) {

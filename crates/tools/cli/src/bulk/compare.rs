@@ -3,25 +3,25 @@
 use crate::bulk::tree::{Leaf, Leaves};
 use crate::{Error, Result};
 
-/// A name and the trees that contain it.
+/// A file or object name, and which of the two compared folders contain it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Pair {
-    /// Only in the first tree.
+    /// The name exists only in the first of the compared folders.
     First(Leaf),
-    /// Only in the second tree.
+    /// The name exists only in the second of the compared folders.
     Second(Leaf),
     Both(Leaf, Leaf),
 }
 
 impl Pair {
-    /// Returns the entry from the first tree, or from the second if the first lacks it.
+    /// Returns the file or object from the first compared folder, or from the second if the first lacks it.
     pub(crate) fn leaf(&self) -> &Leaf {
         let (Self::First(leaf) | Self::Second(leaf) | Self::Both(leaf, _)) = self;
         leaf
     }
 }
 
-/// Iterates over two trees together, in the order of their names.
+/// Iterates over the recursive listings of two folders together, in name order.
 pub(crate) struct Comparison {
     sides: [Side; 2],
 }
@@ -33,12 +33,13 @@ struct Side {
 }
 
 impl Comparison {
-    /// Compares two trees. `None` stands for an empty tree.
+    /// Starts to compare two folder listings. `None` stands for an empty listing.
     pub(crate) fn new(first: Option<Leaves>, second: Option<Leaves>) -> Self {
         Self { sides: [first, second].map(|leaves| Side { leaves, next: None, last: String::new() }) }
     }
 
-    /// Returns the next name, or `None` at the end. Iteration can continue after an error about a single file.
+    /// Returns the next name in either listing, or `None` at the end. Iteration can continue after an error about a
+    /// single file.
     ///
     /// # Errors
     ///
@@ -69,7 +70,7 @@ impl Comparison {
 }
 
 impl Side {
-    /// Reads the next leaf into `next`, if there is one.
+    /// Reads the listing's next file or object into `next`, if there is one.
     async fn look(&mut self) -> Result<()> {
         let Some(leaves) = self.leaves.as_mut().filter(|_| self.next.is_none()) else { return Ok(()) };
         let Some(found) = leaves.next().await else {
@@ -77,7 +78,7 @@ impl Side {
             return Ok(());
         };
         let leaf = found?;
-        // With an unsorted listing, a name in both trees would appear to be in only one, and could be deleted.
+        // Reject an unsorted listing: a name in both folders would appear to be in only one, and could be deleted.
         if leaf.name <= self.last && !self.last.is_empty() {
             return Err(Error::Disorder { name: leaf.name });
         }

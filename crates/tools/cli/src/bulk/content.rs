@@ -10,7 +10,7 @@ use s3_client::{Checksum, ChecksumKind, Description, Summing, Verifier, is_md5};
 use crate::services::place::{Place, Remote};
 use crate::{Error, Result, Shell};
 
-/// The read size, in bytes.
+/// The size of one read when a local file is hashed, in bytes.
 const PIECE_SIZE: usize = 1 << 20;
 
 /// A digest that a service stores for an object.
@@ -69,10 +69,11 @@ pub(crate) async fn read_object(object: &Remote) -> Result<(Checksum, Descriptio
     Ok((summing.sum(), found))
 }
 
-/// Compares like [`is_same_content`], but downloads no object. Returns `None` if there are no comparable digests.
+/// Compares two files or objects like [`is_same_content`], but downloads no object. Returns `None` if there are no
+/// comparable digests.
 pub(crate) async fn compare_content(shell: &Shell, first: &Place, second: &Place) -> Result<Option<bool>> {
     let [(one, is_one_md5), (other, is_other_md5)] = [known(first).await?, known(second).await?];
-    // An ETag that only looks like an MD5 can prove equality, but no difference.
+    // An ETag that may not be a real MD5 can prove that two contents are equal, but not that they differ.
     let are_md5 = is_one_md5 && is_other_md5;
     let (known, path) = match (first, second) {
         (Place::Remote(_), Place::Remote(_)) => {

@@ -25,7 +25,7 @@ pub(crate) fn relative(key: &str) -> Result<PathBuf> {
         }
     }
     let path = PathBuf::from(key);
-    // This is a second defence against path traversal, in case the loop misses a case.
+    // This assertion is a second defence against path traversal, in case the check of each component misses a case.
     assert!(
         path.components().all(|part| matches!(part, Component::Normal(_))),
         "{key:?} has only normal path components"

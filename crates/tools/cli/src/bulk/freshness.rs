@@ -17,10 +17,11 @@ use crate::bulk::tree::Leaf;
 use crate::services::place::Place;
 use crate::{Error, Result, Shell};
 
-/// The millisecond part of a modification time that marks a file for comparison by content.
+/// The millisecond part of a modification time that marks a downloaded file for comparison by content in the next
+/// `sync`.
 const MARK: u64 = 1;
 
-/// Allows for the delay between reading an object and timestamping the response or the copy.
+/// The tolerance, in milliseconds, for the delay between reading an object and timestamping the response or the copy.
 const MARGIN_MILLIS: u64 = 1000;
 
 /// The result of comparing the modification times of a source and its copy.
@@ -28,23 +29,26 @@ const MARGIN_MILLIS: u64 = 1000;
 pub(crate) enum Freshness {
     Current,
     Stale,
-    /// The content must be compared.
+    /// The modification times do not show whether the copy is current, so the content must be compared.
     Ambiguous,
     /// The copy is current unless a digest differs.
     Presumed,
 }
 
-/// Compares `copy` with `source`, which has the same size. A leaf without an ETag is a file.
+/// Judges by modification times whether `copy` is up to date with `source`, which has the same size. An entry without
+/// an ETag is a local file.
 pub(crate) fn by_dates(source: &Leaf, copy: &Leaf) -> Freshness {
     let millis = |leaf: &Leaf| leaf.modified.0 % 1000;
     let is_same_second = source.modified.0 / 1000 == copy.modified.0 / 1000;
     let is_certain = match (&source.etag, &copy.etag) {
         (Some(one), Some(other)) if one != other && source.modified <= copy.modified => {
-            // The ETags of equal content differ with the part size and the encryption.
+            // Different ETags do not prove a change: those of equal content differ with the part size and the
+            // encryption.
             let is_later = source.modified.0 + MARGIN_MILLIS < copy.modified.0;
             return if is_later { Freshness::Presumed } else { Freshness::Ambiguous };
         }
-        // The timestamp looks like that of a download, but of a later version.
+        // The file's timestamp looks like that of a download of a later version, so it does not prove that the file is
+        // current.
         (Some(_), None) if !is_same_second && source.modified < copy.modified && millis(copy) <= MARK => false,
         _ if !is_same_second => true,
         (None, _) => source.modified <= copy.modified || millis(source) != MARK,
@@ -59,8 +63,8 @@ pub(crate) fn by_dates(source: &Leaf, copy: &Leaf) -> Freshness {
     }
 }
 
-/// Interprets a comparison by content. Returns `None` if the digests are not comparable or the user may not read them.
-/// After any other failure the copy does not count as current.
+/// Returns whether a comparison by content shows that a copy is current, or `None` if the digests are not comparable or
+/// the user may not read them. After any other failure the copy does not count as current.
 pub(crate) fn is_current(compared: &Result<Option<bool>>) -> Option<bool> {
     match compared {
         Ok(is_same) => *is_same,
@@ -76,7 +80,8 @@ pub(crate) fn file_date(found: &Description) -> UnixMillis {
     UnixMillis(found.modified.0 + if may_be_overwritten { MARK } else { 0 })
 }
 
-/// Compares by content. A marked file that matches loses its mark once the second is over, so it is not read again.
+/// Compares a source and its copy by content. A downloaded file that is marked for such comparisons loses the mark if
+/// it matches and the second in which the object was written is over, so it is not read again.
 pub(crate) async fn compare_and_unmark(shell: &Shell, source: &Place, copy: &Place) -> Result<Option<bool>> {
     let marked = |path| UserFiles.stat(path).ok().filter(|stat| stat.modified.0 % 1000 == MARK);
     let (Place::Remote(object), Place::Local(path)) = (source, copy) else {
@@ -90,7 +95,7 @@ pub(crate) async fn compare_and_unmark(shell: &Shell, source: &Place, copy: &Pla
         && let Ok(file) = UserFiles.open(path)
         && FileStat::try_from(&file).is_ok_and(|now| now == stat)
     {
-        // After a failure the file is compared again by the next run.
+        // A failure to clear the timestamp's mark is ignored: the next `sync` just compares the file again.
         let _ = file.set_modified(UNIX_EPOCH + Duration::from_millis(date.0));
     }
     Ok(is_same)

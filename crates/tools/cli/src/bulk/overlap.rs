@@ -28,16 +28,17 @@ pub(crate) fn have_nested_names(source: &Remote, target: &Remote) -> bool {
 ///
 /// [`Error::UnknownOverlap`] if the source refuses the lookup, and the errors of the target.
 pub(crate) async fn probe_same_bucket(source: &Remote, target: &Remote) -> Result<bool> {
-    // The longer key lies within both places, so policies that are limited to these allow it.
+    // Probe with the longer key: it lies within both source and target, so policies that are limited to these allow it.
     let inner = if source.key.len() < target.key.len() { target } else { source };
     let key = if inner.is_folder() { format!("{}{PARTIAL}probe", inner.key) } else { inner.key.clone() };
     let upload = target.service.begin_upload(target.at(key).name(), HeaderMap::new()).await.map_err(target.error())?;
     let found = source.service.parts(&upload).await;
-    // An upload that remains has no parts, and the result holds without the abort.
+    // A failure to abort the probe upload is ignored: the upload has no parts, and the probe's result is still valid.
     let _ = target.service.abort_upload(&upload).await;
     match found {
         Ok(_) => Ok(true),
-        // Some services reject the form of a foreign upload ID.
+        // The source does not know the probe upload, so the buckets differ. Some services reject the form of a foreign
+        // upload ID.
         Err(error) if error.is_not_found() || error.has_code(&["InvalidArgument"]) => Ok(false),
         Err(error) if error.has_code(&["AccessDenied"]) => {
             Err(Error::UnknownOverlap { name: source.shown(), target: target.shown() })
@@ -48,11 +49,12 @@ pub(crate) async fn probe_same_bucket(source: &Remote, target: &Remote) -> Resul
 
 /// The names that the remaining copies of one `cp` or `mv` must not write.
 pub(crate) struct Reserved {
-    /// The keys of the sources that are in the bucket of the target.
+    /// The keys of the copy's source objects that are in the target's bucket.
     keys: BTreeSet<String>,
-    /// The prefixes of those sources that are read recursively.
+    /// The prefixes of the recursively copied sources that are in the target's bucket.
     prefixes: Vec<String>,
-    /// Digests of the targets so far. A single source needs none, because its names are distinct.
+    /// Digests of the target names so far, to detect two copies to one name. A single source needs none, because its
+    /// names are distinct.
     targets: Option<BTreeSet<[u8; 16]>>,
 }
 
@@ -61,17 +63,17 @@ impl Reserved {
         Self { keys: BTreeSet::new(), prefixes: Vec::new(), targets: (1 < source_count).then(BTreeSet::new) }
     }
 
-    /// Reserves the key of a source.
+    /// Protects a source object from being overwritten by the command's copies.
     pub(crate) fn add_object(&mut self, source: &Remote) {
         self.keys.insert(source.key.clone());
     }
 
-    /// Reserves all keys below a source.
+    /// Protects all keys below a source folder from being overwritten by the command's copies.
     pub(crate) fn add_folder(&mut self, source: &Remote) {
         self.prefixes.push(source.as_folder().key);
     }
 
-    /// Reserves the target of `job`.
+    /// Reserves the target name of the copy `job`, so that no other copy of the command overwrites it.
     ///
     /// # Errors
     ///
@@ -83,7 +85,8 @@ impl Reserved {
         {
             return refuse("belongs to a source of this command");
         }
-        // The marker of a folder has no content to lose, and merged folders may share it.
+        // A folder marker (an empty object whose key ends in a slash) has no content to lose, and merged folders may
+        // share it.
         let is_marker = job.leaf.size == 0 && job.leaf.name.ends_with('/');
         if let Some(targets) = &mut self.targets
             && !is_marker

@@ -9,22 +9,22 @@ pub(crate) struct Filter {
     pub(crate) include: Vec<String>,
     /// The exclude patterns.
     pub(crate) exclude: Vec<String>,
-    /// The scope of a pattern without a slash.
+    /// The part of a name that a pattern without a slash must match.
     pub(crate) scope: PatternScope,
 }
 
 /// The part of a name that a pattern without a slash must match.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum PatternScope {
-    /// The part after the last slash.
+    /// Match the pattern against the part of the name after the last slash.
     #[default]
     LastPart,
-    /// The whole path below the folder, as in `mc mirror`.
+    /// Match the pattern against the whole path below the folder, as in `mc mirror`.
     WholePath,
 }
 
 impl Filter {
-    /// Returns whether there is no pattern.
+    /// Returns whether the filter has no include or exclude pattern.
     pub(crate) fn is_empty(&self) -> bool {
         self.include.is_empty() && self.exclude.is_empty()
     }

@@ -30,20 +30,20 @@ const UPLOADS_MAX: usize = 3;
 pub(crate) enum Target {
     Object(Remote),
     File(PathBuf),
-    /// The file for a key in a local folder.
+    /// A local download folder, and the key that determines the file's path within it.
     InFolder(Arc<Folder>, String),
 }
 
 /// The treatment of the source after a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Afterwards {
-    /// The source is kept.
+    /// The source is kept after it is copied.
     Keep,
     /// The source is deleted, which makes the copy a move.
     Delete,
 }
 
-/// Whether a command makes changes.
+/// Whether a command makes its changes or is a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// Make the changes.
@@ -52,31 +52,32 @@ pub(crate) enum Mode {
     DryRun,
 }
 
-/// One copy to make.
+/// One file or object to copy, with its target.
 pub(crate) struct Job {
     pub(crate) source: Place,
-    /// The listed metadata of the source.
+    /// The name, size, modification time and ETag of the copy's source, as listed.
     pub(crate) leaf: Leaf,
     pub(crate) target: Target,
     pub(crate) afterwards: Afterwards,
-    /// The existing target. The copy is skipped if it has the same content.
+    /// The file or object of the same size that already exists at the target. The copy is skipped if it has the same
+    /// content.
     pub(crate) twin: Option<Twin>,
 }
 
 /// A file or object of the same size at the target of a copy.
 pub(crate) struct Twin {
     pub(crate) place: Place,
-    /// Whether it counts as equal if the digests cannot be compared.
+    /// Whether the existing target counts as equal to the source if their digests cannot be compared.
     pub(crate) is_presumed_same: bool,
 }
 
-/// The outcome of a job.
+/// The outcome of copying one file or object.
 enum Made {
     Copy,
     Nothing,
 }
 
-/// Runs copies concurrently, then deletions. A failed job is reported, and the other jobs continue.
+/// Runs a command's copies concurrently, then its deletions. A failed copy is reported, and the others continue.
 pub(crate) struct Run {
     shell: Shell,
     mover: Mover,
@@ -84,9 +85,9 @@ pub(crate) struct Run {
     mode: Mode,
     tally: Arc<Tally>,
     begun: Duration,
-    /// The number of failures before this run.
+    /// The number of failures that the command had reported before these copies started.
     failures_before: u64,
-    /// Whether this is one of repeated runs. Such a run prints no summary if it did nothing.
+    /// Whether the command repeats these copies, as in watch mode. A repetition that did nothing prints no summary.
     is_repeated: bool,
     bar: Option<Task>,
     /// The files and objects to delete after all copies have finished.
@@ -113,7 +114,7 @@ impl Tally {
     }
 }
 
-/// One result in the JSON output.
+/// The result of one copy or deletion, as the JSON output shows it.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Event<'a> {
@@ -126,7 +127,7 @@ struct Event<'a> {
     size: Option<u64>,
 }
 
-/// The totals of a run, which are printed last.
+/// The totals of a command's copies and deletions, which are printed last.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Summary {
@@ -137,7 +138,7 @@ struct Summary {
     failed: u64,
     /// Bytes that were sent or received.
     transferred: u64,
-    /// Bytes that an earlier run had copied.
+    /// Bytes that an earlier, interrupted command had already copied.
     resumed: u64,
     seconds: f64,
 }
@@ -162,7 +163,7 @@ impl Run {
         }
     }
 
-    /// Marks this as one of repeated runs, which prints a summary only if it did something.
+    /// Marks the run as one pass of a repeating command, which prints a summary only if it did something.
     pub(crate) fn repeated(self) -> Self {
         Self { is_repeated: true, ..self }
     }
@@ -213,12 +214,12 @@ impl Run {
         Ok(())
     }
 
-    /// Schedules deletions for the end of the run.
+    /// Schedules the deletion of files or objects for when all copies have finished.
     pub(crate) fn delete_later(&self, places: Vec<Place>) {
         self.unwanted.lock().extend(places);
     }
 
-    /// Cancels all deletions, and reports a failure, if there are more than `limit`.
+    /// Cancels all scheduled deletions, and reports a failure, if there are more than `limit`.
     pub(crate) fn limit_deletions(&self, limit: u64) {
         let mut unwanted = self.unwanted.lock();
         if limit < unwanted.len() as u64 {
@@ -240,8 +241,8 @@ impl Run {
         self.tasks.finish().await;
         let mut unwanted = std::mem::take(&mut *self.unwanted.lock());
         if 0 < self.tally.uncopied.load(Relaxed) && !unwanted.is_empty() {
-            // A file may have been renamed, so its old name holds the only copy in the target. A file that blocks a
-            // folder must still be deleted, or no later run could succeed.
+            // Skip the deletions after a failed copy: a file may have been renamed, so its old name holds the only copy
+            // in the target. A file that blocks a folder must still be deleted, or no later run could succeed.
             let needed = self.tally.needed_folders.lock();
             unwanted.retain(|place| matches!(place, Place::Local(path) if needed.contains(path)));
             self.shell.output.notice(if unwanted.is_empty() {
@@ -333,7 +334,7 @@ impl Shell {
 }
 
 impl Job {
-    /// Creates a job that keeps its source.
+    /// Creates a copy job that does not delete its source.
     pub(crate) fn new(source: Place, leaf: Leaf, target: Target) -> Self {
         Self { source, leaf, target, afterwards: Afterwards::Keep, twin: None }
     }
@@ -400,7 +401,7 @@ impl Job {
                 mover.env.files.remove(path).map_err(Error::file("delete", path))
             }
             Place::Remote(remote) => {
-                // MinIO ignores `If-Match` on a DELETE.
+                // Check the source object with HEAD before deleting it, because MinIO ignores `If-Match` on a DELETE.
                 let found = remote.service.head(remote.name()).await.map_err(remote.error())?;
                 if self.leaf.etag.as_ref() != Some(&found.etag) {
                     return Err(changed());

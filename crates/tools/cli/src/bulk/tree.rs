@@ -14,7 +14,8 @@ use crate::bulk::file_name::PARTIAL;
 use crate::services::place::{Place, Remote, not_utf8};
 use crate::{Error, Result};
 
-/// The maximum number of entries that are listed ahead of the consumer. It is large so that the totals are known early.
+/// The maximum number of files or objects that are listed ahead of the consumer. It is large so that the progress
+/// totals are known early.
 const AHEAD_MAX: usize = 100_000;
 
 /// A file or an object below a folder or key.
@@ -28,7 +29,7 @@ pub(crate) struct Leaf {
     pub(crate) etag: Option<String>,
 }
 
-/// A stream of the files or objects in a tree.
+/// A stream of all files or objects below a folder.
 pub(crate) struct Leaves {
     found: mpsc::Receiver<Result<Leaf>>,
     /// The listing task. It stops when the stream is dropped.
@@ -36,12 +37,12 @@ pub(crate) struct Leaves {
 }
 
 impl Leaves {
-    /// Returns the next leaf, or `None` at the end. More leaves may follow an error about a single file.
+    /// Returns the next file or object, or `None` at the end. More may follow an error about a single file.
     pub(crate) async fn next(&mut self) -> Option<Result<Leaf>> {
         self.found.recv().await
     }
 
-    /// Starts listing all leaves below `place`.
+    /// Starts listing all files or objects below `place`.
     pub(crate) fn of(env: &Env, place: &Place) -> Self {
         let (sender, found) = mpsc::channel(AHEAD_MAX);
         let search = match place {
@@ -72,7 +73,7 @@ impl FromIterator<Leaf> for Leaves {
     }
 }
 
-/// Returns whether the path from `folder` to its leaf `name` passes through a symbolic link, or cannot be resolved.
+/// Returns whether the path from `folder` to its file `name` passes through a symbolic link, or cannot be resolved.
 /// Such a file has another name, possibly outside of the folder, and is never deleted.
 pub(crate) fn is_behind_link(env: &Env, folder: &Place, name: &str) -> bool {
     let (Place::Local(root), Some((parent, _))) = (folder, name.rsplit_once('/')) else { return false };
@@ -82,7 +83,7 @@ pub(crate) fn is_behind_link(env: &Env, folder: &Place, name: &str) -> bool {
     }
 }
 
-/// Sends all objects below a folder. Stops early if the receiver is dropped.
+/// Lists all objects below a folder into the channel `sender`. Stops early if the receiver is dropped.
 async fn list(folder: &Remote, sender: &mpsc::Sender<Result<Leaf>>) {
     let mut next = None;
     loop {
@@ -94,7 +95,7 @@ async fn list(folder: &Remote, sender: &mpsc::Sender<Result<Leaf>>) {
         };
         for Object { key, size, modified, etag, .. } in page.objects {
             let name = key.strip_prefix(&folder.key).unwrap_or(&key).to_owned();
-            // An empty name is the folder's own marker, which some tools create.
+            // Skip an empty relative name: it is the marker object that some tools create for the listed folder itself.
             if !name.is_empty() && sender.send(Ok(Leaf { name, size, modified, etag: Some(etag) })).await.is_err() {
                 return;
             }
@@ -112,12 +113,12 @@ struct Walk {
     sender: mpsc::Sender<Result<Leaf>>,
 }
 
-/// The receiver was dropped.
+/// The signal to stop a folder traversal, because the receiver of its listing was dropped.
 struct Unread;
 
 impl Walk {
-    /// Sends all files below `folder` in key order. `folder` is relative to the root. `above` identifies its ancestors,
-    /// and is used to detect symbolic link loops.
+    /// Lists all files below `folder` into the channel, in key order. `folder` is relative to the root. `above`
+    /// identifies its ancestors, and is used to detect symbolic link loops.
     fn walk(&self, folder: &Path, above: &mut Vec<(u64, u64)>) -> std::result::Result<(), Unread> {
         let path = self.root.join(folder);
         let entries = UserFiles.entries(&path);

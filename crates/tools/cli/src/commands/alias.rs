@@ -12,9 +12,9 @@ use crate::{Error, Result, Shell};
 /// The arguments for a new alias.
 #[derive(Clone, Debug)]
 pub(crate) struct NewAlias {
-    /// The alias, which is written before the bucket name.
+    /// The name of the alias, which paths put before the bucket name, as in `ALIAS/BUCKET`.
     pub(crate) name: String,
-    /// The URL of the service.
+    /// The URL of the S3 service that the alias names.
     pub(crate) url: String,
     /// The access key. If it is `None`, it is read from the terminal or from standard input.
     pub(crate) access_key: Option<String>,
@@ -162,7 +162,7 @@ fn unseen<T>(read: impl FnOnce() -> T) -> T {
     let Ok(before) = tcgetattr(stdin()) else { return read() };
     let mut silent = before.clone();
     silent.local_modes.remove(LocalModes::ECHO);
-    // If this fails, the input is echoed as usual.
+    // If disabling the terminal echo fails, the input is echoed as usual.
     let _ = tcsetattr(stdin(), OptionalActions::Now, &silent);
     let read = read();
     let _ = tcsetattr(stdin(), OptionalActions::Now, &before);

@@ -27,7 +27,7 @@ const IDENTITIES_NAMED_MAX: usize = 10;
 const NONCURRENT_FILES: &str =
     "if the repository's bucket is versioned, the data of pruned restore points remains there as noncurrent versions";
 
-/// The commands for one repository.
+/// The `stonecrop backup` commands for one backup repository.
 pub(crate) struct Backups<'a> {
     shell: &'a Shell,
     place: &'a str,
@@ -41,34 +41,34 @@ pub(crate) struct RecoveryOptions {
     pub(crate) buckets: Vec<String>,
     /// The number of a restore point, or a time. `None` selects the newest point.
     pub(crate) at: Option<String>,
-    /// The name to restore into. It requires exactly one bucket.
+    /// Another bucket name to restore into. It requires that exactly one bucket is restored.
     pub(crate) into: Option<String>,
-    /// Whether lifecycle rules stay enabled.
+    /// Whether the lifecycle rules of restored buckets stay enabled.
     pub(crate) keeps_lifecycle: bool,
-    /// Whether a restore of everything includes the identities.
+    /// Whether a restore of a whole restore point includes the identities (accounts, users and policies).
     pub(crate) identities: IdentityChoice,
 }
 
-/// Whether a restore of everything includes the identities.
+/// Whether a restore of a whole restore point includes the identities (accounts, users and policies).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdentityChoice {
     /// Restore the identities, but fail if that could revive a removed identity.
     IfSafe,
     /// Always restore the identities.
     Always,
-    /// Restore only the buckets.
+    /// Restore only the buckets, without the identities.
     Never,
 }
 
 impl Shell {
-    /// Returns the commands for the repository at `place`.
+    /// Returns the backup commands for the repository at `place`.
     pub(crate) fn backups<'a>(&'a self, place: &'a str, key_file: &'a Path) -> Backups<'a> {
         Backups { shell: self, place, key_file }
     }
 }
 
 impl Backups<'_> {
-    /// Creates the repository. Also creates the key file if it does not exist.
+    /// Creates the backup repository. Also creates the key file if it does not exist.
     pub(crate) async fn init(&self) -> Result<()> {
         let (env, storage, is_new) = (&self.shell.env, self.storage()?, UserFiles.stat(self.key_file).is_err());
         let create = async {
@@ -90,12 +90,14 @@ impl Backups<'_> {
 
     /// Adds a restore point. With a `period`, repeats at that interval until the process is killed.
     pub(crate) async fn run(&self, options: &RunOptions, period: Option<Duration>) -> Result<()> {
-        // A wrong location or key ends the command, even with a period.
+        // Open the repository once first, so that a wrong location or key ends the command even if backups are
+        // periodic.
         self.open().await?;
         let (cluster, clock) = (self.shell.services.main()?, &self.shell.env.clock);
         loop {
             let started = clock.monotonic();
-            // The disk of the repository may have been unmounted or exchanged since the last run.
+            // Reopen the repository for each backup, because its disk may have been unmounted or exchanged since the
+            // last one.
             let run = async { self.open().await?.run(&cluster, options).await.map_err(self.failed()) };
             match run.await {
                 Ok(RunReport { point, added, failures, omitted }) => {
@@ -236,7 +238,8 @@ impl Backups<'_> {
         Ok(())
     }
 
-    /// Reports the restore of `bucket` from the point with this number, and the effects on its settings.
+    /// Reports the restore of `bucket` from the restore point with this number, and the effects on the bucket's
+    /// settings.
     async fn report_restore(
         &self,
         bucket: &Peer,
@@ -262,8 +265,8 @@ impl Backups<'_> {
         Ok(())
     }
 
-    /// Returns the newest point up to `--at` that contains the buckets. If no bucket is selected, a backup of all
-    /// buckets takes precedence over partial ones.
+    /// Returns the newest restore point up to `--at` that contains the selected buckets. If no bucket is selected, a
+    /// backup of all buckets takes precedence over partial ones.
     fn choose(&self, mut points: Vec<Point>, RecoveryOptions { buckets, at, .. }: &RecoveryOptions) -> Result<Point> {
         if let Some(number) = at.as_ref().and_then(|at| at.parse::<u64>().ok()) {
             points.retain(|point| point.number == number);
@@ -279,7 +282,8 @@ impl Backups<'_> {
         let newest = points.into_iter().max_by_key(|point| buckets.is_empty() && point.selection.is_empty());
         let message = match (newest, filled) {
             (None, _) => "no such restore point: run `stonecrop backup list` to list the restore points".to_owned(),
-            // The point may be a backup of an empty replacement cluster.
+            // Refuse a restore point without buckets if another has some: it may be a backup of an empty replacement
+            // cluster.
             (Some(point), Some(filled)) if point.buckets.is_empty() => {
                 format!(
                     "restore point {} contains no buckets, but restore point {filled} does: select a restore point \

@@ -53,7 +53,8 @@ impl Shell {
             if options.with_lock {
                 headers.insert("x-amz-bucket-object-lock-enabled", HeaderValue::from_static("true"));
             }
-            // Amazon S3 in us-east-1 and some other services report success for a bucket that already exists.
+            // Check for the bucket first, because Amazon S3 in us-east-1 and some other services report success when an
+            // existing bucket is created.
             let is_there = target.service.has_bucket(&target.bucket).await.unwrap_or(false);
             if is_there && !options.may_exist {
                 return Err(Error::BucketExists { name: target.shown() });
@@ -97,7 +98,8 @@ impl Shell {
         consent: Consent,
     ) -> Result<()> {
         for target in self.whole_buckets(targets)? {
-            // Unlike a bucket, a snapshot is deleted even if it contains objects.
+            // Deleting a snapshot needs confirmation, because unlike a bucket it is deleted even if it contains
+            // objects.
             let is_snapshot = target.bucket.contains("--at-");
             if let Some((bucket, snapshot)) = target.bucket.rsplit_once("--at-") {
                 warn_of_pinned(&self.output, &target.with_bucket(bucket), &[snapshot]).await;
@@ -121,7 +123,7 @@ impl Shell {
         Ok(())
     }
 
-    /// Deletes all versions. Fails if any remains.
+    /// Deletes all object versions in a bucket. Fails if any remains.
     async fn empty_bucket(&self, bucket: &Remote, mode: Mode) -> Result<()> {
         self.refuse_locked_versions(bucket).await?;
         let options = RemoveOptions {
@@ -143,7 +145,8 @@ impl Shell {
 
     /// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.
     async fn refuse_locked_versions(&self, bucket: &Remote) -> Result<()> {
-        // A user who may not read the setting cannot read the locks either.
+        // Skip the check without an object lock configuration. A user who may not read that setting cannot read the
+        // locks either.
         if !matches!(bucket.service.bucket_document(&bucket.bucket, "object-lock").await, Ok(Some(_))) {
             return Ok(());
         }

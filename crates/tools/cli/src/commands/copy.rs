@@ -21,7 +21,7 @@ use crate::{Error, Result, Shell};
 pub(crate) struct CopyOptions {
     /// Whether folders are copied recursively.
     pub(crate) is_recursive: bool,
-    /// Which folders keep their names below the target.
+    /// Which source folders keep their names below the target, instead of only their content being copied.
     pub(crate) folder_names: FolderNames,
     /// Whether the sources are deleted after the copy.
     pub(crate) afterwards: Afterwards,
@@ -34,10 +34,10 @@ pub(crate) struct CopyOptions {
 /// Which source folders keep their names below the target. For other folders, only the content is copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FolderNames {
-    /// All folders, if there are several sources.
+    /// All source folders keep their names if there are several sources.
     OfSeveral,
-    /// Folders that are written without a trailing slash, as in `mc`. A target without a trailing slash is then treated
-    /// as a folder if objects exist below it.
+    /// Source folders that are written without a trailing slash keep their names, as in `mc`. A target without a
+    /// trailing slash is then treated as a folder if objects exist below it.
     WithoutSlash,
 }
 
@@ -106,7 +106,7 @@ struct Copying<'a> {
     run: &'a Run,
     options: &'a CopyOptions,
     target: &'a Place,
-    /// Whether a single file keeps its name below the target.
+    /// Whether the target is a folder, so that a single copied file keeps its name below it.
     is_folder: bool,
     reserved: Reserved,
 }
@@ -125,9 +125,9 @@ impl Copying<'_> {
         }
         let target = if keeps_name { own_folder(self.target, source)? } else { self.target.clone() };
         match (self.copy_tree(source, &target).await, source) {
-            // The prefix is empty, but an object may have this name.
+            // No key was found below the source prefix, but an object may have exactly this name, so copy that.
             (0, Place::Remote(remote)) if !remote.is_folder() => self.copy_one(source).await,
-            // An empty folder exists only if it has a marker.
+            // No key was found below the source folder. It then exists only if it has a marker object.
             (0, Place::Remote(remote)) if !remote.key.is_empty() => match remote.service.head(remote.name()).await {
                 Err(error) if error.is_not_found() => Err(Error::Nothing { name: remote.shown() }),
                 found => found.map(drop).map_err(remote.error()),
@@ -184,7 +184,7 @@ impl Copying<'_> {
     }
 }
 
-/// The destination of the files of a tree.
+/// The destination of the files in a recursive copy.
 pub(crate) enum Targets {
     Below(Remote),
     InFolder(Arc<Folder>),
@@ -219,7 +219,8 @@ pub(crate) fn inside(folder: &Place, name: &str) -> Place {
             let folder = remote.as_folder();
             Place::Remote(folder.at(format!("{}{name}", folder.key)))
         }
-        // File names come from a directory traversal. Keys are validated again before they are written.
+        // Joining the name is safe: file names come from a directory traversal, and keys are validated again before
+        // they are written.
         Place::Local(path) => Place::Local(path.join(name.trim_start_matches('/'))),
     }
 }

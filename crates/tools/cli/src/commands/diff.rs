@@ -11,7 +11,7 @@ use crate::commands::sync::{bucket_or_folder, check_readable};
 use crate::services::place::Place;
 use crate::{Error, Result, Shell};
 
-/// The property that is compared.
+/// The property by which `diff` compares two files or objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compared {
     /// The size.
@@ -25,13 +25,13 @@ struct Difference<'a> {
     status: &'static str,
     difference: char,
     key: &'a str,
-    /// The sizes in the first and the second tree.
+    /// The size of the file or object in the first and in the second compared folder.
     sizes: [Option<u64>; 2],
 }
 
 impl Shell {
-    /// Prints the differences between two trees, and returns their number. `<` marks a name that is only in the first
-    /// tree, `>` one that is only in the second, and `!` one that differs.
+    /// Prints the differences between two folders, and returns their number. `<` marks a name that is only in the first
+    /// folder, `>` one that is only in the second, and `!` one that differs.
     ///
     /// # Errors
     ///

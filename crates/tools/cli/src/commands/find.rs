@@ -18,13 +18,13 @@ use crate::{Result, Shell};
 pub(crate) struct FindOptions {
     /// Patterns of which one must match the name. An empty list matches all names.
     pub(crate) names: Vec<String>,
-    /// The age must be greater than this.
+    /// A file or object matches only if it is older than this.
     pub(crate) older: Option<Duration>,
-    /// The age must be less than this.
+    /// A file or object matches only if it is newer than this.
     pub(crate) newer: Option<Duration>,
-    /// The size in bytes must be greater than this.
+    /// A file or object matches only if it is larger than this many bytes.
     pub(crate) larger: Option<u64>,
-    /// The size in bytes must be less than this.
+    /// A file or object matches only if it is smaller than this many bytes.
     pub(crate) smaller: Option<u64>,
 }
 

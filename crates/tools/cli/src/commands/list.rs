@@ -16,7 +16,7 @@ pub(crate) struct ListOptions {
     pub(crate) with_versions: bool,
 }
 
-/// One entry of the JSON output, with the field names of `mc`.
+/// One entry in the JSON output of `ls`, with the field names of `mc`.
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Entry<'a> {

@@ -22,16 +22,16 @@ use crate::{Error, Result, Shell};
 /// The number of concurrent listing requests.
 const LISTINGS_AT_ONCE: usize = 8;
 
-/// The keys to search for.
+/// The keys whose data `locate` searches for.
 #[derive(Clone, Copy)]
 pub(crate) enum Selection<'a> {
     /// Exactly this key.
     Key(&'a str),
-    /// The keys with this prefix whose remainder passes the filter.
+    /// The keys with this prefix whose remainder passes the include and exclude patterns.
     Folder(&'a str, &'a Filter),
 }
 
-/// The kind of a place that holds data.
+/// The kind of a location that holds a key's data, such as a fork or a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 enum Kind {
@@ -42,14 +42,14 @@ enum Kind {
     Uploads,
 }
 
-/// A place that holds data of the selection.
+/// A location, such as a fork or a snapshot, that holds data of the searched keys.
 #[derive(Serialize)]
 struct Found {
     kind: Kind,
     bucket: String,
-    /// The number of versions or uploads. Delete markers do not count.
+    /// The number of matching versions or uploads in this location. Delete markers do not count.
     count: u64,
-    /// Whether the first page of the listing did not cover the selection.
+    /// Whether the count may be too low, because the first page of the listing did not cover all searched keys.
     truncated: bool,
 }
 
@@ -58,12 +58,12 @@ struct Family {
     places: Vec<(Kind, Remote)>,
     /// The buckets that have a pinned snapshot. A replication or a backup has copied them.
     copied: BTreeSet<String>,
-    /// Why `places` is incomplete.
+    /// The errors that left the list of related buckets and snapshots incomplete.
     gaps: Vec<Error>,
 }
 
 impl Shell {
-    /// Lists the places that hold the data of a key, or of the keys in a folder.
+    /// Lists the locations, such as forks and snapshots, that hold the data of a key, or of the keys in a folder.
     ///
     /// # Errors
     ///
@@ -138,8 +138,8 @@ impl Shell {
 }
 
 impl Family {
-    /// Collects the family of a bucket. Fails if the service does not support snapshots, or has neither this bucket nor
-    /// a deleted bucket of the same name.
+    /// Collects a bucket, the buckets that share its origin, and their snapshots. Fails if the service does not support
+    /// snapshots, or has neither this bucket nor a deleted bucket of the same name.
     async fn of(target: &Remote) -> Result<Self> {
         let mut family = Self { places: Vec::new(), copied: BTreeSet::new(), gaps: Vec::new() };
         let named = match family.add(Kind::Bucket, target.with_bucket(&target.bucket)).await {
@@ -154,7 +154,7 @@ impl Family {
         match named {
             Err(error) if related.is_empty() => return Err(error),
             Err(error) if related.contains(&target.bucket) => family.gaps.push(error),
-            // The bucket exists, or only deleted buckets had its name.
+            // There is no error to report: the bucket exists, or only deleted buckets had its name.
             _ => {}
         }
         for name in related.iter().filter(|name| **name != target.bucket) {
@@ -165,7 +165,8 @@ impl Family {
         Ok(family)
     }
 
-    /// Adds a bucket and its snapshots, the newest first. A deleted bucket has only snapshots.
+    /// Adds a bucket and its snapshots, the newest first, to the locations to search. A deleted bucket has only
+    /// snapshots.
     async fn add(&mut self, kind: Kind, bucket: Remote) -> Result<()> {
         let list: SnapshotList = call_extension(&bucket, Method::GET, "snapshots", &[]).await?;
         if !bucket.bucket.starts_with("deleted_") {
@@ -213,7 +214,7 @@ async fn search(kind: Kind, place: &Remote, selection: Selection<'_>) -> Result<
         (service.keys_of_uploads(bucket, prefix).await.map_err(place.error())?, false)
     } else {
         let page = match service.list_versions(bucket, Scope { prefix, is_folded: false }, None).await {
-            // A snapshot may expire during the search.
+            // Skip a bucket that no longer exists, because a snapshot may expire during the search.
             Err(error) if error.has_code(&["NoSuchBucket"]) => return Ok(None),
             page => page.map_err(place.error())?,
         };

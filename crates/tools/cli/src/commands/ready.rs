@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::services::Alias;
 use crate::{Error, Result, Shell};
 
-/// The default alias of `mc`.
+/// The name and URL of the default alias of `mc`.
 const LOCAL: (&str, &str) = ("local", "http://localhost:9000");
 
 const INTERVAL: Duration = Duration::from_secs(1);

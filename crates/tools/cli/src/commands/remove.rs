@@ -17,7 +17,7 @@ const BATCH_SIZE: usize = 1000;
 pub(crate) struct RemoveOptions {
     /// Whether all keys below a name are deleted.
     pub(crate) is_recursive: bool,
-    /// Whether a recursive deletion includes the object that has exactly this name, as in `mc`.
+    /// Whether a recursive deletion also deletes the object that is named exactly like the folder, as in `mc`.
     pub(crate) includes_named_object: bool,
     /// Whether all versions are deleted permanently. Otherwise a versioned bucket only adds delete markers.
     pub(crate) with_versions: bool,
@@ -30,7 +30,8 @@ pub(crate) struct RemoveOptions {
 }
 
 impl RemoveOptions {
-    /// Returns whether the listing of `start` has nothing to delete from `key` on. A key sorts before its extensions.
+    /// Returns whether the listing of `start` has nothing to delete from `key` on. A key sorts before all longer keys
+    /// that start with it.
     fn ends_before(&self, start: &Remote, key: &str) -> bool {
         !self.is_recursive && key != start.key
     }
@@ -90,7 +91,8 @@ impl<'a> Deleter<'a> {
             self.shell.output.fail(&Error::Undeleted { name: self.bucket.shown_key(key), message: message.clone() });
         }
         for (key, _) in &listed {
-            // Each error in the response corresponds to one version of its key.
+            // Report the keys that were deleted. Each error in the DeleteObjects response accounts for one version of
+            // its key.
             match left.iter().position(|undeleted| undeleted.key == *key) {
                 Some(at) => drop(left.swap_remove(at)),
                 None => self.report_key(key),
@@ -160,7 +162,8 @@ impl Shell {
     }
 
     async fn remove_one(&self, target: Remote, mode: Mode) -> Result<u64> {
-        // S3 reports success when a missing key is deleted, which would hide a typing mistake.
+        // Check that the object exists, because S3 reports success when a missing key is deleted, which would hide a
+        // typing mistake.
         target.service.head_explained(target.name()).await.map_err(target.error())?;
         let mut deleter = Deleter::new(self, target.clone(), mode);
         deleter.delete(target.key, None).await?;
@@ -170,12 +173,13 @@ impl Shell {
     /// Deletes the object that has the name of the folder `target`, if there is one.
     async fn remove_named(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
         let deleted = self.remove_all(target, &RemoveOptions { is_recursive: false, ..options.clone() }).await;
-        // A policy for `home/alice/*` permits no listing of `home/alice`.
+        // A denied listing is no error unless the object exists: a policy for `home/alice/*` permits no listing of
+        // `home/alice`.
         let is_denied = matches!(&deleted, Err(Error::Service { source, .. }) if source.has_code(&["AccessDenied"]));
         if is_denied && target.service.head(target.name()).await.is_err() { Ok(0) } else { deleted }
     }
 
-    /// Deletes all versions, and warns if their data remains elsewhere.
+    /// Deletes all versions of the selected keys, and warns if their data remains elsewhere, such as in snapshots.
     async fn erase(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
         let failures = self.failures();
         let deleted = self.remove_all(target, options).await?;

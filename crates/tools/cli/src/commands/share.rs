@@ -16,7 +16,7 @@ const VALID_MAX: Duration = Duration::from_secs(7 * 86_400);
 pub(crate) enum Access {
     /// Read the object.
     Download,
-    /// Write the object with a PUT request.
+    /// The presigned URL permits writing the object with a PUT request.
     Upload,
 }
 
@@ -43,7 +43,8 @@ impl Shell {
             let method = match access {
                 Access::Upload => Method::PUT,
                 Access::Download => {
-                    // Without this check, only the recipient would find out that the object does not exist.
+                    // Check that the object exists, or only the recipient of the presigned URL would find out that it
+                    // does not.
                     target.service.head_explained(target.name()).await.map_err(target.error())?;
                     Method::GET
                 }

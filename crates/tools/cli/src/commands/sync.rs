@@ -16,7 +16,7 @@ use crate::services::place::{Place, Remote};
 use crate::transfer::needs_service;
 use crate::{Error, Result, Shell};
 
-/// In watch mode, the interval is at least this many times the duration of the last pass.
+/// In watch mode, the wait between two scans is at least this many times the duration of the last scan.
 const WATCH_SHARE: u32 = 10;
 
 /// How files that differ between the source and the target are handled.
@@ -24,7 +24,7 @@ const WATCH_SHARE: u32 = 10;
 pub(crate) enum Existing {
     /// Replace them.
     Overwrite,
-    /// Keep them, and report each as a failure.
+    /// Keep the target's files that differ from the source, and report each as a failure.
     Keep,
 }
 
@@ -42,15 +42,15 @@ pub(crate) struct DeletionLimits {
 pub(crate) struct SyncOptions {
     /// The limits on deletions. `None` keeps the files that only the target has.
     pub(crate) deletes: Option<DeletionLimits>,
-    /// How files that differ are handled.
+    /// How files that differ between the source and the target are handled.
     pub(crate) existing: Existing,
     /// Whether files of equal size are compared by content instead of modification time.
     pub(crate) by_content: bool,
     /// Whether this is a dry run.
     pub(crate) mode: Mode,
-    /// Selects the files. Other files are neither copied nor deleted.
+    /// Selects the files to synchronize. Other files are neither copied nor deleted.
     pub(crate) filter: Filter,
-    /// The interval between passes. `None` runs one pass.
+    /// The interval between synchronizations in watch mode. `None` synchronizes once.
     pub(crate) watch: Option<Duration>,
 }
 
@@ -70,7 +70,7 @@ impl Shell {
         loop {
             let started = self.env.clock.monotonic();
             match self.sync_once(&source, &target, options).await {
-                // The outage may be temporary.
+                // In watch mode, report a failed request and keep running, because the outage may be temporary.
                 Err(error @ Error::Service { .. }) => self.output.fail(&error),
                 done => done?,
             }
@@ -167,7 +167,8 @@ impl Shell {
             self.report_linked(linked);
         }
         if !is_complete {
-            // An unreadable source file would look like a deleted one.
+            // Delete nothing after an incomplete listing, because an unreadable source file would look like a deleted
+            // one.
             self.output.notice("nothing is deleted, because part of the source could not be read");
         } else if is_source_empty && !unwanted.is_empty() && !limits.allows_empty_source {
             self.output.fail(&Error::EmptySource { name: source.shown(), files: unwanted.len() as u64 });
@@ -188,7 +189,7 @@ impl Shell {
         let is_same = match freshness {
             Freshness::Current => true,
             Freshness::Stale => false,
-            // The job compares the content, so that comparisons run concurrently.
+            // Leave the comparison by content to the copy job, so that comparisons run concurrently.
             Freshness::Ambiguous | Freshness::Presumed if may_replace && options.mode == Mode::Act => {
                 let twin = Twin { place: twin, is_presumed_same: freshness == Freshness::Presumed };
                 return run.copy(Job { twin: Some(twin), ..job }).await;
@@ -198,8 +199,8 @@ impl Shell {
                     Mode::DryRun => compare_content(self, &job.source, &twin).await,
                     Mode::Act => compare_and_unmark(self, &job.source, &twin).await,
                 };
-                // Without comparable digests, an ambiguous file is copied if that is allowed. Its timestamp alone does
-                // not prove a difference.
+                // Without comparable digests, a file whose timestamps are inconclusive is copied if replacing is
+                // allowed. Its timestamp alone does not prove a difference.
                 is_current(&compared)
                     .unwrap_or(freshness == Freshness::Presumed || (!may_replace && !options.by_content))
             }
@@ -214,7 +215,7 @@ impl Shell {
 
 async fn refuse_nested(source: &Place, target: &Place, options: &SyncOptions) -> Result<()> {
     let (Place::Remote(source), Place::Remote(target)) = (source, target) else { return Ok(()) };
-    // A folder that is compared with itself has nothing to delete.
+    // Equal folder names need no overlap probe, because synchronizing a folder with itself deletes nothing.
     let could_delete_source =
         options.deletes.is_some() && options.mode == Mode::Act && source.as_folder().key != target.as_folder().key;
     let is_nested = have_nested_names(source, target)

@@ -26,13 +26,13 @@ pub(crate) struct UndoOptions {
 /// The action that undoes the last changes of an object.
 #[derive(Debug, PartialEq, Eq)]
 enum Remedy<'a> {
-    /// The object is already in the earlier state.
+    /// Nothing needs to be undone, because the object is already in the earlier state.
     Nothing,
-    /// Delete the object, because it did not exist.
+    /// Delete the object, because it did not exist before the changes that are undone.
     Delete,
-    /// Remove these delete markers, which are the only changes.
+    /// Remove the delete markers with these version IDs, which are the only changes to undo.
     Unmark(Vec<&'a str>),
-    /// Copy this version to make it current.
+    /// Copy this earlier version to make it current again.
     Copy(&'a Object),
 }
 

@@ -64,7 +64,7 @@ impl FolderSizes {
     }
 
     pub(crate) fn report(self, output: &Output, place: &Place) -> Result<()> {
-        // The total comes last, as in `du`.
+        // Print the folders in reverse order, so that the total comes last, as in `du`.
         for (folder, (bytes, objects)) in self.folders.into_iter().rev() {
             let shown = if folder.is_empty() { place.shown() } else { inside(place, &folder).shown() };
             let usage = Usage { status: "success", prefix: &shown, size: bytes, objects };

@@ -20,7 +20,7 @@ use crate::commands::remove::RemoveOptions;
 use crate::dispatch::shell::{carry_out, copy, mirror, remove_options, with_shell};
 use crate::hooks::ServerHooks;
 
-/// Flags that are accepted and ignored.
+/// Flags of `mc` that are accepted and ignored.
 const IGNORED: [&str; 5] = ["--quiet", "-q", "--no-color", "--disable-pager", "--dp"];
 
 /// Flags that `mc` takes in any position.
@@ -29,7 +29,7 @@ const GLOBAL: [&str; 2] = ["--json", "--insecure"];
 /// Ignored flags of `alias set` that take a value. Requests always use Signature Version 4 and path-style addressing.
 const IGNORED_OF_ALIAS: [&str; 3] = ["--api", "--path", "--lookup"];
 
-/// Command prefixes from various releases of `mc`, and their equivalents here.
+/// Subcommand sequences from various releases of `mc`, and their equivalents in Stonecrop.
 const SYNONYMS: [(&str, &str); 7] = [
     ("config host", "alias"),
     ("alias add", "alias set"),
@@ -163,7 +163,8 @@ pub fn run(hooks: &ServerHooks, words: Vec<OsString>) -> anyhow::Result<ExitCode
     }
 }
 
-/// Removes ignored flags, replaces synonyms, and moves global flags to where the parser accepts them.
+/// Normalizes an `mc` command line: removes ignored flags, replaces synonyms, and moves global flags to where the
+/// parser accepts them.
 fn normalized(mut words: Vec<OsString>) -> Vec<OsString> {
     let literal = words.split_off(words.iter().position(|word| word == "--").unwrap_or(words.len()));
     let global = Vec::from_iter(GLOBAL.map(OsString::from).into_iter().filter(|flag| words.contains(flag)));

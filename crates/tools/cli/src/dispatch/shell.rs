@@ -37,7 +37,7 @@ use crate::{Error, Result, Shell};
 /// Common storage directories, searched for root credentials on the server's machine or in its container.
 const USUAL_DISKS: [&str; 4] = ["data", "/data/1", "/data", "/var/lib/stonecrop/data"];
 
-/// Runs the command.
+/// Runs a command for buckets or objects, and returns its exit code.
 ///
 /// # Errors
 ///
@@ -46,7 +46,7 @@ pub(crate) fn run(hooks: &ServerHooks, command: ShellCommand) -> anyhow::Result<
     with_shell(hooks, &command.service().clone(), async |shell| carry_out(shell, command).await)
 }
 
-/// Works like [`run`], for any work that needs a `Shell`.
+/// Runs any work that needs a `Shell`, in the way that [`run`] runs a command.
 pub(crate) fn with_shell(
     hooks: &ServerHooks,
     service: &ServiceArguments,
@@ -70,7 +70,7 @@ pub(crate) fn with_shell(
     })
 }
 
-/// Works like [`with_shell`], for work without its own exit code.
+/// Runs work with a `Shell` like [`with_shell`], for work that has no exit code of its own.
 pub(crate) fn just(
     hooks: &ServerHooks,
     service: &ServiceArguments,

@@ -37,7 +37,8 @@ impl AliasFile {
     /// Returns all aliases in the file. A missing file has none.
     pub(crate) fn read(&self) -> Result<BTreeMap<String, Alias>> {
         let Some(text) = read_text(&self.path)? else { return Ok(BTreeMap::new()) };
-        // The parser's full message quotes the line, which may contain a secret.
+        // Report only the line number and the cause, because the parser's full message quotes the line, which may
+        // contain a secret.
         let wrong = |error: toml::de::Error| {
             let line = error.span().map_or(1, |span| 1 + text[..span.start.min(text.len())].matches('\n').count());
             settings_error(&self.path, &format!("line {line}: {}", error.message()))

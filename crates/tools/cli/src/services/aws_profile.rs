@@ -8,7 +8,7 @@ use s3_client::Keys;
 use super::{ClientConfig, read_text, settings_error};
 use crate::Result;
 
-/// The settings of a profile.
+/// The settings of a profile in `~/.aws`.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Profile {
     pub(super) keys: Option<Keys>,
@@ -16,7 +16,7 @@ pub(super) struct Profile {
     pub(super) endpoint: Option<String>,
 }
 
-/// Returns the profile called `name`, or the default profile.
+/// Returns the AWS profile called `name`, or the default profile.
 ///
 /// # Errors
 ///

@@ -12,7 +12,7 @@ use crate::Result;
 
 #[derive(Deserialize)]
 struct Config {
-    /// Older versions of `mc` call this field `hosts`.
+    /// The aliases in the configuration of `mc`. Older versions of `mc` call this field `hosts`.
     #[serde(default, alias = "hosts")]
     aliases: BTreeMap<String, Host>,
 }
@@ -38,7 +38,8 @@ pub(super) fn is_insecure(client_config: &ClientConfig) -> bool {
     matches!(client_config.variable("MC_INSECURE"), Some("1" | "t" | "T" | "true" | "True" | "TRUE"))
 }
 
-/// Adds the certificates in `certs/CAs`. Files that contain none are skipped, as `mc` skips them.
+/// Makes `endpoint` trust the certificates in the `certs/CAs` folder of `mc`. Files that contain none are skipped, as
+/// `mc` skips them.
 pub(super) fn trust(client_config: &ClientConfig, endpoint: Endpoint) -> Endpoint {
     let folder = folder(client_config).join("certs/CAs");
     let names = UserFiles.entries(&folder).unwrap_or_default().into_iter().map(|(name, _)| name);

@@ -35,7 +35,7 @@ const FILE_SIZE_MAX: u64 = 4 << 20;
 pub(crate) struct ClientConfig {
     /// Environment variables.
     pub(crate) variables: BTreeMap<String, String>,
-    /// Address of the service.
+    /// The address of the S3 service that `s3://` paths refer to.
     pub(crate) endpoint: Option<String>,
     /// The signing region.
     pub(crate) region: Option<String>,
@@ -43,11 +43,11 @@ pub(crate) struct ClientConfig {
     pub(crate) profile: Option<String>,
     /// A PEM file of CA certificates that are trusted in addition to those of the system.
     pub(crate) ca_bundle: Option<PathBuf>,
-    /// Whether any certificate is accepted.
+    /// Whether any TLS certificate is accepted without verification.
     pub(crate) is_insecure: bool,
     /// Whether the program runs as `mc`, so that `MC_INSECURE` and the certificates of `mc` apply.
     pub(crate) is_mc: bool,
-    /// Whether ETags are never treated as digests.
+    /// Whether ETags are never treated as MD5 digests of the content.
     pub(crate) has_opaque_etags: bool,
     /// Whether requests are sent without credentials.
     pub(crate) is_anonymous: bool,
@@ -65,7 +65,7 @@ pub(crate) struct Alias {
     pub(crate) region: Option<String>,
 }
 
-/// Resolves service names, and caches their clients.
+/// Resolves `s3://` and aliases to S3 services, and caches their clients.
 pub(crate) struct Services {
     env: Env,
     client_config: ClientConfig,
@@ -106,7 +106,7 @@ impl Services {
         AliasFile::new(&self.client_config.folder("XDG_CONFIG_HOME", ".config"))
     }
 
-    /// Returns the service `s3://`.
+    /// Returns the client of the service that `s3://` paths refer to.
     ///
     /// # Errors
     ///
@@ -130,8 +130,8 @@ impl Services {
         }
     }
 
-    /// Returns all aliases with their sources. Variables take precedence over Stonecrop's file, which takes precedence
-    /// over that of `mc`.
+    /// Returns all aliases, each with the place that defines it. Environment variables take precedence over Stonecrop's
+    /// alias file, which takes precedence over that of `mc`.
     pub(crate) fn aliases(&self) -> Result<BTreeMap<String, (Alias, String)>> {
         let mut all = BTreeMap::new();
         let (path, aliases) = mc_config::read(&self.client_config)?;
@@ -206,7 +206,8 @@ impl Services {
             (true, _) => None,
             // An explicit profile takes precedence over other credentials.
             (false, true) => profile.keys,
-            // A profile without an endpoint has credentials for Amazon S3, not for the local server.
+            // Prefer the local server's credentials here: a profile without an endpoint has credentials for Amazon S3,
+            // not for that server.
             (false, false) if url.is_none() => from_variables().or(kept).or(profile.keys),
             (false, false) => from_variables().or(profile.keys).or(kept),
         };

@@ -7,9 +7,9 @@ use crate::{Error, Result, Shell};
 
 /// A migration source.
 pub(crate) struct MigrationSource {
-    /// Scheme, host and port.
+    /// The URL of the migration source: scheme, host and port.
     pub(crate) url: String,
-    /// The bucket, if one was named.
+    /// The bucket in the migration source, if one was named.
     pub(crate) bucket: Option<String>,
     /// The credentials, or `None` for anonymous requests.
     pub(crate) keys: Option<Keys>,
@@ -18,8 +18,8 @@ pub(crate) struct MigrationSource {
 }
 
 impl Shell {
-    /// Parses a URL or an alias, optionally followed by a bucket. The credentials for a URL come from
-    /// `STONECROP_SOURCE_…`, or from an alias with that URL. Those of `s3://` are never used.
+    /// Parses a migration source: a URL or an alias, optionally followed by a bucket. The credentials for a URL come
+    /// from `STONECROP_SOURCE_…`, or from an alias with that URL. Those of `s3://` are never used.
     ///
     /// # Errors
     ///

@@ -13,7 +13,7 @@ pub(crate) enum Consent {
     Ask,
     /// Prompt only on a terminal, because existing scripts run the command without `--yes`.
     AskOnTerminal,
-    /// Proceed without a prompt.
+    /// Proceed without a prompt, because the user has already confirmed.
     Given,
 }
 

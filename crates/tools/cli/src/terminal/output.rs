@@ -23,7 +23,7 @@ pub(crate) struct Output {
 pub(crate) enum Form {
     /// Text for people.
     Text,
-    /// One JSON object per line.
+    /// Print results as one JSON object per line.
     Json,
 }
 
@@ -79,8 +79,8 @@ impl Output {
         self.failures.fetch_add(1, Ordering::Relaxed);
         let text = error.to_string();
         if self.is_json() {
-            // JSON errors go to standard output, so that programs read one stream. If it is closed, the next result
-            // ends the command.
+            // JSON errors go to standard output, so that programs read one stream. If that stream is closed, printing
+            // the next result ends the command.
             let _ = self.report(&Failure { status: "error", error: &text }, String::new);
         } else {
             self.notice(&text);

@@ -20,13 +20,13 @@ const NEWEST_SHARE: f64 = 0.05;
 pub(crate) struct Progress {
     planned_files: AtomicU64,
     planned_bytes: AtomicU64,
-    /// Whether the planned totals are final.
+    /// Whether all files to transfer are known, so that the planned totals are final.
     is_planned: AtomicBool,
     done_files: AtomicU64,
     moved_bytes: AtomicU64,
-    /// The bytes that an earlier run has transferred.
+    /// The bytes that an earlier, interrupted command has already transferred.
     skipped_bytes: AtomicU64,
-    /// Objects that were read from a service that reports no usable digest.
+    /// The number of objects that could not be verified, because their service reports no usable digest.
     pub(crate) unverified: AtomicU64,
 }
 
@@ -83,7 +83,7 @@ impl Progress {
         format!("{} of {}, {rate_text}{left}, {} of {planned_files}", size(done), size(planned), number(files))
     }
 
-    /// Draws a bar until the task is aborted.
+    /// Draws a progress bar until the task is aborted.
     pub(crate) fn show(self: Arc<Self>, env: &Env, output: Arc<Output>) -> Task {
         let clock = env.clock.clone();
         let draw = async move {

@@ -15,7 +15,7 @@ impl StatusLine {
         Self(ProgressBar::no_length().with_style(style("[{bar:10}] {wide_msg}")))
     }
 
-    /// Returns whether the line is hidden, as it is for a file or a pipe.
+    /// Returns whether the status line is hidden, as it is when standard error is a file or a pipe.
     pub(crate) fn is_hidden(&self) -> bool {
         self.0.is_hidden()
     }
@@ -24,7 +24,7 @@ impl StatusLine {
         self.0.set_message(text);
     }
 
-    /// Updates the bar from the remaining work. The total is the largest `left` seen so far.
+    /// Updates the progress bar from the remaining work. The total is the largest `left` seen so far.
     pub(crate) fn set_left(&self, left: u64) {
         let all = self.0.length().unwrap_or(0).max(left);
         self.0.set_length(all);

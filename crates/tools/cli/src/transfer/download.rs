@@ -17,7 +17,7 @@ use crate::{Error, Result};
 
 type Fetched<'a> = Pin<Box<dyn Future<Output = Result<Checksum>> + Send + 'a>>;
 
-/// The size of one write, in bytes. It is small enough that the data is still in the CPU cache.
+/// The size of one write to a downloaded file, in bytes. It is small enough that the data is still in the CPU cache.
 const WRITE_SIZE: usize = 512 << 10;
 
 impl Mover {
@@ -27,7 +27,7 @@ impl Mover {
             let _memory = self.reserve(size).await;
             let got = source.service.get(source.name(), None, None).await;
             let (description, mut download) = got.map_err(source.error())?;
-            // The object may have grown since it was listed.
+            // Check the size again, because the object may have grown since it was listed.
             if description.size <= PART_SIZE {
                 let mut pieces = Vec::new();
                 while let Some(piece) = download.next().await.map_err(source.error())? {
@@ -45,7 +45,8 @@ impl Mover {
             fetched => fetched.map(|()| false)?,
         };
         if is_damaged {
-            // The partial file of an earlier run may have been modified. Retry once from the start.
+            // The checksum mismatch may stem from a modified partial file of an earlier download. Retry once from the
+            // start.
             partial.clear().map_err(Error::file("write", target))?;
             self.fetch_all(source, &description, &partial).await?;
         }
@@ -74,7 +75,7 @@ impl Mover {
         Ok(())
     }
 
-    /// Downloads the missing parts, and verifies the checksum of the whole object.
+    /// Downloads the parts that the temporary file lacks, and verifies the checksum of the whole object.
     async fn fetch_all(&self, source: &Remote, found: &Description, partial: &Arc<Partial>) -> Result<()> {
         let size = found.size;
         let parts: Vec<Range<u64>> = ranges(size, part_size(size)).collect();
@@ -111,7 +112,8 @@ impl Mover {
         if is_whole { Ok(()) } else { Err(Error::Damaged { name: source.shown() }) }
     }
 
-    /// Reads the file again in order, for a digest that cannot be combined from ranges. Returns whether it matches.
+    /// Reads the downloaded file again in order, to compute a digest that cannot be combined from ranges. Returns
+    /// whether it matches the object's digest.
     async fn reread(&self, source: &Remote, found: &Description, partial: &Arc<Partial>) -> Result<bool> {
         let Some(mut verifier) = verifier_of(source, found).await? else { return Ok(true) };
         let (size, partial) = (found.size, partial.clone());
@@ -124,7 +126,7 @@ impl Mover {
         matches.await.map_err(Error::file("read", source.shown()))
     }
 
-    /// Writes a part as it arrives, and returns its checksum.
+    /// Writes a downloaded part to the temporary file as it arrives, and returns its checksum.
     async fn receive(
         &self,
         mut reader: RangeReader<'_>,
@@ -173,7 +175,8 @@ impl<'a> RangeReader<'a> {
                     pieces.push(piece);
                 }
                 None if self.left.is_empty() => break,
-                // A server without range support sends the whole object.
+                // The response is longer or shorter than the requested range. For example, a server without range
+                // support sends the whole object.
                 _ => return Err(Error::Damaged { name: self.source.shown() }),
             }
         }

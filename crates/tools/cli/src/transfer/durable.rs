@@ -26,7 +26,7 @@ fn sync_name(env: &Env, file: &Path, durable: &Mutex<BTreeSet<PathBuf>>) -> io::
     let pending: Vec<&Path> = folder.ancestors().take_while(|folder| !durable.lock().contains(*folder)).collect();
     for parent in pending.iter().filter_map(|folder| folder.parent()) {
         match env.files.sync_directory(parent) {
-            // The download cannot have created an entry in such a directory.
+            // An inaccessible or read-only directory needs no sync: the download cannot have created an entry in it.
             Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {}
             synced => synced?,
         }

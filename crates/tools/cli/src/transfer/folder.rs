@@ -15,9 +15,9 @@ use crate::{Error, Result};
 pub(crate) struct Folder {
     env: Env,
     root: PathBuf,
-    /// The canonical path of the root, once it exists.
+    /// The canonical path of the download folder, once that folder exists.
     real_root: OnceLock<PathBuf>,
-    /// The subfolders that are known to resolve inside the root.
+    /// The subfolders that are known to resolve inside the download folder.
     checked: Mutex<BTreeSet<PathBuf>>,
     /// Whether the file system is case-insensitive.
     is_blind_to_case: OnceLock<bool>,
@@ -66,7 +66,8 @@ impl Folder {
         Ok(target)
     }
 
-    /// Creates a subfolder one level at a time. A symbolic link is followed only if it resolves inside the root.
+    /// Creates a subfolder one level at a time. A symbolic link is followed only if it resolves inside the download
+    /// folder.
     fn make(&self, folder: &Path) -> io::Result<()> {
         if self.checked.lock().contains(folder) {
             return Ok(());
@@ -89,7 +90,7 @@ impl Folder {
             let name = |letter| self.root.join(format!("{PARTIAL}{letter}{:x}", std::process::id()));
             let is_blind =
                 UserFiles.create_new(&name('a')).is_ok() && self.env.files.exists(&name('A')).unwrap_or(false);
-            // The probe file is no longer needed.
+            // Remove the file that probed for case sensitivity. A failure to do so is ignored.
             let _ = self.env.files.remove(&name('a'));
             is_blind
         })

@@ -34,7 +34,7 @@ pub(crate) const PART_SIZE: u64 = 16 << 20;
 /// The maximum number of parts in an upload.
 const PARTS_MAX: u64 = 10_000;
 
-/// The memory budget for all bodies together, in units of [`MEMORY_UNIT`].
+/// The memory budget for all object data in transfer, in units of [`MEMORY_UNIT`].
 const MEMORY_MAX: u32 = 160;
 const MEMORY_UNIT: u64 = 1 << 20;
 
@@ -50,9 +50,9 @@ pub(crate) struct Mover {
     throttle: Option<Arc<Throttle>>,
     /// The folder that records unfinished multipart uploads.
     records: PathBuf,
-    /// The folders whose own names are known to be durable.
+    /// The local folders whose entries in their parent directories are known to be durable.
     durable_folders: Arc<Mutex<BTreeSet<PathBuf>>>,
-    /// Whether a target bucket may have a default encryption, by its name.
+    /// A cache of whether each target bucket may have a default encryption, by bucket name.
     encrypting_buckets: Arc<Mutex<BTreeMap<String, bool>>>,
 }
 
@@ -63,7 +63,7 @@ impl Mover {
         Self { env: env.clone(), progress, memory, throttle: None, records, durable_folders, encrypting_buckets }
     }
 
-    /// Limits the read rate of replicated versions to `rate` bytes per second.
+    /// Limits the rate at which an import reads versions from its source to `rate` bytes per second.
     pub(crate) fn limited(self, rate: Option<u64>) -> Self {
         Self { throttle: rate.map(|rate| Arc::new(Throttle::new(self.env.clock.clone(), rate))), ..self }
     }

@@ -17,7 +17,7 @@ use s3_client::hex_md5;
 
 use crate::bulk::file_name::PARTIAL;
 
-/// The size of the object fingerprint in the trailer, in bytes.
+/// The size in bytes of the object fingerprint that a download's temporary file stores in its trailer.
 const IDENTITY_SIZE: usize = 32;
 
 /// The temporary file of a download. A file lock excludes other processes.
@@ -49,14 +49,16 @@ impl Partial {
                     let busy = "another process is writing this file";
                     return Err(io::Error::new(io::ErrorKind::ResourceBusy, busy));
                 }
-                // Some network file systems have no locks.
+                // Continue without a file lock if locking fails, because some network file systems have no locks.
                 Err(TryLockError::Error(_)) => {}
             }
-            // The previous lock holder may have renamed this file to the target. It must not be written then.
+            // The previous lock holder may have renamed the temporary file to the download's target. It must not be
+            // written then.
             let own = FileStat::try_from(&file)?.identity;
             if UserFiles.stat(&path).is_ok_and(|found| found.identity == own) {
                 if existing.is_some() {
-                    // The target may be private. Some file systems have no permissions and refuse this.
+                    // Make the temporary file private, because the file that it replaces may be. Some file systems have
+                    // no permissions and refuse this.
                     let _ = file.set_permissions(Permissions::from_mode(0o600));
                 }
                 return Ok(Self { file, path, target: target.to_owned() });
@@ -64,8 +66,8 @@ impl Partial {
         }
     }
 
-    /// Returns which of the `count` parts are already written. `identity` identifies the object, which has `size`
-    /// bytes. The parts of any other object are discarded.
+    /// Returns which of a download's `count` parts are already in the temporary file. `identity` identifies the object,
+    /// which has `size` bytes. The parts of any other object are discarded.
     pub(super) fn resume(&self, identity: &str, size: u64, count: usize) -> io::Result<Vec<bool>> {
         let identity = hex_md5(format!("{identity}\n{count}").as_bytes());
         let mut kept = vec![0; IDENTITY_SIZE + count];
@@ -87,8 +89,8 @@ impl Partial {
         self.file.set_len(0)
     }
 
-    /// Syncs the file and marks a part as written. The sync overlaps with the download of other parts, so little
-    /// remains to be synced at the end.
+    /// Syncs the temporary file and marks a part as written. The sync overlaps with the download of other parts, so
+    /// little remains to be synced at the end.
     pub(super) fn note_part(&self, number: usize, size: u64) -> io::Result<()> {
         self.file.sync_data()?;
         self.file.write_all_at(&[1], size + (IDENTITY_SIZE + number) as u64)
@@ -103,17 +105,17 @@ impl Partial {
         Ok(())
     }
 
-    /// Reads a byte range.
+    /// Reads a byte range of the download's temporary file.
     pub(super) fn read(&self, range: &Range<u64>) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; usize::try_from(range.end - range.start).map_err(io::Error::other)?];
         self.file.read_exact_at(&mut bytes, range.start)?;
         Ok(bytes)
     }
 
-    /// Truncates the file to `size`, syncs it, and renames it to the target. The file gets the modification time
-    /// `modified`, and the permissions of any file that it replaces.
+    /// Truncates the temporary file to `size`, syncs it, and renames it to the download's target. The file gets the
+    /// modification time `modified`, and the permissions of any file that it replaces.
     pub(super) fn finish(&self, env: &Env, size: u64, modified: UnixMillis) -> io::Result<()> {
-        // Truncation costs a file system transaction, even if the size does not change.
+        // Truncate only if necessary: it costs a file system transaction, even if the size does not change.
         if self.file.metadata()?.len() != size {
             self.file.set_len(size)?;
         }
@@ -122,7 +124,8 @@ impl Partial {
         self.file.sync_data()?;
         let renamed = env.files.rename(&self.path, &self.target);
         if renamed.is_err() {
-            // The target is probably a directory, so a later run would fail too.
+            // Discard the download if the rename fails. The target is probably a directory, so a later run would fail
+            // too.
             self.discard(env);
         }
         renamed
@@ -130,7 +133,7 @@ impl Partial {
 
     /// Deletes the temporary file.
     pub(super) fn discard(&self, env: &Env) {
-        // If this fails, the next run overwrites the file.
+        // If the temporary file cannot be removed, the next download overwrites it.
         let _ = env.files.remove(&self.path);
     }
 }

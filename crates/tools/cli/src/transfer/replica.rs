@@ -11,7 +11,8 @@ use crate::services::place::Remote;
 use crate::{Error, Result};
 
 impl Mover {
-    /// Copies `version` from the bucket `from` to the bucket `to`, if the newest version there still matches `below`.
+    /// Copies `version` from the bucket `from` to the bucket `to`, if the key's newest version in `to` still matches
+    /// `below`.
     pub(crate) async fn replicate(
         &self,
         [from, to]: [&Remote; 2],
@@ -33,7 +34,8 @@ impl Mover {
         let details = source.service.details(source.name(), &description).await;
         let mut headers = details.and_then(|details| details.headers()).map_err(source.error())?;
         if PART_SIZE < version.size {
-            // Only the headers were needed. GET is used because some stores omit the tag count from a HEAD response.
+            // Drop the download of a large version, because only its headers were needed. GET is used because some
+            // stores omit the tag count from a HEAD response.
             drop((memory, download));
             let source = Source::Object { remote: source, description: Box::new(description), headers };
             return self.send_large(&source, &target, stamp).await;

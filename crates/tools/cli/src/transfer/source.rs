@@ -26,7 +26,7 @@ pub(crate) enum Source {
     Whole { body: Bytes, headers: HeaderMap },
     /// A large file.
     File { file: Arc<File>, path: PathBuf, stat: FileStat },
-    /// A large object of another service.
+    /// A large object in another S3 service, which is read in ranges.
     Object { remote: Remote, description: Box<Description>, headers: HeaderMap },
 }
 
@@ -82,7 +82,7 @@ impl Source {
         }
     }
 
-    /// Returns the headers for the new object.
+    /// Returns the HTTP headers with which the object is uploaded.
     pub(super) fn headers(&self) -> HeaderMap {
         match self {
             Self::Whole { headers, .. } | Self::Object { headers, .. } => headers.clone(),
@@ -105,7 +105,7 @@ impl Source {
         }
     }
 
-    /// Reads a byte range, and returns it with its checksum.
+    /// Reads a byte range of the content to upload, and returns it with its checksum.
     pub(super) async fn read(&self, env: &Env, range: Range<u64>) -> Result<(Bytes, Checksum)> {
         let size = usize::try_from(range.end - range.start).expect("a part fits in memory");
         let body = match self {
@@ -128,8 +128,8 @@ impl Source {
         Ok((body, sum))
     }
 
-    /// Returns a verifier that must receive the parts in order. CRC64NVME needs none, because the upload computes it
-    /// anyway.
+    /// Returns a verifier for the source object's digest, which must receive the parts in order. CRC64NVME needs none,
+    /// because the upload computes it anyway.
     pub(super) async fn verifier(&self, progress: &Progress) -> Result<Option<Verifier>> {
         let Self::Object { remote, description, .. } = self else { return Ok(None) };
         match Checksum::in_headers(&description.headers) {

@@ -61,7 +61,8 @@ impl Mover {
             Err(error) => Err(error),
         };
         if completed.is_err() {
-            // A stream cannot be read again, so the upload cannot resume. The original error is the one to report.
+            // Abort the upload: a stream cannot be read again, so it cannot resume. A failed abort is ignored, so that
+            // the original error is reported.
             let _ = target.service.abort_upload(&upload).await;
         }
         completed

@@ -46,7 +46,8 @@ impl Mover {
     /// Uploads `source`. `memory` is the reservation for a body that is already in memory.
     async fn send(&self, source: Source, memory: OwnedSemaphorePermit, target: &Remote) -> Result<()> {
         let Source::Whole { body, headers } = source else {
-            // Holding this reservation while waiting for more memory could deadlock.
+            // Release the memory reservation first. Holding it while the multipart upload waits for more memory could
+            // deadlock.
             drop(memory);
             return self.send_large(&source, target, HeaderMap::new()).await;
         };
@@ -68,7 +69,7 @@ impl Mover {
         };
         let is_hopeless = completed.as_ref().is_err_and(is_hopeless);
         if is_hopeless {
-            // The original error is the one to report.
+            // A failure to abort the upload is ignored, so that the original error is reported.
             let _ = target.service.abort_upload(&upload).await;
         }
         if let Some(record) = record.filter(|_| is_hopeless || completed.is_ok()) {
@@ -77,7 +78,8 @@ impl Mover {
         completed
     }
 
-    /// Returns the recorded upload of this content with its existing parts, or starts a new upload.
+    /// Returns the unfinished multipart upload that was recorded for this content, with its existing parts, or starts a
+    /// new upload.
     async fn begin_or_resume(
         &self,
         source: &Source,
@@ -89,7 +91,7 @@ impl Mover {
                 Upload { bucket: target.bucket.clone(), key: target.key.clone(), id, completion: HeaderMap::new() };
             match target.service.parts(&upload).await {
                 Ok(parts) => return Ok((upload, parts)),
-                // The upload was completed or aborted.
+                // The recorded upload was completed or aborted, so a new one is started.
                 Err(error) if error.is_not_found() => {}
                 Err(error) => return Err(target.error()(error)),
             }
@@ -139,7 +141,8 @@ impl Mover {
                 Ok((part, sum, kept.map(|body| (body, memory))))
             })
         };
-        // Parts reserve memory in order, so those that wait here for their turn cannot starve an earlier one.
+        // Upload parts reserve memory in order, so finished parts that wait for their turn cannot starve an earlier
+        // one.
         let mut parts = stream::iter(ranges(size, part_size(size)).zip(1..).map(send)).buffered(PARTS_AT_ONCE);
         let mut sent = Vec::new();
         while let Some((part, sum, unverified)) = parts.try_next().await? {
@@ -181,7 +184,7 @@ impl Mover {
             Err(error) => Err(error),
         };
         if completed.is_err() {
-            // The original error is the one to report.
+            // A failure to abort the multipart copy is ignored, so that the original error is reported.
             let _ = service.abort_upload(&upload).await;
         }
         completed.map_err(target.error())

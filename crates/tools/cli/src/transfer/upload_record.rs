@@ -14,7 +14,8 @@ use crate::services::place::Remote;
 /// The maximum length of an upload ID, in bytes.
 const ID_SIZE_MAX: u64 = 4096;
 
-/// A file that contains an upload ID. One process holds its lock.
+/// A local file that records the ID of a multipart upload, so that the upload can be resumed. One process holds its
+/// lock.
 pub(super) struct UploadRecord {
     env: Env,
     path: PathBuf,
@@ -23,8 +24,8 @@ pub(super) struct UploadRecord {
 }
 
 impl UploadRecord {
-    /// Opens the record for the upload of `identity` to `target`. Returns `None` if another process holds it or it
-    /// cannot be created. The upload then runs independently and cannot be resumed.
+    /// Opens the file that records the ID of the upload of `identity` to `target`. Returns `None` if another process
+    /// holds it or it cannot be created. The upload then runs independently and cannot be resumed.
     pub(super) async fn open(env: &Env, folder: &Path, identity: &str, target: &Remote) -> Option<Self> {
         let name = format!("{identity}\n{}\n{}\n{}", target.service.endpoint(), target.bucket, target.key);
         let (own_env, folder) = (env.clone(), folder.to_owned());
@@ -50,7 +51,7 @@ impl UploadRecord {
         let _ = self.file.set_size(0).and_then(|()| self.file.write_all_at(&[id.as_bytes()], 0));
     }
 
-    /// Deletes the record of a finished upload.
+    /// Deletes the file that recorded the ID of a finished upload.
     pub(super) fn remove(self) {
         let _ = self.env.files.remove(&self.path);
     }

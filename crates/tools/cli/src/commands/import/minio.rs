@@ -23,20 +23,21 @@ use crate::{Error, Result};
 
 const NO_ADMIN: &str = "--admin-endpoint must specify the admin address of the target store";
 
-/// The exports of the migration source, if there are any.
+/// The data that a MinIO migration source has exported, if there is any.
 pub(super) struct Exports {
     identities: Option<Identities>,
     /// Whether the source identifies itself as MinIO, or a MinIO export was given.
     pub(super) is_minio: bool,
     buckets: Option<Archive>,
-    /// Whether `buckets` was given as a file. It then takes precedence over the source's S3 responses.
+    /// Whether the export of bucket settings was given as a file. It then takes precedence over the source's S3
+    /// responses.
     is_given: bool,
-    /// The admin API of the target.
+    /// The admin API of the store that the import writes to.
     admin: Option<Service>,
 }
 
 impl Exports {
-    /// Reads the given export files, and fetches the others if the source is MinIO.
+    /// Reads the MinIO export files that the user gave, and fetches the other exports if the source is MinIO.
     pub(super) async fn gather(import: &Import, caller: Option<&str>) -> Result<Self> {
         let Import { shell, options, source, .. } = import;
         let bucket = options.buckets.first().map(String::as_str);
@@ -69,14 +70,14 @@ impl Exports {
         })
     }
 
-    /// Returns the given export file, if it contains the settings of `bucket`.
+    /// Returns the MinIO export file that the user gave, if it contains the settings of `bucket`.
     pub(super) fn of_bucket(&self, bucket: &str) -> Option<&Archive> {
         self.buckets.as_ref().filter(|archive| self.is_given && archive.has_bucket(bucket))
     }
 }
 
 impl Import {
-    /// Fetches an export from MinIO's admin API. A refusal is reported as a difference.
+    /// Fetches an export from MinIO's admin API. A refusal is reported in the import's table of differences.
     async fn fetch(&self, export: &str, subject: &str) -> Result<Option<Archive>> {
         match self.source.service.administer(Method::GET, &format!("/minio/admin/v3/{export}"), Vec::new()).await {
             Ok(bytes) => Archive::unpack(&bytes).map(Some).map_err(unusable(export)),
@@ -98,7 +99,8 @@ impl Import {
         for (name, identity) in entries {
             let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
             let (subject, needs) = describe(name, identity);
-            // Two entries may have the same name. Neither then satisfies a dependency, unless they are identical.
+            // Two exported identities may have the same name. Neither then satisfies a dependency, unless they are
+            // identical.
             let is_repeated = present.remove(&subject);
             if let Some(lacking) = needs.iter().find(|needed| !present.contains(*needed)) {
                 self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is missing"))?;
@@ -121,7 +123,8 @@ impl Import {
         Ok(())
     }
 
-    /// Reports the active keys that the export lacks, because they may have been removed since an earlier import.
+    /// Reports the target's active access keys that the MinIO export lacks, because they may have been removed from the
+    /// source since an earlier import.
     ///
     /// An imported user has a key of its own name. The keys of other users count only if the export has the user.
     pub(super) async fn report_extra_keys(&self, exports: &Exports) -> Result<()> {
@@ -175,7 +178,7 @@ impl Import {
     }
 }
 
-/// Returns the label of an identity in the report, and the labels of its dependencies.
+/// Returns the label of an identity in the import report, and the labels of the identities that it depends on.
 fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
     let policy = |name: &String| format!("policy {name}");
     let (kind, needs) = match identity {

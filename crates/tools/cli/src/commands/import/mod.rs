@@ -41,9 +41,10 @@ pub(crate) struct ImportOptions {
     pub(crate) with_objects: bool,
     /// Whether versions that only the target has are deleted, and differing settings are replaced.
     pub(crate) is_exact: bool,
-    /// Whether an exact import may empty a bucket because the source bucket is empty.
+    /// Whether `--exact` may empty a target bucket because the source bucket is empty.
     pub(crate) allows_empty_source: bool,
-    /// Whether content, metadata and tags are compared at the end. Locks are always compared.
+    /// Whether the content, metadata and tags of versions are compared after the import. Object locks are always
+    /// compared.
     pub(crate) verifies: bool,
     /// If set, the import repeats with this interval between passes until it is stopped.
     pub(crate) follow: Option<Duration>,
@@ -53,7 +54,7 @@ pub(crate) struct ImportOptions {
     pub(crate) iam: Option<PathBuf>,
     /// The path of MinIO's bucket metadata export.
     pub(crate) bucket_metadata: Option<PathBuf>,
-    /// The admin endpoint of the target.
+    /// The admin endpoint of the store that the import writes to.
     pub(crate) admin_url: Option<String>,
 }
 
@@ -134,7 +135,7 @@ impl Import {
         }
     }
 
-    /// Creates the buckets, with the settings that determine how objects are stored.
+    /// Creates the import's target buckets, with the settings that determine how objects are stored.
     async fn prepare(&self, exports: &Exports) -> Result<Vec<Arc<Pair>>> {
         let mut names = self.options.buckets.clone();
         if names.is_empty() {

@@ -1,4 +1,4 @@
-//! One pass over a bucket in both stores, which copies or compares the versions of each key.
+//! One pass of an import over a source bucket and its target, which copies or compares the versions of each key.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,28 +13,28 @@ use crate::services::place::Remote;
 use crate::terminal::text::format_time;
 use crate::{Error, Result};
 
-/// A bucket in both stores.
+/// A bucket of the migration source, and the target bucket into which it is imported.
 pub(super) struct Pair {
     pub(super) source: Remote,
     pub(super) target: Remote,
-    /// Whether the source has versions.
+    /// Whether the source bucket has versions.
     pub(super) is_versioned: bool,
-    /// Whether the source has object lock.
+    /// Whether the source bucket has object lock.
     pub(super) has_lock: bool,
     /// Whether the target bucket exists. A dry run does not create it.
     pub(super) exists: bool,
 }
 
-/// How a pass handles differences.
+/// How one pass of an import handles the differences between a source bucket and its target.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pass {
-    /// Resolve them where that is allowed.
+    /// Resolve the differences between source and target, where the import's options allow that.
     Copy,
     /// Report them.
     Compare,
 }
 
-/// The listing of one store, with one key of lookahead.
+/// The version listing of an import's source or target bucket, with one key of lookahead.
 struct Side<'a> {
     bucket: &'a Remote,
     listing: Histories,
@@ -80,7 +80,8 @@ impl Import {
         if pair.exists {
             here.advance().await?;
         }
-        // A mistyped address or an unmounted disk looks like an empty bucket.
+        // Delete nothing if the source is empty, unless that is allowed: a mistyped address or an unmounted disk looks
+        // like an empty bucket.
         let is_unverified = there.next.is_none() && self.options.is_exact && !self.options.allows_empty_source;
         let mut spared = 0;
         while let Some(key) = there.next.iter().chain(&here.next).map(|history| &history.key).min().cloned() {
@@ -120,7 +121,8 @@ impl Import {
         }
     }
 
-    /// Executes a plan. `newest` is the newest version in the target.
+    /// Copies and deletes the versions of one key according to `plan`. `newest` is the key's newest version in the
+    /// target.
     async fn copy<'a>(&self, pair: &Pair, plan: &Plan<'a>, mut newest: Option<&'a Object>) -> Result<()> {
         plan.missing.iter().for_each(|version| self.mover.progress.plan(version.size));
         for version in plan.missing {

@@ -6,14 +6,14 @@
 use env::UnixMillis;
 use s3_client::Object;
 
-/// The differences between the versions of one key. All lists are sorted oldest first.
+/// The differences between the versions of one key in an import's source and target. All lists are sorted oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Plan<'a> {
     /// The oldest versions in the source, paired with the matching versions in the target.
     pub(super) same: Vec<(&'a Object, &'a Object)>,
-    /// The remaining versions in the source.
+    /// The key's versions in the source that follow the matching ones, and are therefore missing from the target.
     pub(super) missing: &'a [Object],
-    /// The remaining versions in the target.
+    /// The key's versions in the target that are not matched with a version in the source.
     pub(super) extra: Vec<&'a Object>,
 }
 
@@ -32,7 +32,7 @@ impl<'a> Plan<'a> {
         plan
     }
 
-    /// Returns whether there are missing versions that can be appended without hiding a newer version.
+    /// Returns whether the target lacks versions that can be appended to it without hiding a newer version.
     pub(super) fn can_append(&self) -> bool {
         self.missing.first().is_some_and(|first| self.extra.iter().all(|extra| extra.modified < first.modified))
     }

@@ -13,14 +13,14 @@ use crate::commands::import::ImportOptions;
 use crate::terminal::progress::Progress;
 use crate::{Result, Shell};
 
-/// The kind of a difference.
+/// The kind of a difference between the source and the target of an import.
 #[derive(Clone, Copy)]
 pub(super) enum Kind {
-    /// Only the source has the item.
+    /// Only the migration source has the reported item, such as a version or a setting.
     Missing,
-    /// Only the target has the item.
+    /// Only the import's target has the reported item, such as a version or a setting.
     Extra,
-    /// Both stores have the item, with different values.
+    /// The source and the target both have the reported item, with different values.
     Differs,
 }
 
@@ -34,7 +34,7 @@ pub(super) struct Report {
     pub(super) copied: AtomicU64,
     pub(super) deleted: AtomicU64,
     pub(super) same: AtomicU64,
-    /// The number of identities that both stores have at the end.
+    /// The number of identities that the source and the target both have at the end of the import.
     pub(super) identities: AtomicU64,
     /// Whether a key has changed while it was copied.
     pub(super) was_overtaken: AtomicBool,
@@ -70,7 +70,7 @@ impl Report {
         Self { shell, progress, begun, rows, copied, deleted, same, identities, was_overtaken }
     }
 
-    /// Adds a row to the table.
+    /// Adds a row to the import's table of differences.
     pub(super) fn row(&self, kind: Kind, subject: &str, detail: &str) -> Result<()> {
         let kind = match kind {
             Kind::Missing => "missing",

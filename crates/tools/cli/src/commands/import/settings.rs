@@ -16,20 +16,22 @@ use super::report::Kind;
 use crate::commands::minio_export::{self, BucketPolicy, complete_denials};
 use crate::{Error, Result};
 
-/// The stage of an import at which a configuration is set.
+/// The stage of an import at which a bucket configuration is set.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// For configurations that determine how objects are stored, or that protect them.
+    /// The stage before objects are copied, for bucket configurations that determine how objects are stored or that
+    /// protect them.
     BeforeObjects,
-    /// For configurations that could expire partly copied objects, or deny the import access.
+    /// The stage after objects are copied, for bucket configurations that could expire partly copied objects or deny
+    /// the import access.
     AfterObjects,
 }
 
 /// A configuration of a bucket.
 struct Setting {
-    /// The subresource name in requests.
+    /// The name of the configuration's S3 subresource, such as `lifecycle`.
     name: &'static str,
-    /// The root element of the XML document.
+    /// The root element of the configuration's XML document.
     root: &'static str,
     /// The file name in MinIO's export, if the export contains this configuration.
     file: Option<&'static str>,
@@ -39,7 +41,8 @@ const fn setting(name: &'static str, root: &'static str, file: Option<&'static s
     Setting { name, root, file }
 }
 
-/// All configurations, in dependency order. The first [`EARLY_COUNT`] are set before objects are copied.
+/// All bucket configurations to import, in dependency order. The first [`EARLY_COUNT`] are set before objects are
+/// copied.
 const SETTINGS: [Setting; 15] = [
     setting("versioning", "VersioningConfiguration", Some("versioning.xml")),
     setting("object-lock", "ObjectLockConfiguration", Some("object-lock.xml")),
@@ -59,8 +62,8 @@ const SETTINGS: [Setting; 15] = [
 ];
 const EARLY_COUNT: usize = 4;
 
-/// ACLs grant nothing in MinIO. Without this block, any user who may write an object in the target could make it
-/// public.
+/// The public access block for buckets imported from MinIO, where ACLs grant nothing. Without it, any user who may
+/// write an object in the target could make it public.
 const IGNORE_PUBLIC_ACLS: &[u8] =
     b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>";
 
@@ -78,7 +81,7 @@ impl Import {
         let pair = Pair { source, target, is_versioned, has_lock, exists: exists || self.acts() };
         if self.acts() {
             self.import_settings(&pair, exports, Stage::BeforeObjects).await?;
-            // Without versioning, each version would replace the previous one.
+            // The target bucket must be versioned too, or each imported version would replace the previous one.
             if is_versioned && !pair.target.service.versioning_and_lock(name).await.map_err(pair.target.error())?.0 {
                 let message = "the source bucket is versioned: enable versioning on this bucket".to_owned();
                 return Err(Error::Refused { place: pair.target.shown(), message });
@@ -114,7 +117,8 @@ impl Import {
         Ok(())
     }
 
-    /// Sets the configurations that the bucket lacks. Remaining differences are reported at the later stage.
+    /// Sets the configurations that the target bucket lacks. Remaining differences are reported only after the objects
+    /// are copied.
     pub(super) async fn import_settings(&self, pair: &Pair, exports: &Exports, stage: Stage) -> Result<()> {
         let is_late = stage == Stage::AfterObjects;
         for setting in if is_late { &SETTINGS[..] } else { &SETTINGS[..EARLY_COUNT] } {
@@ -157,7 +161,8 @@ impl Import {
             Ok::<_, Error>(setting.content(found.as_deref()))
         };
         let mut found = if pair.exists { read().await? } else { Vec::new() };
-        // Replication rules refer to the source's targets, which are not sites of this store.
+        // Replication rules are not imported: they refer to the source's replication targets, which are not sites of
+        // this store.
         let may_set = self.acts() && setting.name != "replication";
         if found != wanted && may_set && (found.is_empty() || self.options.is_exact && !is_implied) {
             target.service.set_bucket_document(bucket, setting.name, document).await.map_err(target.error())?;
@@ -167,7 +172,8 @@ impl Import {
             Some(_) if found.is_empty() => Some((Kind::Missing, "the setting".to_owned())),
             Some(_) if is_implied => Some((Kind::Differs, "set IgnorePublicAcls: MinIO ignores ACLs".to_owned())),
             Some(value) => Some((Kind::Differs, format!("only the migration source has {value}"))),
-            // Other documents may gain default values, such as rule IDs.
+            // Extra values in the target count as a difference only for policies. Other configurations may gain default
+            // values, such as rule IDs.
             None if setting.name == "policy" && found != wanted => {
                 Some((Kind::Differs, "the target's policy has additional statements".to_owned()))
             }
@@ -198,7 +204,8 @@ impl Import {
 }
 
 impl Setting {
-    /// Returns the sorted values of a document, so that documents can be compared regardless of formatting.
+    /// Returns the sorted values of a bucket configuration, so that two configurations can be compared regardless of
+    /// formatting.
     fn content(&self, document: Option<&[u8]>) -> Vec<String> {
         let Some(document) = document.filter(|document| !document.is_empty()) else { return Vec::new() };
         let mut values = Vec::new();
@@ -217,13 +224,13 @@ impl Setting {
 
 fn collect_values(parent: &str, element: &Element, values: &mut Vec<String>) {
     let (name, text) = (element.name(), element.text().trim());
-    // Stores add these default values on their own.
+    // Default values are left out of the comparison, because stores add them on their own.
     let is_default = matches!(
         (name, text),
         (_, "" | "false") | ("ExpiryUpdatedAt", _) | ("Payer", "BucketOwner") | ("MfaDelete", "Disabled")
     );
     if !is_default {
-        // The prefix of a rule may be inside or outside its filter.
+        // A rule's `Prefix` may be inside or outside its `Filter`, so both forms compare as equal.
         let parent = if name == "Prefix" { "Filter" } else { parent };
         values.push(format!("{parent}/{name} {}", text.replace(".000Z", "Z")));
     }

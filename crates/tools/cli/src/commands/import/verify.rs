@@ -15,7 +15,8 @@ use crate::services::place::Remote;
 use crate::terminal::text::format_time;
 
 impl Import {
-    /// Compares the versions that both stores list. An exact import sets the tags and locks that differ.
+    /// Compares the versions that the source and the target both list. An import with `--exact` sets the tags and locks
+    /// that differ.
     pub(super) async fn verify(&self, pair: &Pair, plan: &Plan<'_>) -> Result<()> {
         for (there, here) in &plan.same {
             if there.is_marker() {
@@ -25,7 +26,8 @@ impl Import {
             let target = pair.target.at_version(here);
             let ((their_sum, theirs), (our_sum, ours)) =
                 (self.read(&pair.source.at_version(there)).await?, self.read(&target).await?);
-            // The target adds a default content type, so it may have more attributes.
+            // Check only that the target has the source's attributes. It adds a default content type, so it may have
+            // more.
             let has_attributes = theirs.attributes.iter().all(|(name, value)| ours.attributes.get(name) == Some(value));
             let fixed = [("content", their_sum == our_sum), ("metadata", has_attributes)];
             let mut differing: Vec<_> = fixed.into_iter().filter(|(_, same)| !same).map(|(name, _)| name).collect();
@@ -46,7 +48,7 @@ impl Import {
         Ok(())
     }
 
-    /// Returns the properties of a version that are compared. Without `verifies`, these are only its locks.
+    /// Returns the properties of a version that an import compares. Without `--verify`, these are only its locks.
     async fn read(&self, version: &Remote) -> Result<(Option<Checksum>, Details)> {
         let Remote { service, .. } = version;
         if self.options.verifies {

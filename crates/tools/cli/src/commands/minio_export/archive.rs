@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use super::{Error, Result};
 
-/// The files of an export. They are never written to disk.
+/// The files of a MinIO export. They are never written to disk.
 pub(crate) struct Archive {
     /// The content of each file, keyed by `folder/name`.
     files: BTreeMap<String, Vec<u8>>,
@@ -38,7 +38,8 @@ impl Archive {
         let (mut files, mut left) = (BTreeMap::new(), Self::SIZE_MAX);
         for entry in zip.entries() {
             let entry = entry?;
-            // An edited export may have been repacked with an enclosing folder, or with Windows path separators.
+            // Normalize the path, because an edited export may have been repacked with an enclosing folder, or with
+            // Windows path separators.
             let path = String::from_utf8_lossy(entry.file_path().as_ref()).replace('\\', "/");
             let name = path.rmatch_indices('/').nth(1).map_or(path.as_str(), |(at, _)| &path[at + 1..]);
             let file = zip.get_entry(entry.wayfinder())?;
@@ -60,7 +61,7 @@ impl Archive {
         self.files.keys().any(|name| name.split('/').next() == Some(bucket))
     }
 
-    /// Returns a file of a bucket, such as `policy.json`. Text is converted to UTF-8.
+    /// Returns an exported file of a bucket, such as `policy.json`. Text is converted to UTF-8.
     pub(crate) fn bucket_file(&self, bucket: &str, file: &str) -> Option<Vec<u8>> {
         self.file(&format!("{bucket}/{file}"))
     }

@@ -13,14 +13,14 @@ use super::policy::{actions_beside, allows, also_denied, list, translate_request
 pub(crate) struct BucketPolicy {
     /// The translated policy, or `None` if no statement remains.
     pub(crate) document: Option<Vec<u8>>,
-    /// The reasons for which statements or actions are left out.
+    /// The reasons for which statements or actions are left out of the translated policy.
     pub(crate) left_out: BTreeSet<String>,
     /// Whether the policy has a `Deny`, which in Stonecrop also applies to signed requests.
     pub(crate) denies: bool,
 }
 
 impl BucketPolicy {
-    /// Translates a document. Returns `None` if it is not a policy.
+    /// Translates a MinIO bucket policy for Stonecrop. Returns `None` if the document is not a policy.
     ///
     /// MinIO applies a bucket policy only to anonymous requests, and this store applies it to all. An `Allow` that
     /// depends on the caller is therefore left out. If a `Deny` cannot be translated, every `Allow` is left out.

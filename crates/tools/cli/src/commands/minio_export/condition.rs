@@ -6,10 +6,10 @@ use serde_json::{Map, Value, json};
 
 use super::policy::list;
 
-/// One condition: its operator, its key and the expected values.
+/// One policy condition: its operator, its key and the expected values.
 type Test<'a> = (String, &'a str, Value);
 
-/// Returns the keys of a statement's conditions and variables.
+/// Returns the condition keys that a policy statement uses in its conditions and variables.
 pub(super) fn keys(statement: &Map<String, Value>) -> Vec<String> {
     let operators = statement.get("Condition").and_then(Value::as_object).into_iter().flat_map(Map::values);
     let keys = operators.filter_map(Value::as_object).flat_map(Map::keys).map(String::as_str);
@@ -18,8 +18,8 @@ pub(super) fn keys(statement: &Map<String, Value>) -> Vec<String> {
     keys.chain(variables).map(str::to_owned).collect()
 }
 
-/// Rewrites the conditions of a statement so that they hold for the same requests here. Returns those that cannot be
-/// rewritten; the statement is then unchanged.
+/// Rewrites the conditions of a MinIO policy statement so that they hold for the same requests in Stonecrop. Returns
+/// those that cannot be rewritten; the statement is then unchanged.
 pub(super) fn translate(statement: &mut Map<String, Value>) -> Vec<String> {
     // MinIO also takes `s3:versionid` from the source of a copy and from each entry of DeleteObjects.
     let is_unknown = |key: &String| {
@@ -45,12 +45,12 @@ pub(super) fn translate(statement: &mut Map<String, Value>) -> Vec<String> {
     unknown.iter().map(|key| format!("the condition key {key}")).collect()
 }
 
-/// Returns the conditions that together mean here what one condition means in MinIO.
+/// Returns the policy conditions that together mean in Stonecrop what one condition means in MinIO.
 fn equivalents<'a>(operator: &str, key: &'a str, expected: &Value) -> Option<Vec<Test<'a>>> {
     let unchanged = (operator.to_owned(), key, expected.clone());
     let texts = || list(expected).iter().map(Value::as_str).collect::<Option<Vec<_>>>();
     match ConditionKey::parse(key) {
-        // A missing header is an empty string in MinIO, and a missing key here.
+        // In policy conditions, a missing header is an empty string in MinIO, and a missing key in Stonecrop.
         ConditionKey::Referer | ConditionKey::UserAgent => {
             let comparison = operator.strip_prefix("String").filter(|rest| !rest.ends_with("IfExists"))?;
             let is_blank =
@@ -61,7 +61,8 @@ fn equivalents<'a>(operator: &str, key: &'a str, expected: &Value) -> Option<Vec
                 (true, true) => vec![unchanged, ("Null".to_owned(), key, json!(["false"]))],
             })
         }
-        // MinIO compares the header as it was sent. Here it is decoded, and has no leading slash and no version.
+        // MinIO compares the copy source header as it was sent. In Stonecrop it is decoded, and has no leading slash
+        // and no version.
         ConditionKey::CopySource if operator != "Null" => {
             let sources = Vec::from_iter(texts()?.into_iter().map(|text| text.strip_prefix('/').unwrap_or(text)));
             let needs_header = |source: &&str| {

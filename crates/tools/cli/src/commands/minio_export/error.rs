@@ -1,6 +1,6 @@
 //! The errors of reading a MinIO export.
 
-/// Why an export cannot be read. The remedy is a new export.
+/// Why a MinIO export cannot be read. The remedy is a new export.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// The archive is not a valid ZIP file.
@@ -9,26 +9,26 @@ pub(crate) enum Error {
     /// A file in the archive cannot be unpacked.
     #[error("{file:?} is corrupt or encrypted, or the archive unpacks to more than 256 MiB")]
     Unreadable {
-        /// The file in the archive.
+        /// The file in the export archive that cannot be unpacked.
         file: String,
     },
-    /// A required file is missing, so this is probably another kind of export.
+    /// The archive lacks a required file, so it is probably another kind of MinIO export.
     #[error("the archive does not contain {file}")]
     Missing {
-        /// The file in the archive.
+        /// The required file that the export archive lacks.
         file: String,
     },
-    /// A file cannot be parsed. The parser's message is omitted, because it may quote a secret.
+    /// A file in the MinIO export cannot be parsed. The parser's message is omitted, because it may quote a secret.
     #[error("{file:?} is not in MinIO's export format: error at line {line}, column {column}")]
     Malformed {
-        /// The file in the archive.
+        /// The file in the export archive that cannot be parsed.
         file: String,
-        /// The line number, starting at 1.
+        /// The line of the parse error, starting at 1.
         line: usize,
-        /// The column number, starting at 1.
+        /// The column of the parse error, starting at 1.
         column: usize,
     },
 }
 
-/// The result type of this module.
+/// The result of reading a MinIO export.
 pub(crate) type Result<T> = std::result::Result<T, Error>;

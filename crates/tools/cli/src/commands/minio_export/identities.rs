@@ -18,21 +18,21 @@ use super::{Archive, Error, Result};
 /// The name of the policy that represents the permissions of MinIO's root user.
 const ROOT_POLICY: &str = "minio-root";
 
-/// The result of translating an IAM export.
+/// The result of translating a MinIO IAM export into Stonecrop identities.
 #[derive(Default)]
 pub(crate) struct Identities {
     /// The identities to create, with their names, in dependency order. An identity must not be created if one of its
     /// dependencies is missing.
     pub(crate) entries: Vec<(String, Identity)>,
-    /// The items that cannot be imported unchanged.
+    /// The identities and policies of the export that cannot be imported unchanged.
     pub(crate) remarks: Vec<Remark>,
 }
 
-/// An item that cannot be imported unchanged.
+/// A note about an identity or policy of a MinIO export that cannot be imported unchanged.
 pub(crate) struct Remark {
-    /// The affected item, such as `policy readers`.
+    /// The identity or policy that cannot be imported unchanged, such as `policy readers`.
     pub(crate) subject: String,
-    /// The omitted part and the reason.
+    /// The part that the import omits, and the reason.
     pub(crate) text: String,
 }
 
@@ -66,7 +66,7 @@ struct Mapping {
     policy: String,
 }
 
-/// The files of an export.
+/// The parsed files of a MinIO IAM export.
 struct Export {
     policies: BTreeMap<String, Value>,
     users: BTreeMap<String, User>,
@@ -76,8 +76,8 @@ struct Export {
 }
 
 impl Identities {
-    /// Reads an IAM export. `caller` is an access key of the source. If it belongs to no user, it is assumed to be the
-    /// root key.
+    /// Reads a MinIO IAM export. `caller` is an access key of the migration source. If it belongs to no user, it is
+    /// assumed to be the root key.
     ///
     /// # Errors
     ///
@@ -144,7 +144,7 @@ impl Identities {
         if owner.is_none() && root != Some(&parent) {
             return Err("its parent is neither a user in the export nor the root user who runs the import");
         }
-        // Both dates mean that the key never expires.
+        // In MinIO, an expiration in the year 1 or on 1970-01-01 means that the access key never expires.
         let expiration = expiration.filter(|date| !date.starts_with("0001-") && !date.starts_with("1970-01-01"));
         let expires =
             expiration.map(|date| timestamp::parse_rfc_3339(&date).ok_or("its expiration is not a valid date"));
@@ -196,7 +196,7 @@ impl Identities {
 }
 
 impl Export {
-    /// Returns the policy names of a mapping, without those of removed policies.
+    /// Returns the names of the policies that MinIO has attached to a user or group, without those of removed policies.
     fn mapped(&self, mapping: Option<&Mapping>) -> BTreeSet<String> {
         let names = mapping.into_iter().flat_map(|mapping| mapping.policy.split(',')).map(str::trim);
         names.filter(|name| self.policies.contains_key(*name)).map(str::to_owned).collect()

@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 
 use super::condition;
 
-/// Denying the first action in MinIO also denies requests that need the second action here. MinIO has no separate
-/// actions for versions and ACLs, and its `s3:GetObjectVersion` implies `s3:GetObject`.
+/// Pairs of actions: denying the first in MinIO also denies requests that need the second in Stonecrop. MinIO has no
+/// separate actions for versions and ACLs, and its `s3:GetObjectVersion` implies `s3:GetObject`.
 const ALSO_DENIED: [(&str, &str); 13] = [
     ("s3:GetObjectVersion", "s3:GetObject"),
     ("s3:GetBucketPolicy", "s3:GetBucketAcl"),
@@ -28,11 +28,13 @@ const ALSO_DENIED: [(&str, &str); 13] = [
     ("s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"),
 ];
 
-/// The actions that can put ACLs into effect. A `Deny` of `s3:PutBucketPolicy` gets those that it does not cover yet.
-/// Adding covered ones would make the document differ from the one that an earlier release has imported.
+/// The actions that can put ACLs into effect. An imported `Deny` of `s3:PutBucketPolicy` is extended by those that it
+/// does not cover yet. Adding covered ones would make the policy differ from the one that an earlier release has
+/// imported.
 const ENABLING_ACLS: [&str; 2] = ["s3:PutBucketOwnershipControls", "s3:PutBucketPublicAccessBlock"];
 
-/// The first action is sufficient for a request here. In MinIO it allows nothing without the second one.
+/// Pairs of actions: the first is sufficient for a request in Stonecrop, but in MinIO it allows nothing without the
+/// second.
 const PREREQUISITES: [(&str, &str); 4] = [
     ("s3:DeleteObjectVersion", "s3:DeleteObject"),
     ("s3:GetObjectVersionTagging", "s3:GetObjectTagging"),
@@ -40,16 +42,16 @@ const PREREQUISITES: [(&str, &str); 4] = [
     ("s3:DeleteObjectVersionTagging", "s3:DeleteObjectTagging"),
 ];
 
-/// A policy that was translated for Stonecrop.
+/// A MinIO policy that was translated for Stonecrop.
 #[derive(Clone, Debug)]
 pub(super) struct Translated {
     /// The policy in canonical form. MinIO writes its sets in arbitrary order.
     pub(super) document: String,
-    /// The elements that Stonecrop does not support, and therefore does not allow.
+    /// The policy elements that Stonecrop does not support, and that the translated policy therefore does not allow.
     pub(super) left_out: BTreeSet<String>,
 }
 
-/// Translates a policy. The error explains why it cannot be imported.
+/// Translates a MinIO policy for Stonecrop. The error explains why it cannot be imported.
 pub(super) fn translate(policy: &Value) -> Result<Translated, String> {
     let (mut statements, mut left_out) = (Vec::new(), BTreeSet::new());
     let all = list(&policy["Statement"]);
@@ -63,10 +65,11 @@ pub(super) fn translate(policy: &Value) -> Result<Translated, String> {
         left_out.append(&mut unknown);
     }
     if statements.is_empty() {
-        // A policy needs a statement. This one allows nothing.
+        // A policy needs at least one statement, so add one that allows nothing.
         statements.push(json!({"Effect": "Allow", "Action": "admin:None", "Resource": "*"}));
     }
-    // MinIO replaces variables whatever version a policy names.
+    // Always name the policy version that supports variables, because MinIO replaces them whatever version a policy
+    // names.
     let document = sorted(json!({"Version": "2012-10-17", "Statement": statements})).to_string();
     Ok(Translated { document, left_out })
 }
@@ -86,13 +89,13 @@ pub(super) fn actions_beside(statement: &Map<String, Value>, all: &[Value]) -> V
     covered_by(alike.flat_map(|other| list(&other["Action"])).filter_map(Value::as_str))
 }
 
-/// Translates a statement. Returns `None` if nothing remains of it.
+/// Translates a MinIO policy statement for Stonecrop. Returns `None` if nothing remains of it.
 fn translate_statement(
     mut statement: Map<String, Value>,
     beside: &[&str],
     unknown: &mut BTreeSet<String>,
 ) -> Option<Value> {
-    // Statement IDs need not be unique in MinIO.
+    // Drop the statement's `Sid`, because statement IDs need not be unique in MinIO.
     statement.retain(|name, value| name != "Sid" && !list(value).is_empty());
     translate_requests(&mut statement, beside, unknown)?;
     if allows(&statement) && statement.contains_key("Resource") {
@@ -115,8 +118,8 @@ fn translate_statement(
     Some(statement.into())
 }
 
-/// Translates the conditions and actions of a statement. Returns `None` if nothing is left of it. `beside` is the
-/// result of [`actions_beside`].
+/// Translates the conditions and actions of a MinIO policy statement. Returns `None` if nothing is left of it. `beside`
+/// is the result of [`actions_beside`].
 pub(super) fn translate_requests(
     statement: &mut Map<String, Value>,
     beside: &[&str],
@@ -124,7 +127,7 @@ pub(super) fn translate_requests(
 ) -> Option<()> {
     unknown.extend(condition::translate(statement));
     if statement.contains_key("NotAction") && allows(statement) {
-        // It would allow the actions that only this store has.
+        // An `Allow` with `NotAction` is not imported, because it would also allow the actions that only Stonecrop has.
         unknown.insert("NotAction".to_owned());
     }
     if !unknown.is_empty() {
@@ -154,7 +157,8 @@ pub(super) fn also_denied(patterns: &BTreeSet<&str>) -> BTreeSet<&'static str> {
     implied.chain(ENABLING_ACLS.into_iter().filter(is_lacking)).collect()
 }
 
-/// Removes the patterns of an `Allow` that cover an action whose prerequisite is not allowed `beside` it.
+/// Removes the action patterns of an `Allow` that cover an action whose prerequisite in MinIO is not among the allowed
+/// actions `beside`.
 fn remove_ineffective(patterns: &mut BTreeSet<&str>, beside: &[&str], unknown: &mut BTreeSet<String>) {
     let allowed = covered_by(patterns.iter().copied());
     for (action, needed) in PREREQUISITES {
@@ -165,13 +169,14 @@ fn remove_ineffective(patterns: &mut BTreeSet<&str>, beside: &[&str], unknown: &
     }
 }
 
-/// Returns whether a pattern such as `*-logs` matches buckets here. In MinIO it matches none, because of the slash.
+/// Returns whether a resource pattern such as `*-logs` matches buckets in Stonecrop. In MinIO it matches none, because
+/// MinIO appends a slash to the bucket name.
 fn matches_buckets_only_here(resource: &str) -> bool {
     resource.contains(['*', '?']) && !resource.contains('/') && !resource.ends_with('*')
 }
 
-/// MinIO matches a request for a bucket as `BUCKET/`, so `BUCKET/*` covers the bucket too. Returns the pattern for
-/// those buckets here.
+/// Returns the Stonecrop resource pattern for the buckets that `resource` matches in MinIO. MinIO matches a request for
+/// a bucket as `BUCKET/`, so `BUCKET/*` covers the bucket too.
 fn buckets_matched_by(resource: &str) -> Option<&str> {
     resource
         .trim_end_matches('*')

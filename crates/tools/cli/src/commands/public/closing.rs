@@ -22,7 +22,8 @@ pub(super) fn remove_grants(target: &Remote, policy: &mut Value) -> Vec<Value> {
     statements.extract_if(.., is_removed).collect()
 }
 
-/// Makes the service ignore public ACLs, on the bucket and on its objects. No listing shows those of objects.
+/// Makes the service ignore public ACLs, on the bucket and on its objects. No listing shows which objects have such an
+/// ACL.
 pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Result<()> {
     let Remote { service, bucket, .. } = target;
     let set = async {
@@ -49,7 +50,7 @@ pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Resu
                 return Err(Error::Refused { place: target.shown(), message: message.to_owned() });
             }
         }
-        // MinIO has neither this setting nor ACLs.
+        // An unsupported request is no error: MinIO has neither a public access block nor ACLs.
         Err(error) if is_unsupported(&error) => {}
         Err(error) => return Err(target.error()(error)),
     }
@@ -69,7 +70,7 @@ pub(super) async fn check_closed(target: &Remote, policy: &Value) -> Result<()> 
     Err(Error::StillPublic { name: target.shown(), reason })
 }
 
-/// The effects of a bucket's public access block on the listed grants.
+/// The effects of a bucket's public access block on the anonymous grants that `public` lists.
 pub(super) struct Block {
     /// Whether public ACLs of objects may be in effect.
     pub(super) admits_acls: bool,
@@ -81,7 +82,7 @@ impl Block {
     pub(super) async fn of(target: &Remote) -> Result<Self> {
         let block = match target.service.bucket_document(&target.bucket, "publicAccessBlock").await {
             Ok(block) => block.and_then(|block| Element::parse(&block, BLOCK).ok()),
-            // MinIO has neither this setting nor ACLs.
+            // MinIO has neither a public access block nor ACLs, so no ACL can grant access there.
             Err(error) if is_unsupported(&error) => return Ok(Self { admits_acls: false, restricts_policy: false }),
             Err(error) if error.has_code(&["AccessDenied"]) => None,
             Err(error) => return Err(target.error()(error)),
@@ -131,7 +132,8 @@ fn is_true(element: &Element, name: &str) -> bool {
     element.child_text(name).ok().flatten().is_some_and(|text| text.eq_ignore_ascii_case("true"))
 }
 
-/// Returns whether a statement has no conditions other than `s3:prefix`, which limits the keys but not the callers.
+/// Returns whether a policy statement has no conditions other than `s3:prefix`, which limits the keys but not the
+/// callers.
 fn is_unconditional(statement: &Value) -> bool {
     conditions(statement).all(|(key, _)| key == "s3:prefix")
 }
@@ -156,7 +158,7 @@ fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &Value)> {
     operators.filter_map(Value::as_object).flatten()
 }
 
-/// Returns the patterns of the keys that a statement lets anybody use or list.
+/// Returns the patterns of the keys that a policy statement lets anybody use or list.
 fn key_patterns(statement: &Value, bucket: &str) -> Vec<String> {
     let arn = format!("arn:aws:s3:::{bucket}");
     let mut patterns = Vec::from_iter(statement.get("NotResource").map(|_| "*".to_owned()));
@@ -166,7 +168,8 @@ fn key_patterns(statement: &Value, bucket: &str) -> Vec<String> {
             Some("") => {
                 let like = |operator: &str| texts(&statement["Condition"][operator]["s3:prefix"]);
                 let listed = [like("StringLike"), like("StringEquals")].concat();
-                // A listing shows every key that starts with its prefix.
+                // Permission to list a prefix exposes every key that starts with it, and all keys if no prefix is
+                // required.
                 let listed = if listed.is_empty() { vec![""] } else { listed };
                 patterns.extend(listed.into_iter().map(|prefix| format!("{prefix}*")));
             }

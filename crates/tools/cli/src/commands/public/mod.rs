@@ -10,10 +10,11 @@ use serde_json::{Value, json};
 use crate::services::place::Remote;
 use crate::{Error, Result, Shell};
 
-/// The `Sid` prefix of the statements that this command writes. It distinguishes them from other statements.
+/// The `Sid` prefix of the policy statements that the `public` command writes. It distinguishes them from other
+/// statements.
 const OWN: &str = "StonecropPublic";
 
-/// The write actions of `mc anonymous`.
+/// The S3 actions that `mc anonymous` grants for write access.
 const WRITES: [&str; 4] = ["s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", "s3:PutObject"];
 
 /// The access that anonymous users have.
@@ -21,17 +22,17 @@ const WRITES: [&str; 4] = ["s3:AbortMultipartUpload", "s3:DeleteObject", "s3:Lis
 pub(crate) enum Openness {
     /// No access.
     Private,
-    /// Read objects, without listing.
+    /// Anonymous users may read objects, but not list them.
     Download,
-    /// Write and overwrite objects.
+    /// Anonymous users may write and overwrite objects.
     Upload,
-    /// List, read and write.
+    /// Anonymous users may list, read and write objects.
     Public,
-    /// List and read: `download` of `mc anonymous`.
+    /// Anonymous users may list and read objects, as with `download` of `mc anonymous`.
     ReadOnly,
-    /// Write and delete: `upload` of `mc anonymous`.
+    /// Anonymous users may write and delete objects, as with `upload` of `mc anonymous`.
     WriteOnly,
-    /// List, read, write and delete: `public` of `mc anonymous`.
+    /// Anonymous users may list, read, write and delete objects, as with `public` of `mc anonymous`.
     ReadWrite,
 }
 
@@ -124,14 +125,14 @@ async fn policy_of(target: &Remote) -> Result<Value> {
     let Some(document) = document else { return Ok(json!({ "Version": "2012-10-17", "Statement": [] })) };
     let unreadable = |_| Error::Policy { name: target.shown() };
     let mut policy: Value = serde_json::from_slice(&document).map_err(unreadable)?;
-    // A single statement need not be in an array.
+    // A policy with a single statement may omit the array, so wrap the statement in one.
     if policy["Statement"].is_object() {
         policy["Statement"] = Value::Array(vec![policy["Statement"].take()]);
     }
     if policy["Statement"].is_array() { Ok(policy) } else { Err(Error::Policy { name: target.shown() }) }
 }
 
-/// Replaces the statements that this command has written for `prefix`.
+/// Replaces the policy statements that the `public` command has written for `prefix`.
 fn change(policy: &mut Value, bucket: &str, prefix: &str, openness: Openness) {
     let name = format!("{OWN}{}", hex_md5(prefix.as_bytes()));
     let own = |statement: &Value| statement["Sid"].as_str().is_some_and(|sid| sid.starts_with(&name));
@@ -191,7 +192,8 @@ fn is_for_anybody(statement: &Value) -> bool {
         && texts(principal).into_iter().chain(texts(&principal["AWS"])).any(|name| name == "*")
 }
 
-/// Returns the values of `field` in a statement, or one phrase for those of `negated`.
+/// Returns the values of `field` in a policy statement for display, or "all but …" if the statement has the field
+/// `negated`.
 fn named(statement: &Value, field: &str, negated: &str) -> Vec<String> {
     match statement.get(negated) {
         Some(excluded) => vec![format!("all but {}", texts(excluded).join(" and "))],

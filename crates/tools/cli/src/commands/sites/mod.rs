@@ -26,7 +26,7 @@ use replica_warnings::before_promotion;
 use site_texts::{conflicts_text, difference_line, status_text};
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
-/// The lifetime of the pinned snapshot of a `digest`, in case the command is killed.
+/// The lifetime of the snapshot that the `digest` command pins, so that it expires if the command is killed.
 const DIGEST_PIN_TIME: Duration = Duration::from_secs(24 * 3600);
 
 /// The commands for sites and replication.
@@ -35,11 +35,12 @@ pub(crate) struct Replication<'a>(&'a Shell);
 /// The options for replicating a bucket.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicateOptions {
-    /// The bucket at the site, if it has another name.
+    /// The name of the target bucket at the site, if it differs from that of the source bucket.
     pub(crate) to: Option<String>,
     /// Whether objects that are deleted in the source are kept at the site.
     pub(crate) keeps_deleted: bool,
-    /// Set to take over a bucket that has other objects.
+    /// If set, replication may take over a target bucket that has other objects. The value determines whether the user
+    /// is prompted.
     pub(crate) overwrite: Option<Consent>,
     /// Whether writes at the site are also replicated back.
     pub(crate) is_two_way: bool,
@@ -55,7 +56,8 @@ impl Shell {
 }
 
 impl Replication<'_> {
-    /// Adds a site. Its address may be an alias. Missing credentials are read from the terminal or standard input.
+    /// Adds a replication site. Its address may be an alias. Missing credentials are read from the terminal or standard
+    /// input.
     pub(crate) async fn add_site(
         &self,
         name: String,
@@ -143,7 +145,7 @@ impl Replication<'_> {
         })
     }
 
-    /// Makes a replica writable, applies the settings of its source, and lists those that differ.
+    /// Promotes a replica: makes it writable, applies the settings of its source, and lists those that differ.
     pub(crate) async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
         let peer = peer_of(&bucket);
@@ -155,7 +157,7 @@ impl Replication<'_> {
         warnings.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
         let planned = peer.compare_settings().await.map_err(refused(&bucket))?;
         let mut differences = Vec::new();
-        // An ordinary bucket still has pending settings if an earlier promotion or restore has not applied them.
+        // Promote even a bucket that is no replica, if an earlier promotion or restore has left settings unapplied.
         if binding.is_some()
             || planned.as_ref().is_some_and(|planned| planned.stamp.is_some() || !planned.differences.is_empty())
         {
@@ -182,7 +184,7 @@ impl Replication<'_> {
         })
     }
 
-    /// Waits until no target is behind or failing, or until `timeout` expires, and prints the status.
+    /// Waits until no replication target is behind or failing, or until `timeout` expires, and prints the status.
     /// Returns whether there are targets and all of them are up to date.
     pub(crate) async fn status(&self, bucket: &str, timeout: Duration) -> Result<bool> {
         let (bucket, clock) = (self.0.snapshots().bucket_named(bucket)?, &self.0.env.clock);
@@ -261,12 +263,13 @@ impl Replication<'_> {
     }
 }
 
-/// Warns if any of these snapshots of `bucket` is the base of a two-way replication.
+/// Warns if two-way replication needs any of these snapshots of `bucket` to find the changes since the sites last
+/// matched.
 pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: &[&str]) {
     if !snapshots.iter().any(|name| SnapshotPin::is_name(name)) {
         return;
     }
-    // If the pairing cannot be queried, every pinned snapshot causes a warning.
+    // If the state of two-way replication cannot be queried, every pinned snapshot causes a warning.
     let pairing = peer_of(bucket).pairing().await.ok();
     let is_base = |name: &str| match &pairing {
         Some(Pairing { description, is_paired, .. }) => {

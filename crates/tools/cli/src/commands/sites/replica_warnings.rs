@@ -12,7 +12,8 @@ use crate::services::place::Remote;
 const NO_ROUND: &str =
     "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
 
-/// Returns one line for each warning. A failed check also becomes a warning, because it must not prevent a failover.
+/// Checks a replica before its promotion, and returns one line for each warning. A failed check also becomes a warning,
+/// because it must not prevent a failover.
 pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: FencingToken) -> Vec<String> {
     let mut lines = Vec::from_iter(match peer.readability_status().await {
         Ok(ReadabilityStatus::Readable | ReadabilityStatus::Unknown) => None,

@@ -83,7 +83,8 @@ fn arrived_line(side: &str, Arrived { taken, checked, digest, versions, bytes, s
     format!("  {side} at {}: {all}, digest {digest:.16}; replicated {}", shown_time(taken), shown_time(checked))
 }
 
-/// Formats one setting that differs at a promotion. `verb` describes the state of a pending setting.
+/// Formats one bucket setting that differs between a replica and its source at promotion. `verb` describes the state of
+/// a pending setting.
 pub(crate) fn difference_line(Difference { setting, is_pending, note }: &Difference, verb: &str) -> String {
     let state = if *is_pending { verb } else { "differs from the source" };
     let note = if note.is_empty() { String::new() } else { format!(" ({note})") };

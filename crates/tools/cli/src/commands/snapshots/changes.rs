@@ -12,24 +12,24 @@ use super::{Parameters, Snapshots, call_extension};
 use crate::services::place::{Place, Remote};
 use crate::{Error, Result};
 
-/// A paginated request for changes.
+/// A paginated request for the changed keys of a diff, a restore or a merge.
 pub(super) struct Pages<'a> {
     bucket: &'a Remote,
     method: Method,
     name: &'static str,
     parameters: Parameters,
     pub(super) has_ended: bool,
-    /// The totals of the pages so far.
+    /// The number of changed keys with each outcome, in the response pages so far.
     pub(super) tally: Tally,
-    /// The snapshot that undoes the changes, if the server has returned one.
+    /// The snapshot that undoes the restore or merge, if the server has returned one.
     pub(super) undo: Option<String>,
-    /// The last warning of the server.
+    /// The last warning that the server has returned with a page of changes.
     pub(super) warning: Option<String>,
     /// The versions that an atomic restore would remove, as counted by its dry run.
     pub(super) removed_versions: Option<RemovedVersions>,
 }
 
-/// The number of keys with each outcome.
+/// The number of keys with each outcome in a diff, a restore or a merge.
 #[derive(Clone, Copy, Default, Serialize)]
 pub(super) struct Tally {
     added: u64,
@@ -68,7 +68,7 @@ impl<'a> Pages<'a> {
         Ok(Some(self.take(page)))
     }
 
-    /// Adds a page to the totals, advances the cursor, and returns the page's changes.
+    /// Adds a response page to the totals, advances the cursor, and returns the page's changed keys.
     pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
         self.has_ended = page.next.is_none() && page.checked.is_none();
         self.undo = page.undo.or(self.undo.take());
@@ -102,7 +102,7 @@ impl Tally {
         format!("{} added, {} replaced, {} deleted", number(self.added), number(self.replaced), number(self.deleted))
     }
 
-    /// Fails if keys were skipped or had conflicts.
+    /// Fails if a restore or a merge has skipped keys or found conflicts.
     pub(super) fn check_complete(&self) -> Result<()> {
         match self.skipped + self.conflicts {
             0 => Ok(()),
@@ -121,7 +121,7 @@ pub(super) fn is_left(change: &Change) -> bool {
     matches!(change.outcome, Some(Outcome::Conflict | Outcome::Skipped))
 }
 
-/// Returns the label for the outcome of a change.
+/// Returns the label that the output shows for the outcome of a changed key.
 pub(super) fn word(change: &Change) -> &'static str {
     match (change.outcome, change.change) {
         (Some(Outcome::Kept), _) => "kept",
@@ -159,7 +159,7 @@ impl Snapshots {
         Ok((first, second))
     }
 
-    /// Fetches all pages, and prints the changes that `wanted` selects.
+    /// Fetches all pages of a diff, a restore or a merge, and prints the changes that `wanted` selects.
     pub(super) async fn report_changes(&self, pages: &mut Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
         while let Some(changes) = pages.next().await? {
             changes.iter().filter(|change| wanted(change)).try_for_each(|change| self.report_change(change))?;

@@ -7,7 +7,7 @@ use crate::services::place::Remote;
 use crate::{Error, Result};
 
 impl Snapshots {
-    /// Lists the snapshots of the deleted buckets that had this name, or of all.
+    /// Lists the snapshots of the deleted buckets that had this name, or of all deleted buckets.
     ///
     /// # Errors
     ///
@@ -62,7 +62,8 @@ async fn unless_gone<T: Default>(bucket: &Remote, result: Result<T>) -> Result<T
     if is_gone { Ok(T::default()) } else { result }
 }
 
-/// Returns the deleted buckets that were called `former`, oldest first. An empty name selects all of the service.
+/// Returns the deleted buckets that were called `former`, oldest first. An empty name selects all deleted buckets of
+/// the service.
 async fn deleted_as(former: &Remote) -> Result<Vec<Remote>> {
     let prefix = if former.bucket.is_empty() { "deleted_".to_owned() } else { format!("deleted_{}_", former.bucket) };
     let mut buckets = former.service.buckets_starting(&prefix).await.map_err(former.error())?;

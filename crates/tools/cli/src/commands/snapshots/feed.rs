@@ -10,12 +10,12 @@ use super::{Snapshots, call_extension, shown_time};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
-/// The polling interval when following the feed. The next constant is the retry interval during an outage.
+/// The polling interval when following a change feed. `RETRY_BACKOFF` is the retry interval during an outage.
 const LOOK_PERIOD: Duration = Duration::from_millis(250);
 const RETRY_BACKOFF: Duration = Duration::from_secs(2);
 
 impl Snapshots {
-    /// Prints the changes after a cursor, or all changes in the feed.
+    /// Prints a bucket's change feed after a cursor, or from its oldest change.
     ///
     /// # Errors
     ///

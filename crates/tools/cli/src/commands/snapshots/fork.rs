@@ -50,7 +50,8 @@ impl Snapshots {
             let (fork, mut folders) = (self.keys_named(fork)?.as_folder(), FolderSizes::new(depth));
             let mut pages = Pages::diff(&format!("{}--at-forked", fork.bucket), &fork);
             while let Some(changes) = pages.next().await? {
-                // `before` and `after` are equal if only tags or similar attributes have changed.
+                // Count only rewritten objects. A change has equal `before` and `after` if only tags or similar
+                // attributes differ.
                 for change in changes.iter().filter(|change| change.before != change.after) {
                     if let (Some(object), Some(name)) = (&change.after, change.key.strip_prefix(&fork.key)) {
                         folders.add(name, object.size);

@@ -18,7 +18,7 @@ impl Snapshots {
     pub(crate) async fn key_usage(&self, name: Option<&str>) -> Result<()> {
         let service = Remote::parse(&self.services, "s3://")?;
         let mut rows = KeyUsagePage::sum_all(|after| page(&service, after)).await?;
-        // `master` also selects `(master)`.
+        // Match key names with and without parentheses, so that `master` also selects the key shown as `(master)`.
         rows.retain(|row| name.is_none_or(|name| name == row.key || name == row.key.trim_matches(['(', ')'])));
         if rows.is_empty() {
             let wanted = name.map_or("a key".to_owned(), |name| format!("a key named {}", printable(name)));

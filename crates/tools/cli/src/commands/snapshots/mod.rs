@@ -95,7 +95,8 @@ fn decode<T: DeserializeOwned>(bucket: &Remote, response: s3_client::Result<byte
         .map_err(|_| Error::NoSnapshots { place: bucket.shown() })
 }
 
-/// Converts the error of an extension request. Some codes have several meanings here, so the server's message is kept.
+/// Converts the error of an S3 extension request. Some error codes have several meanings for these requests, so the
+/// server's message is kept.
 fn refused(bucket: &Remote, error: s3_client::Error) -> Error {
     const CODES: [&str; 3] = ["AccessDenied", "NoSuchBucket", "BucketAlreadyOwnedByYou"];
     match error.refusal().filter(|refusal| CODES.contains(&refusal.code.as_str())) {

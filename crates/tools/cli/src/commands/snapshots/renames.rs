@@ -10,7 +10,8 @@ use super::Snapshots;
 use super::changes::Pages;
 use crate::Result;
 
-/// The number of changes in a window. A rename is detected only if both keys are in the same window.
+/// The number of changes that rename detection examines together, as one window. A rename is detected only if both keys
+/// are in the same window.
 const WINDOW_SIZE: usize = 100_000;
 
 impl Snapshots {

@@ -1,4 +1,4 @@
-//! `diff --inventory`: writes the changes as an S3 Inventory report.
+//! `diff --inventory`: writes the changes between two states of a bucket as an S3 Inventory report.
 
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue};
@@ -49,7 +49,7 @@ impl Snapshots {
     }
 }
 
-/// Returns the report columns of a change. A deleted object is described by its former state.
+/// Returns the inventory report's columns for a changed key. A deleted object is described by its former state.
 fn row(change: &Change) -> [String; COLUMNS.len()] {
     let side = change.after.clone().or_else(|| change.before.clone());
     let (size, modified, etag) = side.map(|side| (side.size.to_string(), side.modified, side.etag)).unwrap_or_default();

@@ -17,15 +17,16 @@ use crate::terminal::Consent;
 use crate::terminal::text::format_time;
 use crate::{Error, Result};
 
-/// The time limit for counting changes for the confirmation prompt.
+/// The time limit for counting the keys that a restore would change, for its confirmation prompt.
 const COUNTING_TIME: Duration = Duration::from_secs(1);
 
-/// The options of a restore.
+/// The options of a restore from a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RestoreOptions {
-    /// The name of a snapshot, or a time in UTC. `None` selects the state before the last restore or merge.
+    /// The state to restore: the name of a snapshot, or a time in UTC. `None` selects the state before the last restore
+    /// or merge.
     pub(crate) to: Option<String>,
-    /// Whether lifecycle rules stay enabled.
+    /// Whether the bucket's lifecycle rules stay enabled after the restore.
     pub(crate) keeps_lifecycle: bool,
     /// Whether objects are restored although their encryption key or too many shards are missing.
     pub(crate) allows_unreadable: bool,
@@ -58,7 +59,8 @@ impl Snapshots {
         if options.mode == Mode::DryRun {
             let tally = self.report_changes(&mut diff, |_| true).await?;
             let removed = match self.check_restore(&target, parameters).await {
-                // A user who may only list versions can still see what a restore would change.
+                // In a dry run a refusal is only a notice, so that a user who may only list versions can still see what
+                // a restore would change.
                 Err(Error::Refused { message, .. }) => {
                     self.output.notice(&format!("the restore would be rejected: {}", printable(&message)));
                     None
@@ -106,7 +108,8 @@ impl Snapshots {
         choose(target, snapshots, undo.as_deref())
     }
 
-    /// Runs a dry run of all pages on the server, so that no page is refused after an earlier one has changed keys.
+    /// Runs a dry run of the whole paginated restore on the server, so that no page is refused after an earlier one has
+    /// changed keys.
     async fn check_restore(&self, target: &Remote, mut parameters: Parameters) -> Result<Option<RemovedVersions>> {
         parameters.push(("dry-run", String::new()));
         let mut pages = Pages::new(target, Method::POST, "restore", parameters);
@@ -123,8 +126,8 @@ impl Snapshots {
         let undo = self.undo_name("restore");
         parameters.push(("undo", undo.clone()));
         let first = match target.service.extension(Method::POST, &target.bucket, "restore", &parameters).await {
-            // Only this command knows the undo name, so the request succeeded and was retried after its response was
-            // lost.
+            // The undo snapshot already exists. Only this command knows its name, so the restore succeeded and was
+            // retried after its response was lost.
             Err(error) if error.refusal().is_some_and(|refusal| refusal.code == "BucketAlreadyOwnedByYou") => {
                 self.output.notice("the response was lost: check whether the lifecycle rules were disabled");
                 ChangePage { atomic: true, ..ChangePage::default() }
@@ -167,7 +170,7 @@ pub(super) fn undo_advice(target: &Remote, undo: &str) -> String {
     format!("\nto undo it within 7 days: stonecrop restore {} --to {}", printable(&target.shown()), printable(undo))
 }
 
-/// Returns the text that follows the key counts if a restore would also remove versions.
+/// Returns the warning that follows the counts of changed keys if a restore would also remove versions.
 fn removal(removed: Option<RemovedVersions>) -> String {
     match removed {
         None | Some(RemovedVersions { count: 0, exact: true }) => String::new(),
@@ -192,7 +195,7 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
             (snapshots.find(|snapshot| snapshot.name == name || snapshot.bucket == name), name.to_owned())
         }
         (_, Some(time)) => {
-            // Listings show whole seconds.
+            // Compare snapshot times in whole seconds, because that is how listings show them.
             let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;
             let found = snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(is_earlier));
             (found, format!("from {} UTC or earlier", format_time(time)))
