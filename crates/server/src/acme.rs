@@ -29,7 +29,7 @@ use crate::certificates::report_expiry;
 use crate::config::AcmeConfig;
 use crate::secret_file::replace_file;
 
-/// The files in each storage directory for the account and the certificate. Each includes its private key.
+/// The files in each storage directory for the ACME account and the TLS certificate. Each includes its private key.
 const ACCOUNT: &str = "acme-account.json";
 const CERTIFICATE: &str = "acme-certificate.pem";
 
@@ -39,11 +39,12 @@ const LIMITS: Limits = Limits { time: Duration::from_secs(60), size: 1024 * 1024
 /// Polling policy while the ACME server validates the domains and issues the certificate.
 const RETRIES: RetryPolicy = RetryPolicy::new().timeout(Duration::from_secs(300));
 
-/// The initial backoff. It quadruples after each failure, because Let's Encrypt allows five failures per hour.
+/// The initial backoff between certificate orders. It quadruples after each failure, because Let's Encrypt allows five
+/// failures per hour.
 const BACKOFF_MIN: Duration = Duration::from_secs(10);
 const BACKOFF_MAX: Duration = Duration::from_secs(6 * 3600);
 
-/// Maximum sleep before the renewal time is checked again, because the clock may be changed.
+/// Maximum sleep before the certificate's renewal time is checked again, because the clock may be changed.
 const SLEEP_MAX: Duration = Duration::from_secs(3600);
 
 /// The field of the account file that identifies its ACME server.
@@ -57,7 +58,7 @@ pub(crate) struct AcmeCertificate {
     pub(crate) env: Env,
     pub(crate) config: AcmeConfig,
     pub(crate) shown: Arc<Certificates>,
-    /// The storage directories, which hold the account and the certificate.
+    /// The storage directories, which hold the ACME account and the TLS certificate.
     pub(crate) directories: Vec<PathBuf>,
 }
 
@@ -143,7 +144,8 @@ impl AcmeCertificate {
         let text = Zeroizing::new(format!("{chain}\n{}", key.as_str()));
         let certificate = Certificate::read(text.as_bytes(), text.as_bytes())?;
         self.write(CERTIFICATE, text).await;
-        // The account of another ACME server is replaced last, so a restart before this point orders again.
+        // The stored account of another ACME server is replaced last, so a restart before this point orders the
+        // certificate again.
         if !self.is_account_current().await {
             self.write(ACCOUNT, credentials).await;
         }
@@ -177,7 +179,7 @@ impl AcmeCertificate {
         }
     }
 
-    /// Returns the account for the stored key, or for a new key, and the content of its file.
+    /// Returns the ACME account for the stored key, or for a new key, and the content of its file.
     async fn account(&self, client: &Client) -> anyhow::Result<(Account, Zeroizing<String>)> {
         let texts = self.read(ACCOUNT).await;
         let kept = texts.iter().find_map(|text| serde_json::from_str::<AccountCredentials>(text).ok());

@@ -25,7 +25,7 @@ pub(crate) fn read(files: &dyn Files, config: Option<&CertificateSource>) -> any
     }
     let mut names = files.list(&directory).with_context(|| format!("cannot read {directory:?}"))?;
     names.sort_unstable();
-    // Mounted secrets duplicate all files in directories whose names start with a dot.
+    // Skip names that start with a dot: mounted secrets duplicate all files in such directories.
     for path in names.iter().filter(|name| !name.starts_with('.')).map(|name| directory.join(name)) {
         let is_directory = files.list(&path).is_ok();
         if is_directory {

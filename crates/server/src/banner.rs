@@ -30,7 +30,7 @@ impl Banner<'_> {
     pub(crate) fn text(&self) -> String {
         let Self { address, public_url, console, has_tls, region, redundancy, credentials, origin, kept_in, join } =
             self;
-        // A client cannot connect to the unspecified address.
+        // A client cannot connect to the unspecified address, so the banner shows the loopback address instead.
         let host = if address.ip().is_unspecified() { "127.0.0.1".to_owned() } else { host_of(*address) };
         let scheme = if *has_tls { "https" } else { "http" };
         let own = format!("{scheme}://{host}:{}", address.port());

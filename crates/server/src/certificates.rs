@@ -17,7 +17,7 @@ use crate::acme::AcmeCertificate;
 use crate::authorities;
 use crate::config::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
 
-/// Interval between reloads of the files. Certificates are normally renewed days before they expire.
+/// Interval between reloads of the certificate files. Certificates are normally renewed days before they expire.
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// The file names in a certificate directory, as in MinIO.
@@ -109,15 +109,15 @@ pub(crate) fn reader(kept: Option<&KeptCertificates>) -> Arc<dyn Fn() -> Vec<act
 /// The certificate files and the result of their last read.
 struct ReadFiles {
     config: CertificateFiles,
-    /// The contents at the last successful read.
+    /// The contents of the certificate files at the last successful read.
     read: Vec<Pair>,
-    /// The error of the last read, if it failed.
+    /// The error of the last read of the certificate files, if it failed.
     failure: Option<String>,
 }
 
 impl ReadFiles {
-    /// Reloads the files periodically, and immediately on SIGHUP. An unusable file is logged once, and the previous
-    /// certificates stay in use. Never returns.
+    /// Reloads the certificate files periodically, and immediately on SIGHUP. An unusable file is logged once, and the
+    /// previous certificates stay in use. Never returns.
     async fn follow(mut self, env: Env, shown: Arc<Certificates>, mut hangup: Signal) {
         loop {
             tokio::select! {
@@ -168,7 +168,7 @@ fn read(files: &dyn Files, config: &CertificateFiles) -> anyhow::Result<Vec<Pair
     };
     let mut names = files.list(directory).with_context(|| format!("cannot read {directory:?}"))?;
     names.sort_unstable();
-    // Mounted secrets duplicate all files in directories whose names start with a dot.
+    // Skip names that start with a dot: mounted secrets duplicate all files in such directories.
     let inner = names.iter().filter(|name| !name.starts_with('.') && *name != authorities::DIRECTORY);
     let inner = inner.map(|name| directory.join(name));
     let mut pairs = Vec::new();

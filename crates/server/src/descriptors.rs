@@ -31,7 +31,7 @@ impl Descriptors {
         let disk_files_max = (store.saturating_sub(METADATA_FILES.min(store / 2)) / disk_count)
             .saturating_sub(DISK_FILES)
             .clamp(4, EXTENTS_MAX);
-        // The other half is for the other listeners and for connections to other nodes.
+        // Half of the remaining file descriptors are left for the other listeners and for connections to other nodes.
         let connections_max = ((limit - store) / 2).clamp(16, Limits::default().connections_max);
         Self { disk_files_max, connections_max }
     }

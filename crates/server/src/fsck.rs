@@ -15,14 +15,14 @@ use crate::arguments::FsckArguments;
 use crate::fsck_keys::KeyReport;
 use crate::stack::{Stack, StackConfig};
 
-/// The findings of a check, and the disks that it could not examine.
+/// The findings of `stonecrop fsck`, and the disks that it could not examine.
 #[derive(Serialize)]
 struct Checked {
     #[serde(flatten)]
     report: FsckReport,
     #[serde(flatten)]
     keys: KeyReport,
-    /// Disks that were not given and are not at their last known path.
+    /// The disks that were not given to `stonecrop fsck` and are not at their last known path.
     missing_disks: Vec<MissingDisk>,
     #[serde(skip)]
     disk_count: usize,
@@ -39,7 +39,8 @@ struct MissingDisk {
 
 /// Checks the directories and prints the report.
 pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
-    // The report already lists missing disks. Raft would log every other node as unreachable.
+    // Silence the disk and Raft logs: the report lists missing disks, and Raft would log every other node as
+    // unreachable.
     crate::logging::start(None, "error,cluster::disks=off,openraft=off")?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;

@@ -15,12 +15,12 @@ use crate::keyring::stored_master_key;
 use crate::keys::{MASTER, envelopes};
 use crate::stack::Stack;
 
-/// The keys that stored objects need and that the check did not have.
+/// The encryption keys that stored objects need and that `stonecrop fsck` did not have.
 #[derive(Default, Serialize)]
 pub(crate) struct KeyReport {
     /// The buckets, forks and snapshots with versions that cannot be decrypted.
     missing_keys: Vec<KeyUsage>,
-    /// Named keys that are needed, if no key file was given.
+    /// The named keys that objects need, and that could not be checked because no key file was given.
     unchecked_keys: BTreeSet<String>,
 }
 
@@ -32,7 +32,8 @@ impl KeyReport {
     /// Fails if the key file or the metadata cannot be read.
     pub(crate) async fn check(stack: &Stack, key_file: Option<&Path>) -> anyhow::Result<Self> {
         let env = Env::real();
-        // A random key decrypts nothing, so every version that needs the lost key is reported.
+        // A random key stands in for a lost master key. It decrypts nothing, so every version that needs the lost key
+        // is reported.
         let master = stored_master_key(&env, &stack.cluster).await?.unwrap_or_else(|| (MASTER.generate)(&env));
         let service = key_file.map(|path| KeyServiceConfig::File(path.to_owned()));
         let config = KeysConfig { service, s3_key: None, lost_keys: Vec::new() };
@@ -49,12 +50,12 @@ impl KeyReport {
         Ok(report)
     }
 
-    /// Whether no key is known to be missing.
+    /// Returns whether no encryption key is known to be missing.
     pub(crate) fn is_clean(&self) -> bool {
         self.missing_keys.is_empty()
     }
 
-    /// Returns a line for each finding.
+    /// Returns a line of text for each finding about missing or unchecked encryption keys.
     pub(crate) fn text(&self) -> Result<String, std::fmt::Error> {
         let mut text = String::new();
         for KeyUsage { key, bucket, kind, unreadable, .. } in &self.missing_keys {

@@ -7,7 +7,7 @@ use store::snapshot::Schedule;
 use crate::config::KeyPair;
 use crate::credentials::ROOT;
 
-/// The hooks for every client and admin command.
+/// The server's formats and rules, as passed to every client and admin command.
 pub(crate) static HOOKS: ServerHooks = ServerHooks {
     stored_root_keys: |env, directory| ROOT.peek(env, directory).map(signing_keys),
     decode_root_keys: |bytes| (ROOT.decode)(bytes).map(signing_keys),

@@ -9,7 +9,8 @@ use crate::{Change, Record};
 
 const CONTEXT: &str = "stonecrop canonical record 1";
 
-/// The sum of the hashes of added records minus those of removed ones. Counts wrap, as a difference may be negative.
+/// An order-independent digest of version records: the sum of the hashes of added records minus those of removed ones.
+/// Counts wrap, as a difference may be negative.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetDigest {
     lanes: Box<[[u16; 32]; 32]>,
@@ -25,9 +26,9 @@ pub struct Digest {
     pub digest: String,
     /// The number of versions, including delete markers.
     pub versions: u64,
-    /// The total size of the bodies, in bytes.
+    /// The total size of the object bodies that the digest covers, in bytes.
     pub bytes: u64,
-    /// The number of SSE-C versions, which are excluded from the other fields.
+    /// The number of SSE-C versions, which are excluded from the digest and its other totals.
     pub skipped: u64,
 }
 
@@ -68,7 +69,7 @@ impl SetDigest {
         Self { skipped: 0, ..self.clone() }
     }
 
-    /// Returns the short, human-readable form.
+    /// Returns the short, human-readable form of the set digest.
     pub fn digest(&self) -> Digest {
         let lanes: Vec<u8> = self.lanes.as_flattened().iter().flat_map(|lane| lane.to_le_bytes()).collect();
         let Self { versions, bytes, skipped, .. } = *self;

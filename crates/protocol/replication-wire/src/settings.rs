@@ -6,19 +6,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocol::{Settings, Versioning};
 
-/// The kind of the bucket policy.
+/// The number that identifies the bucket policy among the kinds of bucket settings.
 pub const POLICY: u8 = 1;
-/// The kind of the bucket's ACL.
+/// The number that identifies the ACL among the kinds of bucket settings.
 pub const ACL: u8 = 4;
-/// The kind of the default encryption.
+/// The number that identifies the default encryption among the kinds of bucket settings.
 pub const ENCRYPTION: u8 = 23;
-/// The kind of the lifecycle rules.
+/// The number that identifies the lifecycle rules among the kinds of bucket settings.
 pub const LIFECYCLE: u8 = 21;
-/// The kind of the configuration that holds an [`Inheritance`].
+/// The number that identifies the [`Inheritance`] record among the kinds of bucket configurations.
 pub const INHERITANCE: u8 = 47;
-/// The pseudo-kind of the default retention, which is not stored as a configuration document.
+/// The number that stands for the default retention among bucket settings. It is not stored as a configuration
+/// document.
 pub const RETENTION: u8 = 254;
-/// The pseudo-kind of the quota, which is not stored as a configuration document.
+/// The number that stands for the quota among bucket settings. It is not stored as a configuration document.
 pub const QUOTA: u8 = 255;
 
 /// The settings that are replicated and backed up, with their names. Those that restrict access come first.
@@ -47,7 +48,7 @@ pub const DENIALS_MISSING: &str = "Deny statements of the source are not in forc
 /// The suffix of a pending [`Difference`]'s note if the missing Deny statement will be applied at promotion.
 pub const DENIALS_DEFERRED: &str = "Deny statements of the source take effect only with the promotion";
 
-/// The value of one setting.
+/// The value of one bucket setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
     /// A configuration document, in its stored form.
@@ -58,10 +59,10 @@ pub enum Value {
     Quota((Option<u64>, Option<u64>)),
 }
 
-/// Settings by their [`KINDS`].
+/// Bucket settings, keyed by their numbers in [`KINDS`].
 pub type Values = BTreeMap<u8, Value>;
 
-/// The settings of a source or a backup.
+/// The bucket settings that a replication source or a backup offers to a replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offer {
     /// The name of the source bucket, which its policy refers to.
@@ -77,37 +78,40 @@ pub struct Offer {
 /// A replica's stored record of its inherited settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inheritance {
-    /// The source id of the binding that this record belongs to.
+    /// The id of the replication source that the replica was bound to when it stored these inherited settings.
     pub source: u128,
-    /// The last offer of that source.
+    /// The bucket settings that the replication source offered last.
     pub offer: Option<Offer>,
-    /// The [stamps](Value::stamp) of the values that an offer may replace. Any other value is the replica's own.
+    /// The hashes ([stamps](Value::stamp)) of the replica's settings that its source may replace. Any other value is
+    /// the replica's own.
     pub adopted: BTreeSet<[u8; 16]>,
-    /// The replica's own settings that would obstruct the source. Promotion reinstates those that the offer lacks.
+    /// The replica's own settings that are suspended because they would obstruct the source. Promotion reinstates those
+    /// that the source did not offer.
     pub set_aside: Values,
-    /// Whether the next offer also replaces the replica's own settings.
+    /// Whether the next settings that the source offers also replace the replica's own settings.
     pub is_takeover: bool,
-    /// Whether the record is also valid while the bucket is not bound: around a claim, and during a promotion.
+    /// Whether the inherited settings are also valid while the bucket is not bound to a source: around the source's
+    /// claim of the bucket, and during a promotion.
     pub outlasts_binding: bool,
 }
 
 /// The differences between the settings of a replica and those of its source.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Comparison {
-    /// The [stamp](Offer::stamp) of the offer that the replica has.
+    /// The hash ([stamp](Offer::stamp)) of the source's settings that the replica has received.
     pub stamp: Option<[u8; 16]>,
-    /// The settings that change with the promotion, and those that differ afterwards.
+    /// The settings that change when the replica is promoted, and those that differ from the source's afterwards.
     pub differences: Vec<Difference>,
 }
 
-/// One setting of a [`Comparison`].
+/// One bucket setting that differs between a replica and its source, as listed in a [`Comparison`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Difference {
     /// The name of the setting.
     pub setting: String,
     /// Whether promotion will apply the source's value.
     pub is_pending: bool,
-    /// The reason for the difference, or a remark about the pending value. May be empty.
+    /// The reason why the setting differs, or a remark about the value that promotion will apply. May be empty.
     pub note: String,
 }
 
@@ -122,7 +126,7 @@ impl Settings {
 }
 
 impl Inheritance {
-    /// Returns the offer for a downstream replica (chained replication). It is the offer of this replica's source,
+    /// Returns the settings to offer to a downstream replica (chained replication): those of this replica's source,
     /// overridden by the values in `own` that were set locally.
     pub fn forward(self, mut own: Offer) -> Offer {
         let Some(source) = self.offer else {
@@ -131,7 +135,8 @@ impl Inheritance {
         };
         let mut values = own.settings.values();
         values.retain(|kind, value| !self.adopted.contains(&value.stamp(*kind)));
-        // A policy refers to its bucket by name, and an ACL to its owner.
+        // A policy refers to its bucket by name, and an ACL to its owner, so each keeps the name or owner of its
+        // origin.
         let bucket = if values.contains_key(&POLICY) { own.bucket } else { source.bucket };
         let owner = if values.contains_key(&ACL) { own.settings.owner } else { source.settings.owner };
         let mut settings = Settings { owner, region: own.settings.region, ..source.settings };
@@ -148,14 +153,14 @@ impl Inheritance {
 }
 
 impl Value {
-    /// Returns a hash of this value together with its `kind`.
+    /// Returns a hash of this setting's value together with its `kind`.
     pub fn stamp(&self, kind: u8) -> [u8; 16] {
         stamp(&(kind, self))
     }
 }
 
 impl Offer {
-    /// Returns a hash of the whole offer.
+    /// Returns a hash of everything that the source offers to its replica.
     pub fn stamp(&self) -> [u8; 16] {
         stamp(self)
     }

@@ -58,12 +58,12 @@ pub struct Summing {
 }
 
 impl Summing {
-    /// Starts a computation over no bytes.
+    /// Starts a checksum computation with no input yet.
     pub fn new(kind: ChecksumKind) -> Self {
         Self { kind, digest: Digest::new(kind.algorithm()) }
     }
 
-    /// Adds the next bytes.
+    /// Adds the next bytes to the checksum.
     pub fn add(&mut self, bytes: &[u8]) {
         self.digest.update(bytes);
     }
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn checksums_of_pieces_make_that_of_the_whole() {
-        // The check values of the three algorithms, for the digits from 1 to 9.
+        // The expected checksums are the check values of the three CRC algorithms, for the digits from 1 to 9.
         for (kind, expected) in [
             (ChecksumKind::Crc64Nvme, "rosUhgp5mIg="),
             (ChecksumKind::Crc32, "y/Q5Jg=="),

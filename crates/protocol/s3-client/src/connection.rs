@@ -19,9 +19,9 @@ use crate::{Endpoint, Error, Result};
 pub struct Response {
     /// The response headers.
     pub headers: HeaderMap,
-    /// Length of the body, in bytes.
+    /// The length of the response body, in bytes.
     pub body_size: u64,
-    /// The body if the caller chose to keep it, otherwise empty.
+    /// The response body if the caller chose to keep it, otherwise empty.
     pub body: Bytes,
 }
 
@@ -30,7 +30,7 @@ pub struct Response {
 pub enum Keep {
     /// Collects the body in memory.
     Body,
-    /// Discards each piece on arrival, for download benchmarks.
+    /// Discards each piece of the response body on arrival, for download benchmarks.
     Nothing,
 }
 

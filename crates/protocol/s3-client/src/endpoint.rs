@@ -16,7 +16,7 @@ const PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.')
 /// The address of an S3 service, and the credentials that sign requests to it.
 #[derive(Clone)]
 pub struct Endpoint {
-    /// A URI with only a scheme and an authority.
+    /// The server's URI, with only a scheme and an authority.
     pub(crate) server: Uri,
     /// The trusted certificate authorities for `https`.
     pub(crate) roots: Roots,
@@ -36,9 +36,9 @@ pub struct Endpoint {
 /// The kind of ETags that a service returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ETags {
-    /// MD5 digests, wherever Amazon S3 returns those.
+    /// The ETags are MD5 digests, wherever Amazon S3 returns those.
     Digests,
-    /// Random values of the same form, as from `minio server --no-compat`.
+    /// The ETags are random values that look like MD5 digests, as from `minio server --no-compat`.
     Opaque,
 }
 

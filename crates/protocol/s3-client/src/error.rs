@@ -25,7 +25,7 @@ pub enum Error {
     Connect {
         /// Host and port.
         authority: String,
-        /// The operating system or TLS error.
+        /// The operating system or TLS error that made the connection fail.
         source: std::io::Error,
     },
     /// The connection broke and cannot be reused.
@@ -52,7 +52,7 @@ pub enum Error {
         path: String,
         /// The HTTP status of the response.
         status: http::StatusCode,
-        /// The response body, normally an S3 error in XML.
+        /// The body of the error response, normally an S3 error in XML.
         body: String,
     },
     /// The stored data does not match the data sent. The upload should be repeated.
@@ -66,7 +66,7 @@ pub enum Error {
     InvalidResponse {
         /// S3 operation.
         operation: &'static str,
-        /// A description of the missing part.
+        /// A description of what the response lacks.
         what: &'static str,
     },
 }
@@ -114,5 +114,5 @@ pub struct Refusal {
     pub message: String,
 }
 
-/// Result of this crate.
+/// The result of an operation of the S3 client.
 pub type Result<T> = std::result::Result<T, Error>;

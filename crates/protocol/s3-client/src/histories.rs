@@ -11,7 +11,7 @@ use s3_wire::uri::encode;
 
 use crate::{Error, Next, Object, Page, Result, Scope, Service};
 
-/// Maximum number of entries per page.
+/// Maximum number of entries per page of a listing.
 const PAGE_SIZE_MAX: usize = 1000;
 /// Maximum number of versions of one key. All of them are in memory at once.
 const VERSIONS_MAX: usize = 1_000_000;
@@ -19,11 +19,11 @@ const VERSIONS_MAX: usize = 1_000_000;
 /// Which keys to list.
 #[derive(Clone, Debug, Default)]
 pub struct KeyRange {
-    /// The common prefix of the keys.
+    /// The prefix that all listed keys share.
     pub prefix: String,
     /// If set, keys are rolled up into common prefixes at the first delimiter after the prefix.
     pub delimiter: Option<String>,
-    /// Only keys greater than this one are listed.
+    /// The key after which the listing starts. It is not listed itself.
     pub after: String,
     /// Whether to list all versions, and not only current objects.
     pub with_versions: bool,
@@ -31,23 +31,23 @@ pub struct KeyRange {
     pub expected: Option<usize>,
 }
 
-/// A key, or a common prefix.
+/// A listed key with its versions, or a common prefix.
 #[derive(Clone, Debug)]
 pub struct History {
-    /// The key or prefix.
+    /// The object key or the common prefix.
     pub key: String,
-    /// The versions, oldest first; empty for a common prefix.
+    /// The key's versions, oldest first; empty for a common prefix.
     pub versions: Vec<Object>,
 }
 
-/// A listing in progress.
+/// A listing in progress, which returns each key of a bucket together with its versions.
 pub struct Histories {
     service: Service,
     bucket: String,
     range: KeyRange,
     /// Keys that were fetched but not yet returned. The last key may have more versions in the next page.
     listed: VecDeque<History>,
-    /// The spans that remain to be listed, as a stack with the next span at the end.
+    /// The key ranges that remain to be listed, as a stack with the next range at the end.
     left: Vec<Span>,
 }
 
@@ -84,10 +84,10 @@ impl Histories {
         self.listed.is_empty() && self.left.is_empty()
     }
 
-    /// Fetches one page of `span`, and pushes the remainder back onto the stack.
+    /// Fetches one page of the key range `span`, and pushes the remainder onto the stack of ranges to list.
     async fn fetch(&mut self, span: Span) -> Result<()> {
         let page = match self.request_page(&span).await {
-            // MinIO rejects prefixes that none of its keys can have, so the span is empty.
+            // MinIO rejects prefixes that none of its keys can have, so this error means that the key range is empty.
             Err(error) if error.has_code(&["XMinioInvalidObjectName", "XMinioInvalidResourceName"]) => return Ok(()),
             page => page?,
         };
@@ -130,7 +130,7 @@ impl Histories {
     }
 
     fn add(&mut self, key: String, object: Option<Object>) {
-        // Servers differ in whether they include the marker itself in the listing.
+        // Skip the start marker if it is listed: servers differ in whether they include it.
         let is_repeated = if object.is_some() { key == self.range.after } else { key <= self.range.after };
         match self.listed.back_mut().filter(|last| last.key == key) {
             Some(last) => last.versions.extend(object),
@@ -143,9 +143,9 @@ impl Histories {
 /// A range of keys that one paginated listing covers.
 struct Span {
     prefix: String,
-    /// The query parameters that give the start position.
+    /// The query parameters that give the start position of the listing.
     from: String,
-    /// Whether the span contains only the key that equals the prefix.
+    /// Whether the range contains only the key that equals its prefix.
     is_one_key: bool,
 }
 
@@ -161,8 +161,8 @@ impl KeyRange {
         Span { prefix: prefix.to_owned(), from: format!("{name}={}{version}", encode(marker)), is_one_key: false }
     }
 
-    /// Returns the spans that cover the keys with `prefix` after `marker`, the last span first. `version` is the query
-    /// parameter that continues within the marker's versions.
+    /// Returns the key ranges that cover the keys with `prefix` after `marker`, the last range first. `version` is the
+    /// query parameter that continues within the marker's versions.
     fn spans_behind(&self, prefix: &str, marker: &str, version: &str) -> Vec<Span> {
         let Some(rest) = marker.strip_prefix(prefix) else {
             return if marker < prefix { vec![self.span(prefix, "", "")] } else { Vec::new() };
@@ -170,12 +170,14 @@ impl KeyRange {
         let is_folded = match self.delimiter.as_deref() {
             None => false,
             Some("/") => true,
-            // With any other delimiter, common prefixes do not align with folders.
+            // With a delimiter other than `/`, common prefixes do not align with folders, so the listing is not split
+            // by folder.
             Some(_) => return vec![self.span(prefix, marker, version)],
         };
         let (mut spans, mut folder) = (Vec::new(), prefix);
         for slash in rest.match_indices('/').map(|(at, _)| prefix.len() + at) {
-            // This is the smallest name after all keys in the subfolder, because `0` follows `/` in ASCII.
+            // The subfolder's name followed by `0` is the smallest name after all its keys, because `0` follows `/` in
+            // ASCII.
             let behind = format!("{}0", &marker[..slash]);
             spans.extend([self.span(folder, &behind, ""), Span { is_one_key: true, ..self.span(&behind, "", "") }]);
             if is_folded {

@@ -12,7 +12,8 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// Combines both keys, or returns `None` if both are missing. An empty string counts as missing.
+    /// Combines an access key and a secret key, or returns `None` if both are missing. An empty string counts as
+    /// missing.
     ///
     /// # Errors
     ///

@@ -12,7 +12,7 @@ use crate::{Error, Result, Service};
 /// The keys that a listing covers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Scope<'a> {
-    /// The common prefix of the keys.
+    /// The prefix that all listed keys share.
     pub prefix: &'a str,
     /// Whether keys with a further slash are rolled up into folders (delimiter `/`).
     pub is_folded: bool,

@@ -15,25 +15,25 @@ use tokio::sync::mpsc;
 use crate::load_bodies::Bodies;
 use crate::{Connection, Endpoint, Error, Keep, Result};
 
-/// The operation that a load repeats. Object `n` has the key `prefix/n`, zero-padded.
+/// The operation that a benchmark repeats. Object `n` has the key `prefix/n`, zero-padded.
 ///
 /// Each object is used once, starting at 0. With a duration, the load runs until that has elapsed: writes continue with
 /// further objects, and reads pick existing objects repeatedly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Creates the bucket; one request.
+    /// Creates the benchmark's bucket, with one request.
     CreateBucket,
     /// Writes object `n`.
     Put,
-    /// Reads object `n` whole.
+    /// Reads one whole benchmark object.
     Get,
-    /// Requests the headers of object `n`.
+    /// Requests the headers of one benchmark object.
     Head,
     /// Lists the next 1000 keys of the prefix; each connection starts over at the end.
     List,
     /// Deletes object `n`.
     Delete,
-    /// Writes object `n` as a multipart upload.
+    /// Writes one benchmark object as a multipart upload.
     Multipart {
         /// Size of all parts but the last, in bytes.
         part_size: usize,
@@ -43,24 +43,24 @@ pub enum Operation {
 /// The parameters of a benchmark run.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// The operation to repeat.
+    /// The operation that the benchmark repeats.
     pub operation: Operation,
-    /// The bucket to use.
+    /// The bucket that the benchmark uses.
     pub bucket: String,
     /// The key prefix.
     pub prefix: String,
     /// Size of each object, in bytes.
     pub object_size: usize,
-    /// The total number of operations. With a duration, the number of existing objects.
+    /// The total number of operations. If the benchmark is limited by time, the number of existing objects.
     pub count: u64,
-    /// How long the load runs, if it is limited by time.
+    /// How long the benchmark runs, if it is limited by time.
     pub duration: Option<Duration>,
     /// The number of concurrent connections.
     pub concurrency: usize,
 }
 
 impl Load {
-    /// Returns the object for operation `number`, or `None` when the load is finished.
+    /// Returns the number of the object for operation `number`, or `None` when the benchmark is finished.
     fn object(&self, number: u64, elapsed: Duration) -> Option<u64> {
         let is_over = match (self.duration, self.operation) {
             (Some(duration), Operation::Delete) => duration <= elapsed || self.count <= number,
@@ -74,7 +74,7 @@ impl Load {
     }
 }
 
-/// The results of a load. Latencies are measured at the client and cover whole operations.
+/// The results of a benchmark run. Latencies are measured at the client and cover whole operations.
 #[derive(Debug, Serialize)]
 pub struct Report {
     /// The number of completed operations.
@@ -97,7 +97,7 @@ pub struct Report {
 ///
 /// The first failure of any request ends the whole load.
 pub fn run<'a>(env: &'a Env, endpoint: &'a Endpoint, load: &'a Load) -> BoxFuture<'a, Result<Report>> {
-    // The box makes this crate compile the load, at its own optimisation level (decision 0034).
+    // Boxing the future makes this crate compile the load generator, at its own optimisation level (decision 0034).
     Box::pin(measure(env, endpoint, load))
 }
 
@@ -124,7 +124,7 @@ async fn measure(env: &Env, endpoint: &Endpoint, load: &Load) -> Result<Report> 
         env.spawn.task(
             "load-worker",
             Box::pin(async move {
-                // The receiver goes away only when another worker failed first.
+                // A failed send can be ignored: the receiver goes away only when another worker failed first.
                 let _ = sender.send(worker.run().await).await;
             }),
         );
@@ -174,9 +174,9 @@ struct Worker {
     /// The number of PUTs that all workers have started.
     puts: Arc<AtomicU64>,
     next: Arc<AtomicU64>,
-    /// Token of the next page; `None` at the start of a listing.
+    /// The continuation token of the next page; `None` at the start of a listing.
     list_from: Option<String>,
-    /// The start time of the whole load.
+    /// The start time of the whole benchmark run.
     started: Duration,
 }
 

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use http::HeaderValue;
 use md5::{Digest, Md5};
 
-/// The number of bytes at the end of a body that make it distinct.
+/// The number of bytes at the end of a benchmark object that make it differ from the others.
 const STAMP_SIZE: usize = size_of::<u64>();
 
 /// Maximum total size of the buffers of a load. A larger load sends one body repeatedly. Bodies of that size are
@@ -20,9 +20,9 @@ const BUFFERS_SIZE_MAX: usize = 256 << 20;
 #[derive(Clone)]
 pub(crate) struct Bodies {
     buffer: Bytes,
-    /// The MD5 state after all bytes before the stamp.
+    /// The MD5 state after the bytes that all bodies share, before their distinguishing suffix.
     head_digest: Md5,
-    /// Distinguishes the bodies of this load from those of other loads.
+    /// A value that distinguishes the object bodies of this benchmark run from those of other runs.
     nonce: u64,
     /// The number of bytes that differ between bodies. Zero if all clones share one buffer.
     stamp_size: usize,

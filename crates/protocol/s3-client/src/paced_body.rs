@@ -13,10 +13,11 @@ use tokio::sync::Notify;
 use crate::pool::SILENCE_MAX;
 use crate::{Error, Result};
 
-/// The size of one piece. hyper polls for further pieces only while it buffers less than about 400 KiB.
+/// The size of one piece of a request body. hyper polls for further pieces only while it buffers less than about 400
+/// KiB.
 const PIECE_SIZE: usize = 128 << 10;
 
-/// A body in memory, sent in pieces.
+/// A request body in memory, sent in pieces so that its progress can be observed.
 pub(crate) struct PacedBody {
     rest: Bytes,
     progress: Arc<Notify>,
@@ -38,7 +39,7 @@ impl Body for PacedBody {
     ) -> Poll<Option<std::result::Result<Frame<Bytes>, Infallible>>> {
         let size = self.rest.len().min(PIECE_SIZE);
         let piece = self.rest.split_to(size);
-        // The timeout starts with the request, so a body of one piece has nothing to report.
+        // The inactivity timeout starts with the request, so a body of one piece need not report progress.
         if !self.rest.is_empty() {
             self.progress.notify_one();
         }
@@ -80,7 +81,7 @@ mod tests {
 
     use super::*;
 
-    /// A second passes each time that a sleep is polled.
+    /// A test clock on which a second passes each time that a sleep is polled.
     struct PolledClock;
 
     impl Clock for PolledClock {
@@ -101,7 +102,7 @@ mod tests {
         }
     }
 
-    /// Sends ten pieces over a link that needs `piece_time` for each; returns the number of bytes.
+    /// Sends a body of ten pieces over a simulated link that needs `piece_time` for each; returns the number of bytes.
     async fn send(piece_time: Duration) -> Result<usize> {
         let (clock, progress) = (PolledClock, Arc::new(Notify::new()));
         let mut body = PacedBody::new(vec![0; 10 * PIECE_SIZE].into(), progress.clone());

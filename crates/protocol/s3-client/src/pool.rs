@@ -21,7 +21,7 @@ use crate::{Connection, Endpoint, Error, Result};
 /// Maximum number of attempts per request.
 const ATTEMPTS_MAX: u32 = 6;
 
-/// The backoff between attempts. The maximum is reached before the last attempt.
+/// The backoff between the attempts of a request. Its maximum is reached before the last attempt.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(150), max: Duration::from_millis(2400) };
 
 /// The inactivity timeout for each piece of a request body, for the response head, and for each piece of the response.
@@ -78,7 +78,8 @@ impl Pool {
     ///
     /// [`Error::Refused`] if the status is not a success, and connection errors.
     pub(crate) fn request<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Response<Bytes>>> {
-        // The box makes this crate compile the exchange, not each of its users (decision 0034).
+        // Boxing the future makes this crate compile the request code, instead of each crate that calls it (decision
+        // 0034).
         Box::pin(async move {
             let mut attempt = 1;
             loop {
@@ -116,7 +117,7 @@ impl Pool {
             None => Connection::open(&self.0.env, &self.0.endpoint).await?,
         };
         let begun = match connection.begin(call).await {
-            // The server may have closed the connection while it was idle.
+            // Retry, because the server may have closed the reused connection while it was idle.
             Err(Error::Http(_)) if was_idle => {
                 connection = Connection::open(&self.0.env, &self.0.endpoint).await?;
                 connection.begin(call).await?
@@ -146,7 +147,7 @@ impl Pool {
 
     fn is_worth_another(&self, error: &Error, attempt: u32) -> bool {
         let may_pass = match error {
-            // A certificate error is not transient.
+            // A certificate error is not transient, so it is not retried.
             Error::Connect { .. } => self.0.has_responded.load(Ordering::Relaxed) && !error.is_untrusted(),
             Error::Http(_) | Error::Silent => true,
             _ if self.0.endpoint.skew.is_some() && error.has_code(&[Skew::CODE]) => true,

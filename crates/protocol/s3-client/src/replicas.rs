@@ -58,7 +58,8 @@ impl Details {
 }
 
 impl Object {
-    /// Returns the headers that make a write a replica of this version, on condition that `below` is the current one.
+    /// Returns the headers that make a write a replica of this version, on condition that `below` is the target's
+    /// current version.
     ///
     /// # Errors
     ///
@@ -120,7 +121,8 @@ impl Service {
         Ok(Some(self.pool.env().clock.now()) < timestamp::parse_any(&until))
     }
 
-    /// Returns an empty string if the version has no such lock, or does not exist.
+    /// Reads one field of a version's retention or legal hold. Returns an empty string if the version has no such lock,
+    /// or does not exist.
     async fn lock_field(&self, name: ObjectName<'_>, [detail, root, field]: [&'static str; 3]) -> Result<String> {
         match self.pool.request(&Call::new(Method::GET, detail_path(name, detail))).await {
             Err(error) if error.is_not_found() || error.has_code(&["NoSuchObjectLockConfiguration"]) => {
@@ -149,7 +151,8 @@ impl Service {
         self.pool.request(&call).await.map(drop)
     }
 
-    /// Like [`Service::bucket_document`], but also returns `None` if the service does not support the configuration.
+    /// Returns a bucket configuration like [`Service::bucket_document`], but also returns `None` if the service does
+    /// not support the configuration.
     ///
     /// # Errors
     ///
@@ -157,7 +160,8 @@ impl Service {
     pub async fn known_document(&self, bucket: &str, name: &str) -> Result<Option<Bytes>> {
         match self.bucket_document(bucket, name).await {
             Err(error) if error.has_code(&["NotImplemented", "MethodNotAllowed"]) => Ok(None),
-            // Some servers treat an unknown subresource as a listing request.
+            // Some servers treat an unknown subresource as a listing request, so a listing means that it is
+            // unsupported.
             result => Ok(result?.filter(|body| document(body, "ListBucketResult", "ListObjects").is_err())),
         }
     }

@@ -64,7 +64,7 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn buckets_starting(&self, prefix: &str) -> Result<Vec<BucketEntry>> {
         let mut buckets = self.list_buckets(format!("/?prefix={}", encode(prefix))).await?;
-        // Not every service supports the `prefix` parameter.
+        // Filter the buckets here too, because not every service supports the `prefix` parameter.
         buckets.retain(|bucket| bucket.name.starts_with(prefix));
         Ok(buckets)
     }
@@ -233,12 +233,12 @@ pub(crate) fn document(body: &[u8], root: &str, operation: &'static str) -> Resu
     Err(Error::InvalidResponse { operation, what: "the XML result of this operation" })
 }
 
-/// Returns the text of a child, or an empty string if there is none.
+/// Returns the text of an XML child element, or an empty string if there is none.
 pub(crate) fn text(element: &Element, name: &str) -> String {
     element.child_text(name).ok().flatten().unwrap_or_default().to_owned()
 }
 
-/// Returns the timestamp in a child, or the epoch if it cannot be parsed.
+/// Returns the timestamp in an XML child element, or the Unix epoch if it cannot be parsed.
 pub(crate) fn child_time(element: &Element, name: &str) -> UnixMillis {
     element.child_text(name).ok().flatten().and_then(timestamp::parse_any).unwrap_or_default()
 }

@@ -20,11 +20,12 @@ use crate::{Endpoint, Error, Result};
 /// How much of a request its signature covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cover {
-    /// Only the head (`UNSIGNED-PAYLOAD`), because hashing large bodies costs more than sending them.
+    /// The signature covers only the request head (`UNSIGNED-PAYLOAD`), because hashing large bodies costs more than
+    /// sending them.
     Head,
-    /// The head and the body.
+    /// The signature covers the request head and the body.
     Body,
-    /// The head and the body, signed for the service `iam`.
+    /// The signature covers the request head and the body, and is for the service `iam`.
     IamCall,
 }
 
@@ -33,13 +34,13 @@ pub enum Cover {
 pub(crate) struct Call {
     /// The HTTP method.
     pub(crate) method: Method,
-    /// Path and query, escaped.
+    /// The path and query of the request, escaped.
     pub(crate) path: String,
     /// The headers other than `Host`. All of them are signed.
     pub(crate) headers: HeaderMap,
-    /// The body, empty for none.
+    /// The request body, which is empty if there is none.
     pub(crate) body: Bytes,
-    /// The scope of the signature when a pool sends the request.
+    /// How much of the request is signed when a connection pool sends it.
     pub(crate) cover: Cover,
 }
 

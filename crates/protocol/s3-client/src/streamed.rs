@@ -16,7 +16,7 @@ use crate::paced_body::while_progressing;
 use crate::sign::{Call, Cover};
 use crate::{Error, Result, Service};
 
-/// Maximum number of bytes read from an error response.
+/// Maximum number of bytes that are read from the body of an error response.
 const REFUSAL_SIZE_MAX: usize = 64 << 10;
 
 impl Service {

@@ -31,7 +31,7 @@ pub struct Upload {
 pub struct Part {
     /// The part number, starting at 1.
     pub number: u32,
-    /// The size in bytes; 0 if the server did not report it.
+    /// The size of the part in bytes; 0 if the server did not report it.
     pub size: u64,
     /// The ETag, without quotes.
     pub etag: String,
@@ -68,7 +68,7 @@ impl Service {
         Ok(Upload { bucket: name.bucket.to_owned(), key: name.key.to_owned(), id, completion: HeaderMap::new() })
     }
 
-    /// Sends a part.
+    /// Uploads one part of a multipart upload.
     ///
     /// # Errors
     ///

@@ -12,7 +12,7 @@ use sha2::Sha256;
 
 use crate::{ChecksumKind, Description, ETags, Error, ObjectName, Result, Service, Summing, is_md5};
 
-/// Concurrent requests for the sizes of parts.
+/// Maximum number of concurrent requests for the part sizes of a multipart object.
 const PARTS_AT_ONCE: usize = 8;
 
 #[derive(Clone, Copy)]
@@ -67,11 +67,11 @@ impl Hasher {
     }
 }
 
-/// A digest that a service reports.
+/// A checksum or MD5 ETag that an S3 service reports for an object.
 struct Reported {
     algorithm: Algorithm,
     value: Vec<u8>,
-    /// The number of parts, for a digest of their digests.
+    /// The number of parts, if the object's digest is computed from the digests of its parts.
     part_count: Option<u16>,
 }
 
@@ -113,13 +113,13 @@ pub struct Verifier {
     reported: Reported,
     /// The digest of the object, or of its current part.
     hasher: Hasher,
-    /// For a digest of parts: the bytes that each part still lacks, last part first.
+    /// The number of bytes that remain to be hashed for each part of a multipart object, last part first.
     missing: Vec<u64>,
     part_digests: Vec<u8>,
 }
 
 impl Verifier {
-    /// Returns `None` if the service reports no digest that can be recomputed.
+    /// Creates a verifier for an object. Returns `None` if the service reports no digest that can be recomputed.
     ///
     /// # Errors
     ///
@@ -138,7 +138,8 @@ impl Verifier {
         let sizes: Vec<Option<u64>> = match sizes.buffered(PARTS_AT_ONCE).try_collect().await {
             Ok(sizes) => sizes,
             Err(error) if error.has_code(&["PreconditionFailed"]) => return Err(error),
-            // The service does not support `partNumber`, or its parts are not those of the ETag.
+            // The object cannot be verified: the service does not support `partNumber`, or its parts are not those of
+            // the ETag.
             Err(Error::Refused { status, .. }) if status.is_client_error() || status == 501 => return Ok(None),
             Err(error) => return Err(error),
         };
@@ -156,7 +157,7 @@ impl Verifier {
         Self { hasher: Hasher::new(reported.algorithm), reported, missing: part_sizes, part_digests: Vec::new() }
     }
 
-    /// Hashes the next bytes.
+    /// Hashes the next bytes of the object.
     pub fn add(&mut self, mut bytes: &[u8]) {
         while let Some(missing) = self.missing.last_mut() {
             let Some((end, rest)) = usize::try_from(*missing).ok().and_then(|size| bytes.split_at_checked(size)) else {
@@ -172,9 +173,9 @@ impl Verifier {
         self.hasher.add(bytes);
     }
 
-    /// Returns whether the bytes have the reported digest.
+    /// Returns whether the hashed bytes have the digest that the service reported.
     pub fn matches(mut self) -> bool {
-        // The empty call finishes any empty parts. After the last part, a fresh hasher takes the part digests.
+        // Adding no bytes finishes any empty parts. After the last part, a fresh hasher takes the part digests.
         self.add(&[]);
         self.hasher.add(&self.part_digests);
         self.hasher.finish() == self.reported.value
@@ -211,7 +212,7 @@ mod tests {
         )
     }
 
-    /// The values were computed with Python's `hashlib` and `zlib`, for the parts `1234` and `56789`.
+    /// The expected digests were computed with Python's `hashlib` and `zlib`, for the parts `1234` and `56789`.
     #[test]
     fn each_kind_of_digest_accepts_the_bytes_and_refuses_a_change() {
         for (etag, headers) in [

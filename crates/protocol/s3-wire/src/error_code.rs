@@ -128,7 +128,8 @@ error_codes! {
     UnsupportedMediaType, "UnsupportedMediaType", UNSUPPORTED_MEDIA_TYPE, "The annotation payload is not valid UTF-8 encoded text.";
     XAmzContentSha256Mismatch, "XAmzContentSHA256Mismatch", BAD_REQUEST, "The provided 'x-amz-content-sha256' header does not match what was computed.";
 
-    // The same page, "List of SELECT Object Content Error Codes".
+    // The S3 Select codes, from "List of SELECT Object Content Error Codes" in the Amazon S3 API reference, "Error
+    // responses".
     AmbiguousFieldName, "AmbiguousFieldName", BAD_REQUEST, "A name matches several fields.";
     CastFailed, "CastFailed", BAD_REQUEST, "A value cannot be converted to the requested type.";
     CsvParsingError, "CSVParsingError", BAD_REQUEST, "The object is not valid CSV.";

@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 pub struct FeedPage {
     /// The changes, in the order in which they happened.
     pub changes: Vec<FeedChange>,
-    /// The value to send as `after` in the next request.
+    /// The cursor to send as `after` in the next request for the change feed.
     pub cursor: String,
     /// Whether the page is full, so that more changes may already be available.
     pub truncated: bool,
-    /// Whether this request has started the feed.
+    /// Whether this request has started the bucket's change feed.
     pub begun: bool,
 }
 
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedChange {
-    /// The position in the feed. Notifications report it as `sequencer`.
+    /// The position of the change in the change feed. Notifications report it as `sequencer`.
     pub cursor: String,
     /// The time of the change, in ISO 8601 format.
     pub time: String,
@@ -32,12 +32,12 @@ pub struct FeedChange {
     pub size: Option<u64>,
     /// The ETag; `None` for a removal.
     pub etag: Option<String>,
-    /// The access key of the request; `None` if the server made the change itself.
+    /// The access key of the request that made the change; `None` if the server made the change itself.
     pub requester: Option<String>,
 }
 
-/// Returns the target that `name` refers to, with or without its kind, if exactly one matches. Each target has the form
-/// `NAME:kind`.
+/// Returns the notification target that `name` refers to, with or without its kind, if exactly one matches. Each target
+/// has the form `NAME:kind`.
 pub fn find_target<'a>(targets: impl Iterator<Item = &'a str>, name: &str) -> Option<&'a str> {
     let mut found = targets.filter(|target| *target == name || target.split(':').next() == Some(name));
     found.next().filter(|_| found.next().is_none())

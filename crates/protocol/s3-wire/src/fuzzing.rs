@@ -12,7 +12,7 @@ pub fn xml(input: &[u8]) {
     }
 }
 
-/// Guesses the name of the root element.
+/// Guesses the name of the root element of an XML document.
 fn root(body: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(body).ok()?;
     let tag = text.split('<').skip(1).find(|tag| !tag.starts_with(['?', '!']))?;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A site to add, or to change.
+/// A replication site to add, or to change.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NewSite {
@@ -12,7 +12,7 @@ pub struct NewSite {
     pub access_key: String,
     /// The secret key.
     pub secret_key: String,
-    /// The address and replication options.
+    /// The site's address and replication options.
     pub options: SiteOptions,
 }
 
@@ -20,17 +20,17 @@ pub struct NewSite {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SiteOptions {
-    /// Scheme, host and port.
+    /// The site's URL: scheme, host and port.
     pub url: String,
-    /// The region to sign for.
+    /// The region for which requests to the site are signed.
     pub region: String,
     /// Whether the site is treated as a plain S3 service, without Stonecrop's extensions.
     pub plain: bool,
     /// Whether accounts, users, policies and keys are replicated to the site.
     pub identities: bool,
-    /// The interval between two rounds.
+    /// The interval between two replication rounds, in seconds.
     pub every_seconds: u64,
-    /// The maximum lifetime of a round's pinned snapshots.
+    /// The maximum lifetime of the snapshots that a replication round pins, in seconds.
     pub hold_seconds: u64,
     /// The bandwidth limits. The last limit whose time window includes the current time applies, or else the last one
     /// without a window.
@@ -41,9 +41,9 @@ pub struct SiteOptions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Limit {
-    /// The rate of object data, in bytes per second.
+    /// The maximum rate of replicated object data, in bytes per second.
     pub rate: u64,
-    /// The time window, as start and end minute of the day in UTC; `None` means always.
+    /// The time window of the bandwidth limit, as start and end minute of the day in UTC; `None` means always.
     pub minutes: Option<(u16, u16)>,
 }
 
@@ -53,9 +53,9 @@ pub struct Limit {
 pub struct SiteEntry {
     /// The name of the site.
     pub name: String,
-    /// The address and replication options.
+    /// The site's address and replication options.
     pub options: SiteOptions,
-    /// The reason why the site is unreachable or lacks the identities.
+    /// The reason why the site is unreachable, or why identities were not replicated to it.
     pub error: Option<String>,
     /// A warning about the change that was just made to the site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -85,22 +85,23 @@ pub struct TargetStatus {
     pub bucket: String,
     /// The current state.
     pub state: TargetState,
-    /// Whether the rules require an exact copy. Otherwise the target may lack excluded versions, and have extra ones.
+    /// Whether the replication rules require an exact copy. Otherwise the target may lack excluded versions, and have
+    /// extra ones.
     pub exact: bool,
     /// The last state of the source that was replicated completely.
     pub last: Option<Arrived>,
-    /// The local changes since that state.
+    /// The local changes since the last state that was replicated completely.
     pub pending: Pending,
-    /// The reason why the last round failed or the site cannot be queried.
+    /// The reason why the last replication round failed or the site cannot be queried.
     pub error: Option<String>,
-    /// The number of versions that failed in the last round.
+    /// The number of versions that failed to replicate in the last round.
     pub failed: u64,
-    /// The key and the reason of the first few failures.
+    /// The key and the failure reason of the first few versions that failed to replicate.
     pub failures: Vec<(String, String)>,
-    /// The status of the opposite direction, for two-way replication.
+    /// The status of the replication from the site to this cluster, for two-way replication.
     #[serde(default)]
     pub two_way: Option<TwoWayStatus>,
-    /// Notes on the state: checks that were not possible, and settings that differ.
+    /// Notes on the replication state: checks that were not possible, and bucket settings that differ.
     #[serde(default)]
     pub notes: Vec<String>,
     /// The first few keys for which the target serves a different current version than the source.
@@ -114,9 +115,9 @@ pub struct TargetStatus {
 pub struct TwoWayStatus {
     /// The last state of the site's bucket, if it was replicated completely.
     pub received: Option<Arrived>,
-    /// Whether that bucket has changed since, or cannot be queried.
+    /// Whether the site's bucket has changed since it was last replicated to this cluster, or cannot be queried.
     pub site_has_changes: bool,
-    /// The number of writes that lost a conflict with the other side.
+    /// The number of writes that lost a conflict with a write at the other site.
     pub conflicts: u64,
 }
 
@@ -124,13 +125,13 @@ pub struct TwoWayStatus {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConflictList {
-    /// The total number, including writes that are no longer listed.
+    /// The total number of writes that lost a conflict, including those that are no longer listed.
     pub count: u64,
-    /// The most recent losing versions, oldest first.
+    /// The most recent versions that lost a conflict, oldest first.
     pub lost: Vec<LostVersion>,
 }
 
-/// A losing version, as it was before the conflict was resolved.
+/// A version that lost a conflict in two-way replication, as it was before the conflict was resolved.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LostVersion {
@@ -144,7 +145,7 @@ pub struct LostVersion {
     pub size: u64,
     /// The site at which the version was written; `None` is this cluster.
     pub site: Option<String>,
-    /// The snapshot at that site that preserves the version, as a bucket name.
+    /// The snapshot that preserves the losing version at the site where it was written, as a bucket name.
     pub snapshot: String,
     /// The time at which the conflict was detected.
     pub noticed: String,
@@ -159,13 +160,14 @@ pub enum TargetState {
     /// The target has all data, but as a plain S3 service or an older release it cannot report whether that is
     /// readable.
     Compared,
-    /// The target lacks SSE-C versions or Deny statements, or its current versions differ or could not be compared.
+    /// The replication target lacks SSE-C versions or Deny statements, or its current versions differ or could not be
+    /// compared.
     Incomplete,
-    /// Some changes are not yet sent or verified.
+    /// Some changes are not yet sent to the replication target, or not yet verified there.
     Behind,
-    /// The last round failed, the site cannot be queried, or versions are unreadable.
+    /// The last replication round failed, the site cannot be queried, or versions are unreadable.
     Failing,
-    /// No rule is enabled.
+    /// No replication rule is enabled for the target.
     Disabled,
 }
 
@@ -177,7 +179,7 @@ pub struct Arrived {
     pub taken: String,
     /// The time at which the target was verified or compared.
     pub checked: String,
-    /// The digest of the versions that the rules select.
+    /// The digest of the versions that the replication rules select.
     pub digest: String,
     /// The number of versions, including delete markers.
     pub versions: u64,
@@ -191,12 +193,12 @@ pub struct Arrived {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pending {
-    /// The number of changed versions.
+    /// The number of changed versions that are not confirmed as replicated.
     pub versions: u64,
-    /// The number of bytes to send.
+    /// The number of bytes that remain to be replicated.
     pub bytes: u64,
-    /// Bytes that were replaced or deleted, and that the snapshot of the last round keeps.
+    /// The bytes that were replaced or deleted, but that the snapshot of the last replication round retains.
     pub held: u64,
-    /// Whether counting stopped early, so that the figures are lower bounds.
+    /// Whether counting the pending changes stopped early, so that the figures are lower bounds.
     pub more: bool,
 }

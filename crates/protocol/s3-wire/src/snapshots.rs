@@ -22,7 +22,7 @@ pub struct SnapshotList {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Snapshot {
-    /// The name, which is unique within its bucket.
+    /// The name of the snapshot, which is unique within its bucket.
     pub name: String,
     /// The bucket name under which the snapshot can be read.
     pub bucket: String,
@@ -34,13 +34,14 @@ pub struct Snapshot {
     pub expires: Option<String>,
     /// The time until which the snapshot cannot be deleted; `None` once that has passed.
     pub locked_until: Option<String>,
-    /// The number of current objects, if sizes were requested.
+    /// The number of current objects in the snapshot, if sizes were requested.
     pub objects: Option<u64>,
-    /// The total size of all versions in bytes, if sizes were requested.
+    /// The total size of all versions in the snapshot in bytes, if sizes were requested.
     pub bytes: Option<u64>,
     /// An upper bound on the bytes that deleting the snapshot frees, if sizes were requested and it could be computed.
     pub frees: Option<u64>,
-    /// An upper bound on the bytes that the snapshot has and the bucket's next state lacks. Optional like `frees`.
+    /// An upper bound on the bytes that the snapshot has and the bucket's next state lacks, if sizes were requested and
+    /// it could be computed.
     pub holds: Option<u64>,
 }
 
@@ -57,7 +58,7 @@ pub struct ChangePage {
     pub next: Option<String>,
     /// Whether the whole bucket was restored in one step, which lists no changes.
     pub atomic: bool,
-    /// Whether that atomic restore has disabled the bucket's lifecycle rules.
+    /// Whether an atomic restore of the whole bucket has disabled the bucket's lifecycle rules.
     pub lifecycle_disabled: bool,
     /// A warning that the restore may be undone, the merge may miss changes, or objects lack the bucket's encryption.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -65,7 +66,7 @@ pub struct ChangePage {
     /// The name of the snapshot that undoes the restore or merge, including its earlier attempts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<String>,
-    /// The value that a dry run sends as `checked` with its next request.
+    /// The value that a client sends as `checked` to continue the dry run of a restore or a merge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<String>,
     /// The versions that an atomic restore would remove from a versioned bucket. The first page of a dry run has it.
@@ -78,11 +79,11 @@ pub struct ChangePage {
 pub struct RemovedVersions {
     /// The number counted.
     pub count: u64,
-    /// Whether the count is complete rather than a lower bound.
+    /// Whether the count of versions and delete markers is complete rather than a lower bound.
     pub exact: bool,
 }
 
-/// A key that differs.
+/// A key that differs between the two sides of a diff, a restore or a merge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Change {
@@ -92,26 +93,26 @@ pub struct Change {
     pub key: String,
     /// The object on the first side of a diff, or in the bucket that is restored or merged into.
     pub before: Option<Side>,
-    /// The object on the other side.
+    /// The object on the second side of a diff, or the object that a restore or a merge brings in.
     pub after: Option<Side>,
     /// The action that a restore or a merge takes for this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
 }
 
-/// How a key differs.
+/// How a key differs between the two sides of a diff, a restore or a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChangeKind {
-    /// Only the second side has the key.
+    /// Only the second side of the comparison has the key.
     Added,
-    /// Both sides have the key, with different objects.
+    /// Both sides of the comparison have the key, with different objects.
     Replaced,
-    /// Only the first side has the key.
+    /// Only the first side of the comparison has the key.
     Deleted,
 }
 
-/// An object on one side of a change.
+/// An object on one side of a diff, a restore or a merge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Side {
@@ -127,27 +128,29 @@ pub struct Side {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The change is applied.
+    /// The restore or merge applies the change to the key.
     Applied,
-    /// Both sides have changed the key, and the target's object is kept.
+    /// Both sides of a merge have changed the key, and the target's object is kept.
     Kept,
-    /// Both sides have changed the key, and the request does not specify which side wins.
+    /// Both sides of a merge have changed the key, and the request does not specify which side wins.
     Conflict,
-    /// The key was written concurrently and is left unchanged.
+    /// The key was written during the restore or merge, and is left unchanged.
     Skipped,
 }
 
 /// One page of the report on encryption key usage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyUsagePage {
-    /// The usage rows. The counts for one key and bucket must be summed over all pages.
+    /// The usage of each encryption key in each bucket. The counts for one key and bucket must be summed over all
+    /// pages.
     pub usage: Vec<KeyUsage>,
     /// The value to send as `after` for the next page; `None` on the last page.
     pub next: Option<String>,
 }
 
 impl KeyUsagePage {
-    /// Requests all pages from `page`, which is given the cursor. Returns the sums, ordered by key and bucket.
+    /// Requests all pages of the key usage report from `page`, which is given the cursor. Returns the sums, ordered by
+    /// key and bucket.
     ///
     /// # Errors
     ///
@@ -174,14 +177,14 @@ impl KeyUsagePage {
 /// The use of one encryption key in one bucket, fork or snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyUsage {
-    /// The name of the key, or `(master)`.
+    /// The name of the encryption key, or `(master)` for the master key.
     pub key: String,
     /// The name of the bucket or fork, or the full name of the snapshot.
     pub bucket: String,
-    /// `bucket`, `fork` or `snapshot`.
+    /// What uses the encryption key: `bucket`, `fork` or `snapshot`.
     pub kind: String,
-    /// The number of versions and incomplete uploads that need the key.
+    /// The number of versions and incomplete uploads that need the encryption key.
     pub versions: u64,
-    /// How many of those the server cannot decrypt with the key.
+    /// The number of versions and incomplete uploads that need the encryption key, but that the server cannot decrypt.
     pub unreadable: u64,
 }

@@ -8,7 +8,7 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
-/// The end of the year 9999, in seconds since 1970. No format can represent a later time.
+/// The end of the year 9999, in seconds since 1970. No S3 timestamp format can represent a later time.
 const SECONDS_END: u64 = 253_402_300_800;
 
 /// `2013-05-24T00:00:00Z`: the format without fractional seconds, which clients also send.
@@ -80,7 +80,7 @@ pub fn iso_8601_seconds(time: UnixMillis) -> String {
     format(time, ISO_8601_SECONDS)
 }
 
-/// Formats `time` for a string to sign.
+/// Formats `time` for the string to sign of Signature Version 4.
 pub fn iso_8601_basic(time: UnixMillis) -> String {
     format(time, ISO_8601_BASIC)
 }
@@ -94,7 +94,7 @@ pub fn parse_http_date(text: &str) -> Option<UnixMillis> {
     Some(UnixMillis(time.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() * 1000))
 }
 
-/// Tries each weekday in turn, because `httpdate` rejects a wrong one.
+/// Parses an HTTP date by trying each weekday in turn, because `httpdate` rejects a wrong one.
 fn parse_on_any_weekday(text: &str) -> Option<SystemTime> {
     let names = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
     let name = &text[..text.find(|letter: char| !letter.is_ascii_alphabetic())?];

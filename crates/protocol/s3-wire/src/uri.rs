@@ -81,29 +81,30 @@ impl Query {
         Ok(Self { pairs: segments.map(decode_pair).collect::<Result<_>>()? })
     }
 
-    /// Returns the first value of `name`.
+    /// Returns the first value of the query parameter `name`.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.pairs.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
-    /// Returns whether `name` occurs, with or without a value.
+    /// Returns whether the query parameter `name` occurs, with or without a value.
     pub fn has(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
 
-    /// Returns the only value of `name`, or `None` if it is missing or repeated.
+    /// Returns the only value of the query parameter `name`, or `None` if it is missing or repeated.
     pub fn get_single(&self, name: &str) -> Option<&str> {
         let mut values = self.pairs.iter().filter(|(found, _)| found == name);
         let first = values.next()?;
         values.next().is_none().then_some(first.1.as_str())
     }
 
-    /// Returns the first value of `name` unless it is empty, which S3 treats as missing in most places.
+    /// Returns the first value of the query parameter `name` unless it is empty, which S3 treats as missing in most
+    /// places.
     pub fn get_non_empty(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|value| !value.is_empty())
     }
 
-    /// Returns all names and values.
+    /// Returns the names and values of all query parameters.
     pub fn pairs(&self) -> &[(String, String)] {
         &self.pairs
     }

@@ -9,7 +9,7 @@ const NAMES: [&str; 2] = ["stonecrop", "minio"];
 
 /// Removes a repeated `server` and the program names before it from `words`. The first word is the program.
 pub(crate) fn without_image(words: Vec<OsString>) -> Vec<OsString> {
-    // An existing directory named `server` may be a storage directory.
+    // Keep a repeated `server` argument if that path exists, because it may be a storage directory.
     without_repetition(words, Path::new("server").exists())
 }
 

@@ -3,7 +3,8 @@
 use clap::Command;
 use cli::exit;
 
-/// The path and the examples of each command that this crate defines. A test checks that every example parses.
+/// The subcommand path and the help examples of each command that this crate defines. A test checks that every example
+/// parses.
 const EXAMPLES: &[(&str, &[&str])] = &[
     ("", &["server ./data", "admin info", "help admin disk add"]),
     (
@@ -24,7 +25,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("manual", &["manual /usr/local/share/man/man1"]),
 ];
 
-/// Returns the path and the examples of every command.
+/// Returns the subcommand path and the help examples of every command.
 fn all() -> impl Iterator<Item = &'static (&'static str, &'static [&'static str])> {
     EXAMPLES.iter().chain(cli::arguments::EXAMPLES)
 }

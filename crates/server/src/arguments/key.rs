@@ -33,7 +33,7 @@ pub(crate) enum KeyAction {
 
 #[derive(Debug, Args)]
 pub(crate) struct UsageArguments {
-    /// Name of the key to report on [default: all keys].
+    /// Name of the encryption key to report on [default: all keys].
     pub(crate) name: Option<String>,
 
     #[command(flatten)]

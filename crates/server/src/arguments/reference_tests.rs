@@ -12,9 +12,9 @@ use crate::config::Settings;
 /// The name and the description of an argument.
 type Row = [String; 2];
 
-/// Arguments that many commands accept. The page lists them once.
+/// Arguments that many commands accept. The generated reference page lists them once.
 struct Shared {
-    /// The sentence that replaces the arguments in the section of a command.
+    /// The sentence that replaces the shared arguments in a command's section of the reference page.
     reference: &'static str,
     rows: Vec<Row>,
 }
@@ -67,7 +67,7 @@ fn settings() -> Command {
     command
 }
 
-/// Appends the section of `command`, which is called as `path`, and the sections of its subcommands.
+/// Appends to the reference page the section of `command`, which is called as `path`, and those of its subcommands.
 fn add_sections(page: &mut String, command: &mut Command, path: &str, shared: &[Shared]) {
     let level = if path.split(' ').count() <= 2 { "##" } else { "###" };
     let about = markdown(&sentences(command.get_long_about().or(command.get_about()))).replace(". ", ".\n");

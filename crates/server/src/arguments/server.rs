@@ -11,7 +11,7 @@ use crate::config::Settings;
 pub(crate) struct ServerArguments {
     /// The configuration file.
     pub(crate) config: Option<PathBuf>,
-    /// Settings that take precedence over the configuration file.
+    /// The settings from flags and environment variables, which take precedence over the configuration file.
     pub(crate) given: ArgMatches,
 }
 

@@ -68,7 +68,8 @@ pub(crate) struct Addresses {
 }
 
 impl BasicSettings {
-    /// If the disks are URLs for all machines, keeps only the local directories and returns the machines.
+    /// If the disks are given as URLs of all machines in a cluster, keeps only the local directories and returns the
+    /// machines.
     pub(super) fn take_own_disks(&mut self) -> Result<Option<Machines>, Error> {
         let Some(disks) = &self.disks else { return Ok(None) };
         let machines = Machines::read(disks, check_address(self.address.clone())?.port())?;
@@ -98,12 +99,13 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
         let message = "no storage directory given: specify at least one, as in `stonecrop server ./data`";
         return Err(Error::Together(message));
     }
-    // If this check fails, writes to the directory will fail too.
+    // An error while looking for MinIO's data is ignored, because writes to that directory will fail too.
     let of_minio = |path: &&PathBuf| files.exists(&path.join(".minio.sys")).unwrap_or(false);
     if let Some(path) = disks.iter().find(of_minio) {
         return Err(Error::DiskOfMinio { path: path.clone() });
     }
-    // An earlier release may have created a store in a directory named `~`. That store still starts.
+    // An unexpanded `~` or `$` is accepted if such a directory exists, because an earlier release may have created a
+    // store in it.
     let is_unexpanded = |path: &&PathBuf| {
         let first = path.iter().next().filter(|first| matches!(first.as_encoded_bytes(), [b'~' | b'$', ..]));
         first.is_some_and(|first| !files.exists(Path::new(first)).unwrap_or(false))

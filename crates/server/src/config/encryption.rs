@@ -61,20 +61,20 @@ pub(super) struct EncryptionSettings {
 pub(crate) struct KeysConfig {
     /// The source of named keys, if any.
     pub(crate) service: Option<KeyServiceConfig>,
-    /// The named key of SSE-S3.
+    /// The named encryption key that SSE-S3 uses.
     pub(crate) s3_key: Option<String>,
     /// The fingerprints of the keys that the operator has declared lost.
     pub(crate) lost_keys: Vec<String>,
 }
 
-/// A source of named keys.
+/// A source of the named encryption keys for SSE-KMS.
 #[derive(Clone, Debug)]
 pub(crate) enum KeyServiceConfig {
-    /// A file of keys.
+    /// The named keys are read from a key file.
     File(PathBuf),
-    /// Keys that are given directly.
+    /// The named keys are given directly in the configuration.
     Keys(BTreeMap<KeyName, DataKey>),
-    /// The transit engine of a Vault.
+    /// The named keys are in the transit engine of a Vault server.
     Vault { address: String, mount: String, token_file: PathBuf, authorities: Option<PathBuf> },
 }
 

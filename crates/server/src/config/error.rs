@@ -22,13 +22,13 @@ pub(crate) enum Error {
     Target(notify::Error),
     #[error("--create-bucket: {reason}")]
     Bucket { reason: String },
-    /// A near miss of a variable for credentials, keys or TLS.
+    /// An unknown environment variable looks like a misspelling of one for credentials, keys or TLS.
     #[error("unknown variable {name}: did you mean {similar}? Correct the name, or unset the variable")]
     MisspeltVariable { name: String, similar: String },
-    /// Settings that conflict, or that lack a required companion.
+    /// Settings conflict, or one lacks another that it requires.
     #[error("{0}")]
     Together(&'static str),
-    /// An invalid value: see [`Error::value`].
+    /// A setting has an invalid value: see [`Error::value`].
     #[error("{takes}; got {value}")]
     Value { takes: &'static str, value: String },
     #[error("the storage directory {path:?} is given twice: each disk needs a directory of its own")]
@@ -44,7 +44,7 @@ pub(crate) enum Error {
     File(anyhow::Error),
     #[error("the root credentials are incomplete: set both STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, or neither")]
     IncompleteKeyPair,
-    /// A MinIO setting that requests protection that this server cannot apply.
+    /// A MinIO setting requests a protection that this server cannot apply.
     #[error("{name} requests protection that this server would not apply: {remedy}. Then unset {name}")]
     UnappliedProtection { name: String, remedy: &'static str },
     #[error("{path:?} starts with ~ or $, which only a shell expands: write the full path, or put ./ before it")]

@@ -9,10 +9,11 @@ use serde::de::IgnoredAny;
 
 use super::{Error, Settings};
 
-/// A larger file is refused, in case a device or a log is given by mistake.
+/// Maximum size of the configuration file, in bytes. A larger file is refused, in case a device or a log is given by
+/// mistake.
 const FILE_SIZE_MAX: u64 = 1024 * 1024;
 
-/// Reads the file at `path`. Returns its settings and the names of those that it sets.
+/// Reads the configuration file at `path`. Returns its settings and the names of those that it sets.
 pub(super) fn read(path: &Path, files: &dyn Files) -> Result<(Settings, BTreeSet<String>), Error> {
     let read_error = |source| Error::Read { path: path.to_owned(), source };
     let file = files.open(path, env::OpenMode::Read).map_err(read_error)?;
@@ -40,7 +41,8 @@ fn without_urls(error: toml::de::Error, bytes: &[u8]) -> toml::de::Error {
     serde::de::Error::custom(format!("line {line} (not shown because it contains a URL): {reason}"))
 }
 
-/// Parses the file once per group. `serde` could flatten the groups, but its errors would then lack line numbers.
+/// Parses the configuration file once per group of settings. `serde` could flatten the groups, but its errors would
+/// then lack line numbers.
 fn parse(bytes: &[u8]) -> Result<(Settings, BTreeSet<String>), toml::de::Error> {
     let keys: BTreeMap<Key, IgnoredAny> = toml::from_slice(bytes)?;
     let settings = Settings {
@@ -61,7 +63,8 @@ fn parse(bytes: &[u8]) -> Result<(Settings, BTreeSet<String>), toml::de::Error> 
     Ok((settings, keys.into_keys().map(|Key(name)| name).collect()))
 }
 
-/// The name of a setting. Other keys are refused, so that a misspelt one is noticed.
+/// A key of the configuration file, which must name a setting. Other keys are refused, so that a misspelt one is
+/// noticed.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(try_from = "String")]
 struct Key(String);

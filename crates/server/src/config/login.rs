@@ -30,7 +30,8 @@ pub(super) struct LoginSettings {
     /// Read the OpenID Connect client secret from this file, unless --oidc-client-secret is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_OIDC_CLIENT_SECRET_FILE")]
     oidc_client_secret_file: Option<PathBuf>,
-    /// Request these scopes in addition to `openid`, separated by spaces or commas [default: profile email].
+    /// Request these OpenID Connect scopes in addition to `openid`, separated by spaces or commas [default: profile
+    /// email].
     #[arg(long, value_name = "SCOPES", env = "STONECROP_OIDC_SCOPES")]
     oidc_scopes: Option<String>,
     /// Read the user's policy names from this claim of the ID token [default: policy].
@@ -55,13 +56,13 @@ pub(super) struct LoginSettings {
     /// Build a user's DN from this template instead of searching for the user. `%s` is the user name.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_USER_DN")]
     ldap_user_dn: Option<String>,
-    /// Search for users below this base DN.
+    /// Search for LDAP users below this base DN.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_USER_BASE")]
     ldap_user_base: Option<String>,
-    /// Find a user with this filter. `%s` is the user name [default: (uid=%s)].
+    /// Find an LDAP user with this filter. `%s` is the user name [default: (uid=%s)].
     #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_USER_FILTER")]
     ldap_user_filter: Option<String>,
-    /// Search for groups below this base DN. The groups' common names are the names of the user's policies.
+    /// Search for LDAP groups below this base DN. The groups' common names are the names of the user's policies.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_GROUP_BASE")]
     ldap_group_base: Option<String>,
     /// Find a user's groups with this filter. `%d` is the user's DN and `%s` the user name [default:

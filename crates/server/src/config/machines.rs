@@ -8,10 +8,10 @@ use std::time::Duration;
 use super::Error;
 use super::ranges::variants;
 
-/// The offset of the node port from the S3 port. The admin port is between them.
+/// The offset of the port for traffic between nodes from the S3 port. The admin port is between them.
 const NODE_PORT_OFFSET: u16 = 2;
 
-/// The S3 port of a URL without a port.
+/// The S3 port that is assumed for a URL without a port.
 const S3_PORT: u16 = 9000;
 
 /// Number of attempts to resolve host names. The name of a newly started machine may not resolve yet.
@@ -25,9 +25,9 @@ pub(super) struct Machines {
     pub(super) listed: Vec<String>,
     /// The node address of this machine.
     pub(super) own: String,
-    /// The directories of this machine.
+    /// The storage directories of this machine.
     pub(super) disks: Vec<PathBuf>,
-    /// Whether any URL uses `https`.
+    /// Whether any disk URL uses `https`.
     pub(super) has_https: bool,
 }
 
@@ -67,7 +67,7 @@ pub(super) fn own_address(listed: &[String]) -> Result<String, Error> {
     let machines: Vec<(String, String)> = listed.iter().filter_map(parts).collect();
     let local = find_local(&machines, |(host, _)| Some(host))?;
     let ((host, port), place) = local.first().ok_or(UNCLEAR)?;
-    // Another port on this machine means another node, so the choice is ambiguous.
+    // A second listed port on this machine means a second node, so this node's own address is ambiguous.
     if local.iter().any(|((_, other), _)| other != port) {
         return Err(UNCLEAR);
     }
@@ -81,7 +81,7 @@ fn is_url(text: &str) -> bool {
     text.starts_with("http://") || text.starts_with("https://")
 }
 
-/// Splits a URL into host, port and directory.
+/// Splits a disk URL into host, port and directory.
 fn parse(url: &str) -> Option<((String, u16), PathBuf)> {
     let (authority, path) = url.split_once("://")?.1.split_once('/')?;
     let (host, port) = match authority.rsplit_once(':') {
@@ -100,9 +100,9 @@ const UNCLEAR: Error = Error::Together(
 /// How a listed host name refers to this machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
-    /// The name resolves only to this machine.
+    /// The host name resolves only to this machine.
     Here,
-    /// The name resolves to several machines, and this is the local address.
+    /// The host name resolves to several machines. The value is this machine's address among them.
     Shared(IpAddr),
 }
 
@@ -143,7 +143,7 @@ fn resolve(host: &str) -> Option<Vec<IpAddr>> {
 
 /// Returns how a host with these addresses refers to this machine, if it does.
 fn place(addresses: &[IpAddr]) -> Option<Place> {
-    // Only local addresses can be bound.
+    // An address belongs to this machine if a socket can be bound to it.
     let is_own = |address: &&IpAddr| UdpSocket::bind((**address, 0)).is_ok();
     let own = addresses.iter().find(is_own)?;
     Some(if addresses.iter().all(|address| is_own(&address)) { Place::Here } else { Place::Shared(*own) })

@@ -32,9 +32,9 @@ pub(super) struct MemorySettings {
 /// Memory limits, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MemoryBounds {
-    /// The total limit. `None` selects the default.
+    /// The limit on the server's total memory. `None` selects the default.
     pub(crate) all: Option<u64>,
-    /// The part of the total for request bodies. `None` selects their default share.
+    /// The part of the server's memory for request bodies. `None` selects their default share.
     pub(crate) bodies: Option<usize>,
 }
 

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::{Error, Settings};
 use crate::arguments::ServerArguments;
 
-/// The supported variables, and the settings that they map to.
+/// The supported MinIO environment variables, and the settings that they map to.
 const KNOWN: [(&str, &str); 13] = [
     ("MINIO_ROOT_USER", "access_key"),
     ("MINIO_ROOT_USER_FILE", "access_key_file"),
@@ -27,7 +27,7 @@ const KNOWN: [(&str, &str); 13] = [
     ("MINIO_DEFAULT_BUCKETS", "create_bucket"),
 ];
 
-/// The former variables for the root credentials. They apply only if both are set and the current ones are not.
+/// MinIO's former variables for the root credentials. They apply only if both are set and the current ones are not.
 const FORMER: [(&str, &str); 2] = [("MINIO_ACCESS_KEY", "access_key"), ("MINIO_SECRET_KEY", "secret_key")];
 
 /// The variable with space-separated server flags, as used in MinIO's service files.
@@ -39,16 +39,16 @@ const KEY: &str = "MINIO_KMS_SECRET_KEY";
 /// The credential settings. If any of them is set for Stonecrop, MinIO's values are ignored for all.
 const CREDENTIALS: [&str; 4] = ["access_key", "access_key_file", "secret_key", "secret_key_file"];
 
-/// The result of reading MinIO's variables.
+/// The result of reading MinIO's environment variables.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct MinioVariables {
-    /// The variables that were recognized.
+    /// The MinIO environment variables that were recognized.
     pub(crate) read: Vec<String>,
-    /// The unsupported variables, and the unsupported flags in `MINIO_OPTS`.
+    /// The unsupported MinIO environment variables, and the unsupported flags in `MINIO_OPTS`.
     pub(crate) unknown: Vec<String>,
-    /// Whether they supply the root credentials.
+    /// Whether MinIO's environment variables supply the root credentials.
     pub(crate) give_credentials: bool,
-    /// Whether they turn the console off.
+    /// Whether MinIO's environment variables turn the console off.
     pub(crate) disable_console: bool,
     /// MinIO's default directory of certificates, if it is used.
     pub(crate) certificates: Option<PathBuf>,
@@ -69,7 +69,7 @@ pub(super) fn fill(
         && !KNOWN.iter().any(|(name, setting)| CREDENTIALS.contains(setting) && has(name));
     for (name, value) in variables.iter().filter(|(name, value)| is_of_minio(name) && !value.is_empty()) {
         match KNOWN.iter().chain(FORMER.iter().filter(|_| uses_former)).find(|(known, _)| known == name) {
-            // Bitnami separates buckets by commas, too.
+            // Split the list of buckets at commas too, as Bitnami's MinIO image does.
             Some((_, "create_bucket")) => line.insert(0, format!("--create-bucket={}", value.replace(',', " "))),
             Some((_, "disks")) => line.extend(value.split_whitespace().map(str::to_owned)),
             Some((_, setting)) => line.insert(0, format!("--{}={value}", setting.replace('_', "-"))),
@@ -106,7 +106,7 @@ pub(super) fn names_flag(variables: &BTreeMap<String, String>, id: &str) -> bool
     options.is_some_and(|options| options.split([' ', '\t', '=']).any(|word| long_form(word) == flag))
 }
 
-/// MinIO accepts each flag with one dash too, and `-S` for `--certs-dir`.
+/// Returns the long form of a MinIO flag. MinIO accepts each flag with one dash too, and `-S` for `--certs-dir`.
 fn long_form(word: &str) -> String {
     match (word.strip_prefix("-S"), word.strip_prefix('-')) {
         (Some(value), _) => format!("--certs-dir{value}"),
@@ -115,7 +115,7 @@ fn long_form(word: &str) -> String {
     }
 }
 
-/// Returns the supported flags in `text` with their values. Adds the other flags to `unknown`.
+/// Returns the supported MinIO flags in `text` with their values. Adds the other flags to `unknown`.
 fn flags(text: &str, unknown: &mut Vec<String>) -> Vec<String> {
     let names = Settings::names();
     let is_known = |flag: &str| {

@@ -9,18 +9,19 @@ use super::Error;
 use super::variables::is_of_kubernetes;
 
 struct Protection {
-    /// The variable. MinIO appends `_NAME` to it for each of several targets.
+    /// The MinIO environment variable that requests a protection. MinIO appends `_NAME` to it for each of several
+    /// targets.
     variable: &'static str,
-    /// Whether a value requests the protection.
+    /// Returns whether a value of the MinIO variable requests the protection.
     is_requested: fn(&str) -> bool,
-    /// Our settings that provide the protection instead. One of them is enough.
+    /// The Stonecrop settings that provide the protection in place of the MinIO variable. One of them is enough.
     replaced_by: &'static [&'static str],
     remedy: &'static str,
 }
 
 const fn key_service(variable: &'static str) -> Protection {
     let remedy = "configure keys with --key-file or --kms-vault-address, and the default key with --sse-s3-key";
-    // `sse_s3_key` is rejected without named keys, so it implies them.
+    // Requiring `sse_s3_key` suffices: it is rejected without named keys, so it implies them.
     Protection { variable, is_requested: |_| true, replaced_by: &["sse_s3_key"], remedy }
 }
 
@@ -74,7 +75,8 @@ pub(super) fn is_off(value: &str) -> bool {
     ["off", "false", "f", "0", "disabled"].iter().any(|word| value.trim().eq_ignore_ascii_case(word))
 }
 
-/// Fails for the first of `variables` whose protection is missing. `is_set` returns whether a setting has a value.
+/// Fails for the first of MinIO's `variables` that requests a protection which no setting provides. `is_set` returns
+/// whether a setting has a value.
 pub(super) fn check(variables: &BTreeMap<String, String>, is_set: impl Fn(&str) -> bool) -> Result<(), Error> {
     for (name, value) in variables.iter().filter(|(name, value)| !value.is_empty() && !is_of_kubernetes(name)) {
         for Protection { variable, is_requested, replaced_by, remedy } in PROTECTIONS {

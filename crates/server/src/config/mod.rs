@@ -63,7 +63,7 @@ pub(crate) use root::{KeyPair, RootConfig};
 pub(crate) use tls::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
 pub(crate) use variables::UnknownVariable;
 
-/// All settings as they were given, group by group.
+/// All server settings as they were given, before validation, group by group.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Settings {
     #[command(flatten)]
@@ -103,9 +103,9 @@ pub(crate) struct Config {
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
     pub(crate) s3: s3::Config,
-    /// The kind of ETags that the sources of shadows return.
+    /// The kind of ETags that the migration sources of shadow buckets return.
     pub(crate) shadow_etags: s3_client::ETags,
-    /// `None` serves plain HTTP.
+    /// The TLS configuration for clients. `None` serves plain HTTP.
     pub(crate) tls: Option<TlsConfig>,
     pub(crate) memory: MemoryBounds,
     pub(crate) keys: KeysConfig,
@@ -116,9 +116,9 @@ pub(crate) struct Config {
     pub(crate) login: LoginConfig,
     /// The buckets and identities to provision.
     pub(crate) plan: Plan,
-    /// Logged once logging has started.
+    /// The result of reading MinIO's environment variables. It is logged once logging has started.
     pub(crate) minio: MinioVariables,
-    /// Logged as warnings once logging has started.
+    /// The environment variables that the server ignores. They are logged as warnings once logging has started.
     pub(crate) unknown_variables: Vec<UnknownVariable>,
 }
 
@@ -134,7 +134,7 @@ impl Config {
 }
 
 impl Settings {
-    /// Returns the names of all settings, which are also the keys of the file.
+    /// Returns the names of all settings, which are also the keys of the configuration file.
     fn names() -> Vec<String> {
         let command = Self::augment_args(Command::new("server"));
         command.get_arguments().map(|argument| argument.get_id().to_string()).collect()

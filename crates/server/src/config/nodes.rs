@@ -12,7 +12,7 @@ use super::{Error, KeyPair, secret};
 
 const RACK_SIZE_MAX: usize = 64;
 
-/// Shorter secrets can be guessed.
+/// Minimum length of the cluster secret. Shorter secrets can be guessed.
 const CLUSTER_SECRET_SIZE_MIN: usize = 12;
 
 #[derive(Debug, Default, Args, Deserialize)]
@@ -37,7 +37,7 @@ pub(super) struct NodeSettings {
     #[arg(long, value_name = "HOST:PORT", env = "STONECROP_JOIN", value_delimiter = ',')]
     join: Option<Vec<String>>,
 
-    /// Join with this token, which the first node or `stonecrop admin token` prints.
+    /// Join the cluster with this token, which the first node or `stonecrop admin token` prints.
     ///
     /// Prefer the environment variable, because other users of the machine can read flags.
     #[arg(long, value_name = "TOKEN", env = "STONECROP_JOIN_TOKEN", hide_env_values = true)]

@@ -47,7 +47,7 @@ pub(super) struct RootSettings {
 /// The configured root credentials.
 #[derive(Clone, Debug)]
 pub(crate) struct RootConfig {
-    /// With `None`, credentials are generated and stored.
+    /// The root user's key pair. With `None`, credentials are generated and stored.
     pub(crate) credentials: Option<KeyPair>,
     /// A secret key that was given without an access key. It belongs to the stored access key.
     pub(crate) lone_secret: Option<SecretKey>,
@@ -63,7 +63,7 @@ pub(crate) struct KeyPair {
 }
 
 impl KeyPair {
-    /// Validates the syntax of both keys.
+    /// Validates the syntax of an access key and its secret key.
     pub(crate) fn parse(access_key: &str, secret_key: &str) -> iam::Result<Self> {
         Ok(Self { access_key: AccessKey::parse(access_key)?, secret_key: SecretKey::parse(secret_key)? })
     }

@@ -66,7 +66,7 @@ pub(crate) struct TlsConfig {
 /// The source of the server's certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CertificateSource {
-    /// Files that the operator provides.
+    /// The certificates are read from files that the operator provides.
     Files(CertificateFiles),
     /// An ACME server.
     Acme(AcmeConfig),
@@ -91,12 +91,13 @@ pub(crate) struct AcmeConfig {
 }
 
 impl TlsSettings {
-    /// Selects MinIO's default directory, if it has a certificate and no setting names one. Returns that directory.
+    /// Selects MinIO's default certificate directory, if it has a certificate and no setting names one. Returns that
+    /// directory.
     pub(super) fn use_those_of_minio(&mut self, home: &Path, files: &dyn Files) -> Option<PathBuf> {
         let is_named =
             self.tls_cert.is_some() || self.tls_key.is_some() || self.certs_dir.is_some() || self.tls_acme.is_some();
         let directory = home.join(".minio/certs");
-        // MinIO cannot have used a directory that this user may not enter.
+        // An inaccessible certificate directory counts as absent: MinIO cannot have used it under this user either.
         if is_named || !files.exists(&directory.join("public.crt")).unwrap_or(false) {
             return None;
         }
@@ -104,7 +105,7 @@ impl TlsSettings {
         Some(directory)
     }
 
-    /// Validates the settings. Returns `None` if TLS is off.
+    /// Validates the TLS settings. Returns `None` if TLS is off.
     pub(super) fn check(mut self) -> Result<Option<TlsConfig>, Error> {
         let client_authorities = self.tls_client_ca.take();
         self.certs_dir.take_if(|directory| directory.as_os_str() == "off");

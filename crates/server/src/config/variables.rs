@@ -11,34 +11,36 @@ use crate::arguments::ServerArguments;
 
 const PREFIX: &str = "STONECROP_";
 
-/// Variables of the other commands, and of the scripts and tests of this project. They cause no warning.
+/// Environment variables of the commands other than `server`, and of this project's scripts and tests. They cause no
+/// warning.
 const OTHERS: [&str; 6] = ["ADMIN_URL", "BINARY", "OLDER_BINARY", "CLUSTER_DIR", "CLUSTER_ERASURE", "CLUSTER_PORT"];
 const OTHER_GROUPS: [&str; 6] = ["BACKUP_", "BENCH_", "FUZZ_", "GOLDEN_", "SOURCE_", "TEST_"];
 
 /// A setting with one of these words in its name configures credentials, keys or TLS.
 const SENSITIVE_WORDS: [&str; 7] = ["KEY", "SECRET", "PASSWORD", "TOKEN", "KMS", "TLS", "CERTS"];
 
-/// Names of at least this length, without the prefix, match with two typing errors. Shorter names match with one,
-/// because two edits turn them into other words: `PEM_FILE` is not a misspelling of `KEY_FILE`.
+/// Variable names of at least this length, without `STONECROP_`, count as misspelt with two typing errors. Shorter
+/// names allow one, because two edits turn them into other words: `PEM_FILE` is not a misspelling of `KEY_FILE`.
 const LONG_NAME_LENGTH: usize = 15;
 
-/// A variable that the server ignores.
+/// An unknown environment variable, which the server ignores.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct UnknownVariable {
     pub(crate) name: String,
-    /// The variable of which `name` is a near miss, if any.
+    /// The known variable of which the unknown one is probably a misspelling, if any.
     pub(crate) similar: Option<String>,
 }
 
 impl UnknownVariable {
-    /// Prints the warning when the start fails before logging has started. The variable may be the cause.
+    /// Prints the warning about an unknown variable when the start fails before logging has started. The variable may
+    /// be the cause.
     pub(super) fn print(&self) {
         let advice = self.similar.as_ref().map(|similar| format!(": did you mean {similar}?")).unwrap_or_default();
         eprintln!("stonecrop: unknown variable {} ignored{advice}", self.name);
     }
 }
 
-/// Returns the unknown variables among `names`.
+/// Returns the unknown environment variables among `names`.
 ///
 /// # Errors
 ///
@@ -66,7 +68,7 @@ pub(super) fn check<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<V
     Ok(unknown)
 }
 
-/// The variables of all server settings, without the prefix.
+/// Returns the environment variables of all server settings, without the prefix `STONECROP_`.
 fn settings() -> Vec<String> {
     let command = ServerArguments::augment_args(Command::new("server"));
     let names = command.get_arguments().filter_map(|argument| argument.get_env()?.to_str()?.strip_prefix(PREFIX));
@@ -77,12 +79,14 @@ fn is_sensitive(setting: &str) -> bool {
     setting.split('_').any(|word| SENSITIVE_WORDS.contains(&word))
 }
 
-/// Whether `written` is probably meant to be `setting`. Both are in upper case and have no prefix.
+/// Returns whether the variable `written` is probably meant to be `setting`. Both are in upper case, without
+/// `STONECROP_`.
 fn is_near_miss(written: &str, setting: &str) -> bool {
     match written.strip_prefix(setting) {
         // Many secrets have a `_FILE` variant, so users expect `TLS_KEY_FILE` to exist, too.
         Some("" | "_" | "_FILE" | "_PATH") => true,
-        // A script derives its own names by a number or a further word: `SECRET_KEY2`, `ACCESS_KEY_B`.
+        // A suffix of a number or a further word is no misspelling, but a script's own variable: `SECRET_KEY2`,
+        // `ACCESS_KEY_B`.
         Some(suffix) if suffix.starts_with(|first: char| first == '_' || first.is_ascii_digit()) => false,
         _ => {
             let edits_max = if setting.len() < LONG_NAME_LENGTH { 1 } else { 2 };

@@ -11,13 +11,15 @@ use super::{Keyring, fingerprint, fingerprint_document, fingerprint_of, text};
 use crate::config::{KeyServiceConfig, KeysConfig};
 use crate::keys::{MASTER, local_keys};
 
-/// Stands for the fingerprint of a key that was lost before any release had recorded it.
+/// The placeholder for the fingerprint of an encryption key that was lost before any release had recorded it.
 const UNRECORDED: &str = "unrecorded";
 
-/// Names the record that some key was lost. Its value is the fingerprint of the first one.
+/// The name of the metadata record that notes the loss of an encryption key. Its value is the fingerprint of the first
+/// lost key.
 const LOST: &str = "lost";
 
-/// After this many pages of versions, a start stops looking for the first version that needs an unrecorded key.
+/// Maximum number of pages of versions that startup searches for a version on which to try a key without a recorded
+/// fingerprint.
 const TRIAL_PAGES_MAX: usize = 4;
 
 impl Keyring {
@@ -27,7 +29,7 @@ impl Keyring {
     ///
     /// Fails if the key is missing and `config` does not declare it lost.
     pub(crate) async fn master_key(&self, store: &Store, config: &KeysConfig) -> anyhow::Result<MasterKey> {
-        // Read before the key: a node that creates a bucket has stored the key earlier.
+        // Read the buckets before the master key: a node that creates a bucket has stored the key earlier.
         let view = self.cluster.consensus().read().await?.view;
         let buckets = self.env.blocking(move || meta::query::list_buckets_and_deleted(view.as_ref(), "", 1)).await?;
         let stored = self.load(&MASTER).await?;
@@ -93,11 +95,12 @@ impl Keyring {
         }
         let wrong = self.wrong_keys(store, master, keys, unrecorded.clone()).await?;
         missing.extend(wrong.into_iter().map(|name| (name, UNRECORDED.to_owned())));
-        // A refused start records nothing, because its key file may be that of another store.
+        // A refused start records no fingerprint, because its key file may be that of another store.
         if let Some((name, missing)) = missing.iter().find(|(_, missing)| !config.lost_keys.contains(missing)) {
             bail!("{}", explain_other_key(name, missing));
         }
-        // Among nodes that start together, the first proposal wins. All nodes process the names in the same order.
+        // Among nodes that start together, the first to propose a key's fingerprint wins. All nodes process the names
+        // in the same order.
         for name in &unrecorded {
             let (document, proposal) = (fingerprint_document(&named_document(name)), given[name].as_bytes());
             let recorded = self.cluster.agree(&document, Some(proposal.to_vec())).await?;
@@ -123,7 +126,7 @@ impl Keyring {
         let (view, limit) = (self.cluster.consensus().read().await?.view, keys.len() + 1);
         let prefix = format!("agreed/{}", fingerprint_document(&named_document("")));
         let recorded = self.env.blocking(move || meta::query::documents(view.as_ref(), &prefix, None, limit)).await?;
-        // Every given key is recorded by now, so a further record is that of an absent key.
+        // Every configured key has a recorded fingerprint by now, so a further fingerprint is that of an absent key.
         Ok(keys.len() < recorded.len() || self.cluster.agree(&fingerprint_document(LOST), None).await?.is_some())
     }
 
@@ -144,7 +147,7 @@ impl Keyring {
         let config = EnvelopeConfig { master: master.clone(), service: Some(service), s3_key: None };
         let envelopes = Arc::new(Envelopes::new(&self.env, config));
         let (mut failed, mut next, mut pages) = (BTreeSet::new(), Some(String::new()), 0);
-        // A key that has failed is refused only after all versions were tried.
+        // A key that has failed to decrypt a version is refused only after all versions were tried.
         while let Some(cursor) =
             next.filter(|_| !names.is_empty() && (pages < TRIAL_PAGES_MAX || !failed.is_disjoint(&names)))
         {
@@ -159,7 +162,7 @@ impl Keyring {
             (next, pages) = (rest, pages + 1);
         }
         if !failed.is_subset(&names) {
-            // An earlier release has used two keys under one name.
+            // One key decrypts only some of its versions: an earlier release has used two keys under one name.
             self.record_loss(UNRECORDED).await?;
         }
         Ok(&failed & &names)

@@ -10,23 +10,23 @@ use env::Clock;
 use parking_lot::Mutex;
 use store::Store;
 
-/// Minimum interval between two searches.
+/// Minimum interval between two searches for missing encryption keys.
 const INTERVAL_MIN: Duration = Duration::from_secs(5);
-/// The interval after a search is this multiple of its duration.
+/// The interval after a search for missing encryption keys is this multiple of the search's duration.
 const INTERVAL_FACTOR: u32 = 20;
 
-/// The names of the missing keys that were found so far.
+/// The names of the missing encryption keys that were found so far.
 #[derive(Clone, Default)]
 pub(crate) struct MissingKeys(Arc<Mutex<BTreeSet<String>>>);
 
 impl MissingKeys {
-    /// Returns one phrase for each missing key.
+    /// Returns one warning for each missing encryption key.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let advice = "`stonecrop key usage` lists them; restart with the key, or use `stonecrop backup restore`";
         self.0.lock().iter().map(|key| format!("objects need the missing key {key} ({advice})")).collect()
     }
 
-    /// Repeats the search until it finds no missing key.
+    /// Repeats the search for missing encryption keys until it finds none.
     pub(crate) async fn watch(&self, clock: &dyn Clock, store: &Store) {
         loop {
             let started = clock.monotonic();
@@ -39,7 +39,8 @@ impl MissingKeys {
         }
     }
 
-    /// Publishes a missing key at once. Withdraws one only after a complete search.
+    /// Searches all versions for missing encryption keys. Reports each at once, but withdraws one only after a complete
+    /// search.
     async fn search(&self, store: &Store) -> store::Result<()> {
         let (mut found, mut next) = (BTreeSet::new(), Some(String::new()));
         while let Some(cursor) = next {

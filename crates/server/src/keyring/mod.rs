@@ -30,29 +30,30 @@ type Installer = Arc<dyn Fn(&Path) -> Result<(), secret_file::Error> + Send + Sy
 pub(crate) struct Keyring {
     env: Env,
     cluster: Arc<Cluster>,
-    /// Whether other nodes can join. They read the secrets from the metadata.
+    /// Whether other nodes can join the cluster. They read the secrets from the metadata.
     is_shared: bool,
-    /// One for each secret in use, by the name of its file.
+    /// The function that writes each secret in use to a storage directory, by the name of the secret's file.
     installers: Arc<Mutex<BTreeMap<&'static str, Installer>>>,
 }
 
 /// The recorded fingerprint and the stored copies of one secret.
 struct Stored<T> {
     fingerprint: Option<String>,
-    /// The copy in the metadata, if there is one, followed by those in the storage directories.
+    /// The secret's copy in the metadata, if there is one, followed by those in the storage directories.
     copies: Vec<T>,
-    /// Why a file could not be read.
+    /// Why a file with a copy of the secret could not be read.
     unreadable: Option<secret_file::Error>,
 }
 
 impl<T> Stored<T> {
-    /// Returns the first copy with the recorded fingerprint. Without a recorded fingerprint, any copy qualifies.
+    /// Returns the first copy of the secret with the recorded fingerprint. Without a recorded fingerprint, any copy
+    /// qualifies.
     fn current(&self, kind: &SecretFile<T>) -> Option<&T> {
         let is_current = |copy: &&T| self.fingerprint.as_ref().is_none_or(|it| *it == fingerprint_of(kind, copy));
         self.copies.iter().find(is_current)
     }
 
-    /// Explains why there is no current copy. `other` describes what a file holds instead.
+    /// Explains why no copy of the secret has the recorded fingerprint. `other` describes what a file holds instead.
     fn absence(&self, kind: &SecretFile<T>, other: &str) -> String {
         match &self.unreadable {
             Some(error) => error.to_string(),
@@ -61,19 +62,19 @@ impl<T> Stored<T> {
         }
     }
 
-    /// Whether there is no trace of the secret.
+    /// Returns whether there is no trace of the secret.
     fn is_blank(&self) -> bool {
         self.fingerprint.is_none() && self.copies.is_empty() && self.unreadable.is_none()
     }
 }
 
 impl Keyring {
-    /// Creates the keyring. From now on, each disk that enters service receives the secrets that it has found.
+    /// Creates the keyring. From now on, each disk that enters service receives the secrets that the keyring has found.
     pub(crate) fn new(env: Env, cluster: Arc<Cluster>, config: &cluster::ClusterConfig) -> Self {
         let installers: Arc<Mutex<BTreeMap<&'static str, Installer>>> = Arc::default();
         let all = installers.clone();
         let install = move |directory: &Path| {
-            // A disk that hangs must not hold the lock.
+            // Copy the list of installers, so that a write to a hanging disk does not hold its lock.
             let installers = all.lock().clone();
             installers.values().try_for_each(|install| install(directory))
         };
@@ -87,7 +88,8 @@ impl Keyring {
         own.filter(|disk| disk.state.is_in_service()).map(|disk| disk.path).collect()
     }
 
-    /// Reads the fingerprint first. Another node writes it last, so its copy in the metadata is visible by then.
+    /// Reads a secret's fingerprint, and then its copies. Another node writes the fingerprint last, so the copy in the
+    /// metadata is visible by then.
     async fn load<T>(&self, kind: &SecretFile<T>) -> anyhow::Result<Stored<T>> {
         let fingerprint = self.cluster.agree(&fingerprint_document(kind.document), None).await?.map(text);
         let mut stored = Stored { fingerprint, copies: Vec::new(), unreadable: None };
@@ -142,7 +144,8 @@ impl Keyring {
     async fn install<T: Send + Sync + 'static>(&self, kind: &'static SecretFile<T>, secret: T) -> anyhow::Result<()> {
         let env = self.env.clone();
         let install: Installer = Arc::new(move |directory| kind.install(&env, directory, &secret));
-        // A disk that enters service is listed before its hook reads the installers, so no disk is missed.
+        // No disk misses the secret: one that enters service is listed as in service before its hook reads the
+        // installers.
         self.installers.lock().insert(kind.file_name, install.clone());
         let directories = self.directories();
         let count = directories.len();
@@ -151,7 +154,8 @@ impl Keyring {
         for error in &errors {
             tracing::warn!(%error, "cannot write one copy of the {}", kind.what);
         }
-        // A node of a cluster whose disks are all full still has the copy in the metadata.
+        // A cluster node may start even if its disks are all full, because it still has the secret's copy in the
+        // metadata.
         anyhow::ensure!(self.is_shared || errors.len() < count, "cannot write the {} to any disk", kind.what);
         Ok(())
     }

@@ -10,24 +10,24 @@ use serde_json::json;
 
 use crate::{timestamp, uri};
 
-/// A list is closed once it has this many compressed bytes.
+/// An inventory list file is closed once it has this many compressed bytes.
 const LIST_SIZE: usize = 8 << 20;
 
-/// The source, destination and columns of a report.
+/// The source, destination and columns of an inventory report.
 pub struct Layout {
     /// The bucket whose objects are listed.
     pub source: String,
-    /// The bucket that receives the files.
+    /// The bucket that receives the files of the inventory report.
     pub destination: String,
     /// The key prefix in the destination bucket; may be empty.
     pub prefix: String,
-    /// The id that distinguishes the reports of one source bucket.
+    /// The id of the inventory configuration, which distinguishes the reports of one source bucket.
     pub id: String,
-    /// The columns that follow `Bucket` and `Key`.
+    /// The columns of the inventory report that follow `Bucket` and `Key`.
     pub columns: Vec<&'static str>,
 }
 
-/// An object to put into the destination.
+/// A file of an inventory report, to be put into the destination bucket.
 pub struct File {
     /// The object key.
     pub key: String,
@@ -37,7 +37,7 @@ pub struct File {
     pub body: Vec<u8>,
 }
 
-/// A report that is being written.
+/// An inventory report that is being written.
 pub struct Report {
     layout: Layout,
     began: UnixMillis,
@@ -54,7 +54,7 @@ struct ClosedList {
 }
 
 impl Layout {
-    /// Returns the common key prefix of all files, with a trailing slash.
+    /// Returns the common key prefix of all files of the inventory report, with a trailing slash.
     pub fn folder(&self) -> String {
         let Self { prefix, source, id, .. } = self;
         let slash = if prefix.is_empty() || prefix.ends_with('/') { "" } else { "/" };
@@ -63,7 +63,8 @@ impl Layout {
 }
 
 impl Report {
-    /// Creates an empty report. `unique` is a random number that keeps its lists from overwriting another report's.
+    /// Creates an empty inventory report. `unique` is a random number that keeps its list files from overwriting
+    /// another report's.
     pub fn new(layout: Layout, began: UnixMillis, unique: u128) -> Self {
         Self { layout, began, unique, list_size: LIST_SIZE, open: None, closed: Vec::new() }
     }
@@ -86,7 +87,7 @@ impl Report {
         self.dated_key("manifest.json")
     }
 
-    /// Returns the last list and the manifests.
+    /// Finishes the inventory report, and returns its last list file and its manifests.
     pub fn finish(mut self) -> Vec<File> {
         let last = self.close_list();
         let link = |list: &ClosedList| format!("s3://{}/{}\n", self.layout.destination, list.key);

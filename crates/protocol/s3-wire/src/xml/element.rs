@@ -9,13 +9,14 @@ use quick_xml::reader::Reader;
 
 use crate::{ErrorCode, Result, read_text};
 
-/// The deepest document of the S3 API has five levels.
+/// Maximum nesting depth of an XML document. The deepest document of the S3 API has five levels.
 pub(crate) const DEPTH_MAX: usize = 8;
 
-/// The largest document of the S3 API, CompleteMultipartUpload, has eight elements in each of 10 000 parts.
+/// Maximum number of elements in an XML document. The largest document of the S3 API, CompleteMultipartUpload, has
+/// eight elements in each of 10 000 parts.
 pub(crate) const ELEMENTS_MAX: usize = 100_000;
 
-/// One element: its name without namespace prefix, its children, its text.
+/// One XML element: its name without namespace prefix, its children, its text.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Element {
     name: String,
@@ -34,17 +35,17 @@ impl Element {
         document.filter(|element| element.name == root).ok_or_else(|| ErrorCode::MalformedXml.into())
     }
 
-    /// Returns the name, without a namespace prefix.
+    /// Returns the element's name, without a namespace prefix.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Returns all children, in order.
+    /// Returns all child elements, in order.
     pub fn all_children(&self) -> &[Element] {
         &self.children
     }
 
-    /// Returns all children called `name`, in order.
+    /// Returns all child elements called `name`, in order.
     pub fn children<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Element> {
         self.children.iter().filter(move |child| child.name == name)
     }

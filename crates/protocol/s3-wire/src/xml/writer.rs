@@ -1,4 +1,4 @@
-//! Writes a response document.
+//! Writes the XML document of a response.
 
 use std::fmt::{Display, Write};
 
@@ -7,7 +7,7 @@ use crate::xml::NAMESPACE;
 /// The XML declaration that starts every document.
 pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
-/// A document being written. Elements appear in the order of the calls.
+/// An XML document being written. Elements appear in the order of the calls.
 pub struct Writer {
     text: String,
     open: Vec<&'static str>,
@@ -124,7 +124,8 @@ const MAY_BEGIN_SPECIAL: [bool; 256] = {
     let mut table = [false; 256];
     let mut byte = 0;
     while byte < table.len() {
-        // `"`, `&`, `<`, `>`, the control characters, and the first byte of U+FFFE and U+FFFF.
+        // The bytes that may need escaping: `"`, `&`, `<`, `>`, the control characters, and the first byte of U+FFFE
+        // and U+FFFF.
         table[byte] = matches!(byte, 0x22 | 0x26 | 0x3c | 0x3e | 0..0x20 | 0x7f | 0xef);
         byte += 1;
     }

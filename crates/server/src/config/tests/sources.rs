@@ -13,7 +13,7 @@ fn given(id: &str, flags: &[&str], file: &str) -> Option<String> {
     let text = format!("{:?}", settings.ok()?.0);
     // Use the last match, because a group may have the same name as one of its settings.
     let value = text.rsplit_once(&format!(" {id}: ")).unwrap().1.split([',', ' ']).next().unwrap();
-    // A ratio is printed with a fraction.
+    // A ratio is printed with a fraction, which is removed for the comparison.
     let value = value.trim_end_matches(".0)");
     Some(value.trim_start_matches("Some").replace(|letter: char| !letter.is_ascii_alphanumeric(), "").to_lowercase())
 }
@@ -27,7 +27,7 @@ fn values(setting: &Arg) -> [String; 3] {
     }
 }
 
-/// Checks `setting` with and without its flag and its file key.
+/// Checks the value that `setting` gets with and without its flag and its key in the configuration file.
 fn check(setting: &Arg, by_variable: bool) {
     let (id, [flagged, variable, filed]) = (setting.get_id().as_str(), values(setting));
     let flag = setting.get_long().map_or(flagged.clone(), |name| format!("--{name}={flagged}"));
