@@ -34,7 +34,8 @@ pub(crate) static MASTER: SecretFile<MasterKey> = SecretFile {
     decode,
 };
 
-/// `key create` waits about 30 seconds for others that write the same file.
+/// Maximum number of attempts to lock the key file. `key create` waits about 30 seconds for others that write the same
+/// file.
 const LOCK_ATTEMPTS_MAX: u32 = 1500;
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -113,7 +114,7 @@ pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
     let (name, key_file, json) = match &arguments.action {
         KeyAction::Create { name, key_file, json } => (name, key_file, json),
         KeyAction::Usage(usage) => {
-            // Clients also name a key by an alias or an ARN.
+            // Normalize the key name, because clients also name a key by an alias or an ARN.
             let name =
                 usage.name.as_deref().map(|text| KeyName::parse(text).map_or(text.to_owned(), |it| it.to_string()));
             let name = name.map(|name| if name == MANAGED_KEY { MASTER_KEY_NAME.to_owned() } else { name });
@@ -134,12 +135,12 @@ pub(crate) fn run(arguments: &KeyArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Adds a new key to the file at `path`, and creates the file if needed.
+/// Adds a new encryption key to the key file at `path`, and creates the file if needed.
 ///
 /// The key is appended under a lock. The file keeps its owner and its links, and no earlier key is rewritten.
 fn create(env: &Env, path: &Path, name: &str) -> anyhow::Result<()> {
     let (files, writing) = (env.files.as_ref(), || format!("cannot write {path:?}"));
-    // Validate the name first, because taking the lock creates the file.
+    // Validate the key name first, because locking the key file creates it.
     KeyFile::addition("", name, env.entropy.as_ref())?;
     let _lock = lock(files, path).with_context(writing)?;
     let text = read_text(files, path)?;
@@ -169,7 +170,8 @@ fn lock(files: &dyn Files, path: &Path) -> anyhow::Result<Box<dyn FileLock>> {
     bail!("another process has locked the file")
 }
 
-/// Removes the permissions of others. The group keeps its access, because the server may read the file through it.
+/// Removes a key file's permissions for other users. The group keeps its access, because the server may read the file
+/// through it.
 #[expect(clippy::disallowed_methods, reason = "`Files` has no methods for permissions")]
 fn hide_from_others(path: &Path) -> std::io::Result<()> {
     let mode = std::fs::metadata(path)?.permissions().mode();

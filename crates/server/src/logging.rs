@@ -7,14 +7,16 @@ use tracing_subscriber::EnvFilter;
 
 use crate::config::LogFormat;
 
-/// Installs the process-wide subscriber.
+/// Installs the process-wide `tracing` subscriber, which writes the log.
 pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<()> {
-    // `ldap3` enables the logging of `rustls`, which would let any client cause warnings.
+    // Silence `rustls` unless the filter names it: `ldap3` enables its logging, which would let any client cause
+    // warnings.
     let is_tls_wanted = filter.contains("rustls");
     let filter = EnvFilter::try_new(with_current_names(filter))
         .map_err(|error| anyhow!("--log takes a filter such as `info` or `warn,s3=debug`; got {filter:?}: {error}"))?;
     let filter = if is_tls_wanted { filter } else { filter.add_directive("rustls=off".parse()?) };
-    // These libraries may log the data that they send, including passwords. `notify` reports their failures.
+    // Silence the client libraries of notification targets, which may log the data that they send, including passwords.
+    // `notify` reports their failures.
     let silent = ["async_nats=off", "lapin=off", "rskafka=off", "tokio_postgres=off"];
     let filter = silent.into_iter().flat_map(str::parse).fold(filter, EnvFilter::add_directive);
     let is_terminal = std::io::stderr().is_terminal();

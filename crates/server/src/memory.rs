@@ -10,10 +10,11 @@ use s3::Limits;
 
 const MIB: u64 = 1 << 20;
 
-/// The default total without the disks. It includes the program and the memory that the allocator cannot release.
+/// The default memory budget, excluding the share of the disks. It includes the program and the memory that the
+/// allocator cannot release.
 const USUAL: u64 = 768 * MIB;
 
-/// The default addition per disk: half for its read and write queues, and half for its index.
+/// The default memory budget per disk: half for its read and write queues, and half for its index.
 const DISK: u64 = 256 * MIB;
 
 /// The base size of the read cache. Each disk adds the same amount, and the sum is scaled down to leave out `MINIMUM`.
@@ -22,27 +23,28 @@ const SHARD_CACHE: u64 = 64 * MIB;
 /// Without `--memory`, the read cache grows until the server uses the machine's memory divided by this number.
 const MACHINE_SHARE: u64 = 4;
 
-/// The minimum that a server needs. `test_memory.py` tests it in a control group.
+/// The minimum memory that a server needs. `test_memory.py` tests it in a control group.
 pub(crate) const MINIMUM: u64 = 256 * MIB;
 
-/// Bytes per connection, with or without TLS.
+/// The memory per client connection in bytes, with or without TLS.
 const CONNECTION: usize = 16 << 10;
 
-/// The minimum budget of a component. A budget must hold everything that passes through it at once.
+/// The minimum memory budget of a component. A budget must hold everything that passes through it at once.
 const PART_MIN: usize = 8 << 20;
 
-/// The minimum for S3 Select: one query, including the window of a decompressor.
+/// The minimum memory budget for S3 Select: one query, including the window of a decompressor.
 const QUERIES_MIN: usize = 16 << 20;
 
-/// The minimum for a disk's index. It is lower than for other components, because the index spills to disk.
+/// The minimum memory budget for a disk's index. It is lower than for other components, because the index spills to
+/// disk.
 const INDEX_MIN: usize = 1 << 20;
 
 /// The memory budget of the process, and its division among components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Memory {
-    /// The total without `spare`, in bytes.
+    /// The total memory budget without the read cache's additional memory (`spare`), in bytes.
     size: u64,
-    /// The default total for this number of disks.
+    /// The default memory budget for the node's number of disks.
     usual: u64,
     /// Additional memory for the read cache.
     spare: u64,
@@ -51,22 +53,22 @@ pub(crate) struct Memory {
 /// The memory that the system reports, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct System {
-    /// The control group limit.
+    /// The memory limit of the process's control group.
     pub(crate) allowed: Option<u64>,
     /// The machine's physical memory.
     pub(crate) installed: Option<u64>,
 }
 
 impl System {
-    /// Reads the current values from the system.
+    /// Reads the control group's memory limit and the physical memory from the system.
     pub(crate) fn read() -> Self {
         Self { allowed: env::memory_allowed(), installed: env::memory_installed() }
     }
 }
 
 impl Memory {
-    /// Creates a budget of `wanted` bytes, or the default for `disk_count` disks. It is capped at the control group
-    /// limit, but is never below the minimum.
+    /// Creates a memory budget of `wanted` bytes, or the default for `disk_count` disks. It is capped at the control
+    /// group limit, but is never below the minimum.
     pub(crate) fn new(wanted: Option<u64>, system: System, disk_count: usize) -> Self {
         let usual = USUAL + DISK * disk_count as u64;
         let size = wanted.unwrap_or(usual).min(system.allowed.unwrap_or(u64::MAX)).max(MINIMUM);
@@ -75,12 +77,12 @@ impl Memory {
         Self { size, usual, spare: share.saturating_sub(size) }
     }
 
-    /// Returns the total budget, in bytes.
+    /// Returns the total memory budget, in bytes.
     pub(crate) fn total(self) -> u64 {
         self.size + self.spare
     }
 
-    /// Returns the budget of a component whose default size is `usual`, in bytes.
+    /// Returns the memory budget of a component whose default size is `usual`, in bytes.
     pub(crate) fn share(self, usual: usize) -> usize {
         self.share_above(usual.min(PART_MIN), usual)
     }
@@ -98,7 +100,7 @@ impl Memory {
         share.saturating_add(usize::try_from(self.spare).unwrap_or(usize::MAX))
     }
 
-    /// Sets the budgets of the metadata and the disks.
+    /// Sets the memory budgets of the metadata and the disks.
     pub(crate) fn limit_cluster(self, config: &mut ClusterConfig) {
         let meta = &mut config.meta;
         for part in [
@@ -111,12 +113,12 @@ impl Memory {
             *part = self.share(*part);
         }
         config.disk_index_bytes = self.share_above(INDEX_MIN, config.disk_index_bytes);
-        // Queues longer than the default would only add latency.
+        // Disk queues do not grow beyond their default size, because longer ones would only add latency.
         let queue = self.share(config.disk_queue_bytes as usize);
         config.disk_queue_bytes = u32::try_from(queue).unwrap_or(u32::MAX).min(config.disk_queue_bytes);
     }
 
-    /// Scales the limits of one client listener.
+    /// Scales the limits of one client listener to the memory budget.
     pub(crate) fn limit_clients(self, limits: Limits) -> Limits {
         let connections = self.share(limits.connections_max * CONNECTION) / CONNECTION;
         let connections_max = connections.min(limits.connections_max);

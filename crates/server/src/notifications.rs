@@ -1,4 +1,4 @@
-//! Starts the delivery of events.
+//! Starts the delivery of bucket event notifications.
 
 use std::sync::Arc;
 

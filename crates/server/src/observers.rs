@@ -12,8 +12,8 @@ use telemetry::{Audit, Origin, Traces};
 use crate::config::ObserversConfig;
 use crate::tasks::Group;
 
-/// Starts the configured observers in `group`. They flush their remaining records when it is stopped. The CAs in
-/// `authorities` (PEM) are trusted in addition to the system's.
+/// Starts the audit log and the trace exporter in `group`, if configured. They flush their remaining records when it is
+/// stopped. The CAs in `authorities` (PEM) are trusted in addition to the system's.
 pub(crate) async fn start(
     env: &Env,
     group: &mut Group,

@@ -29,7 +29,7 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Performs the takeover if requested, and returns the node's log state from before it.
+/// Makes the node the only voter if `take_over` is set, and returns its Raft log state from before that.
 async fn recover(node: &StoppedNode, take_over: bool) -> cluster::Result<LogState> {
     let log_state = node.log_state()?;
     if take_over {

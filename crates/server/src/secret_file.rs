@@ -11,20 +11,21 @@ const FILE_SIZE_MAX: u64 = 4096;
 pub(crate) struct SecretFile<T> {
     /// The name of the secret in messages.
     pub(crate) what: &'static str,
-    /// The name of its file in each storage directory.
+    /// The name of the secret's file in each storage directory.
     pub(crate) file_name: &'static str,
-    /// Its name in the metadata.
+    /// The name of the secret's document in the metadata.
     pub(crate) document: &'static str,
-    /// Whether a file with another value is renamed instead of overwritten. Data may still be encrypted under it.
+    /// Whether a file with another value of the secret is renamed instead of overwritten. Data may still be encrypted
+    /// under that value.
     pub(crate) preserves_other_values: bool,
     pub(crate) generate: fn(&Env) -> T,
-    /// Returns the content of the file.
+    /// Encodes the secret as the content of its file.
     pub(crate) encode: fn(&T) -> String,
-    /// Reads what `encode` writes; `None` for anything else.
+    /// Decodes the secret from the content of its file; `None` for anything that `encode` does not write.
     pub(crate) decode: fn(&[u8]) -> Option<T>,
 }
 
-/// Why a file cannot be read or written.
+/// Why the file of a secret cannot be read or written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("cannot {operation} the {what} in {path:?}: {reason}")]

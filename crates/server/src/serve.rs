@@ -77,7 +77,8 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
         descriptors: Descriptors::share(env::raise_open_files(), config.cluster.disks.len()),
         memory: Memory::new(config.memory.all, System::read(), config.cluster.disks.len()),
     };
-    // The runtime is never shut down. After a refused start, its tasks would panic over cancelled blocking work.
+    // The Tokio runtime is never shut down, because after a refused start its tasks would panic over cancelled blocking
+    // work.
     ManuallyDrop::new(runtime).block_on(async {
         // The handlers outlive a restart, so that a signal during it is not lost.
         let mut signals = Signals::install()?;
@@ -106,15 +107,15 @@ impl Resources {
 /// The reason that a server shut down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// A signal ended it.
+    /// A signal ended the server.
     Asked,
-    /// A signal ended it before startup was complete.
+    /// A signal ended the server before startup was complete.
     Interrupted,
     /// The disks are writable again, and the server must restart to use them.
     Again,
 }
 
-/// The parts of a node that must be stopped, however far its start has come.
+/// The components of a node that must be stopped, however far its startup has come.
 struct Started {
     tasks: Tasks,
     stack: Option<Stack>,
@@ -181,7 +182,7 @@ async fn run_node(
     let (startup, admin_startup) = (respond_early(listener)?, admin_listener.map(respond_early).transpose()?);
     let opened = tokio::select! {
         opened = open(&env, stack, &config, &authorities, resources) => opened?,
-        // A start may wait for other nodes. It is safe to interrupt, because the next start resumes it.
+        // Startup may wait for other nodes. A signal can safely interrupt it, because the next start resumes it.
         () = signals.end() => {
             tracing::info!("stopped before startup was complete");
             return Ok(End::Interrupted);
@@ -289,7 +290,7 @@ async fn wait_for_end(stack: &Stack, signals: &mut Signals) -> anyhow::Result<En
 
 /// The components that serve requests, after startup has completed.
 struct Opened<'a> {
-    /// Uses the cluster's clock, so that a wrong local clock does not lock clients out of one node.
+    /// An environment with the cluster's clock, so that a wrong local clock does not lock clients out of one node.
     env: Env,
     stack: &'a Stack,
     /// The node's storage directories that are in service.
@@ -330,7 +331,7 @@ async fn open<'a>(
     Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory), keyring, may_lack_keys })
 }
 
-/// How long a start waits for the disks of other machines.
+/// How long startup waits for the disks of other machines to join the cluster.
 const FORMING_MAX: Duration = Duration::from_secs(15);
 const FORMING_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -358,7 +359,8 @@ async fn carry_out(plan: &Plan, env: &Env, stack: &Stack, directory: &Directory)
     }
 }
 
-/// Warns of public buckets that the plan declares private. A plan revokes only access that a plan has granted.
+/// Warns of public buckets that the provisioning plan declares private. A plan revokes only access that a plan has
+/// granted.
 async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
     for bucket in plan.private_buckets() {
         if frontend.is_public(bucket).await == Some(true) {
@@ -395,13 +397,13 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let usual = config.store.memory_size_max;
     let memory_size_max = config.memory.bodies.unwrap_or_else(|| resources.memory.share(usual));
     let cache_size_max = resources.memory.shard_cache();
-    // With full lanes, MD5 is about an eighth of the CPU time of uploads.
+    // Few threads suffice for ETags: with all SIMD lanes in use, MD5 is about an eighth of the CPU time of uploads.
     let etag_threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(8));
     let store = StoreConfig { memory_size_max, cache_size_max, etag_threads, ..config.store.clone() };
     StackConfig { cluster, store, work: Work::Background }
 }
 
-/// Asks on a terminal whether a start may add directories to a store without parity. The start has logged the warning.
+/// Asks on a terminal whether startup may add directories to a store without parity. The warning is already logged.
 fn confirm_at_start() -> bool {
     cli::terminal::confirm(&format!("{NO_PARITY_WARNING} Add the new directories?"))
 }

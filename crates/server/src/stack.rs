@@ -8,7 +8,7 @@ use cluster::{Cluster, ClusterConfig, Purpose};
 use env::Env;
 use store::{Background, Maintenance, Store, StoreConfig};
 
-/// The configuration of the stack.
+/// The configuration of the storage stack, from disks to objects.
 pub(crate) struct StackConfig {
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
@@ -20,7 +20,7 @@ pub(crate) struct StackConfig {
 pub(crate) enum Work {
     /// Background work runs, as in a server.
     Background,
-    /// No background work runs, so that a check sees unchanging data.
+    /// No background work runs, so that an offline check sees unchanging data.
     None,
 }
 

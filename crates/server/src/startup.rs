@@ -11,14 +11,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::tasks::{Group, Tasks};
 
-/// A temporary server for one listener, which runs until the node is open.
+/// A temporary HTTP server for one listener, which serves health checks until the node has started.
 pub(crate) struct Startup {
-    /// The server that takes over the socket.
+    /// The main server, which takes over the listening socket after startup.
     main: Server,
     router: watch::Sender<Option<Router>>,
     /// Stops the temporary server from accepting connections.
     shutdown: CancellationToken,
-    /// Cancelled when the task of the temporary server has ended.
+    /// A token that is cancelled when the task of the temporary server has ended.
     drained: CancellationToken,
 }
 
@@ -30,7 +30,8 @@ struct Server {
 }
 
 impl Startup {
-    /// Starts serving health checks on `listener`. All other requests wait. A failed start does not wait for them.
+    /// Starts serving health checks on `listener`. All other requests wait until the node has started. A failed start
+    /// exits without waiting for them.
     pub(crate) fn begin(
         env: &Env,
         tasks: &mut Tasks,
@@ -57,7 +58,7 @@ impl Startup {
         Ok(Self { main, router, shutdown, drained })
     }
 
-    /// Passes the waiting requests and all new ones to `router`. Stopping `group` drains both.
+    /// Passes the requests that waited for startup, and all new ones, to `router`. Stopping `group` drains both.
     pub(crate) fn end(self, env: &Env, group: &mut Group, router: Router) {
         let (Self { main, router: waiting, shutdown, drained }, env) = (self, env.clone());
         waiting.send_replace(Some(router.clone()));

@@ -32,7 +32,7 @@ pub(crate) fn local_url(scheme: &str, mut address: SocketAddr) -> String {
     format!("{scheme}://{address}")
 }
 
-/// Writes the file of `--url-file`. A failure is only logged.
+/// Writes the server's URL to the file of `--url-file`. A failure is only logged.
 pub(crate) fn write_url(path: &Path, url: &str) {
     let written = UserFiles.create_or_open(path).and_then(|mut file| {
         file.set_len(0)?;

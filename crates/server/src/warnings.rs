@@ -16,7 +16,7 @@ const BACKUP_AGE_DEFAULT: Duration = Duration::from_secs(8 * 24 * 3600);
 const WARNINGS_MAX: usize = 20;
 const REASON_LENGTH_MAX: usize = 400;
 
-/// The sources of warnings.
+/// The sources of the warnings in the cluster's status.
 #[derive(Clone)]
 pub(crate) struct Warnings {
     pub(crate) sites: Arc<Sites>,
@@ -29,7 +29,7 @@ pub(crate) struct Warnings {
 }
 
 impl Warnings {
-    /// Returns one phrase for each failure. A source that cannot be read is a warning too.
+    /// Returns one warning for each failure that is found. A source of warnings that cannot be read is a warning too.
     pub(crate) async fn find(self) -> Vec<String> {
         let (keys, replication, targets, backups) =
             tokio::join!(self.keys(), self.replication(), self.targets(), self.backups());
@@ -46,7 +46,8 @@ impl Warnings {
         all
     }
 
-    /// Nodes can have different keys, so these warnings are about this node.
+    /// Returns the warnings about encryption keys. Nodes can have different keys, so these warnings are about this
+    /// node.
     async fn keys(&self) -> anyhow::Result<Vec<String>> {
         let mut found = self.missing_keys.warnings();
         match self.directory.check_seal().await {
@@ -90,8 +91,8 @@ impl Warnings {
             let mut newest: Option<Duration> = None;
             let has_several = 1 < holders.len();
             for (holder, age) in holders {
-                // A site can be configured to keep its snapshots as long as a backup does. The common case skips this
-                // check.
+                // Do not mistake a replication snapshot for a backup's: a site can be configured to keep its snapshots
+                // as long as a backup does. The common case skips this check.
                 let is_site = (has_several || limit < age) && self.sites.is_holder(&bucket, holder).await?;
                 if !is_site && newest.is_none_or(|newest| age < newest) {
                     newest = Some(age);

@@ -16,12 +16,13 @@ use super::{Keyring, Origin};
 use crate::config::KeyPair;
 use crate::tasks::Group;
 
-/// The part of one node in a rotation.
+/// One node's role in a rotation of the root secret.
 struct Participant {
     keyring: Keyring,
     directory: Arc<Directory>,
     origin: Origin,
-    /// Orders the adoptions of concurrent rotations, so that the last committed secret is stored last.
+    /// Serializes the adoption of new root secrets from concurrent rotations, so that the last committed secret is
+    /// stored last.
     turn: Mutex<()>,
 }
 
@@ -32,7 +33,8 @@ struct Request {
     outcome: oneshot::Sender<anyhow::Result<Rotation>>,
 }
 
-/// Lets this node take part in rotations until `group` is stopped, and returns the function that requests one.
+/// Lets this node take part in rotations of the root secret until `group` is stopped, and returns the function that
+/// requests one.
 ///
 /// Rotations run in a task of `group`, so that neither a disconnecting client nor a shutdown interrupts one after its
 /// commit.
@@ -60,8 +62,8 @@ pub(crate) fn rotator(group: &mut Group, keyring: Keyring, directory: Arc<Direct
 }
 
 impl Keyring {
-    /// Returns another running node that has opened the seal. It sends the prepare step of a rotation, which changes
-    /// nothing.
+    /// Returns another running node that has the current root secret. It finds one by sending the prepare step of a
+    /// rotation, which changes nothing.
     pub(super) async fn node_with_root_secret(&self) -> Option<u64> {
         let responses = self.cluster.queries(Topic::RootSecret).query_others(&[]).await.into_values().flatten();
         let mut steps = responses.filter_map(|bytes| serde_json::from_slice::<NodeRotation>(&bytes).ok());
@@ -75,7 +77,7 @@ impl Participant {
         let requests = stream::poll_fn(|context| requests.poll_recv(context)).take_until(stop.cancelled());
         let run = |Request { verified, secret, outcome }| {
             let coordinator = self.clone();
-            // The client may have disconnected.
+            // The outcome may be undeliverable, because the client may have disconnected.
             async move { drop(outcome.send(coordinator.rotate(&verified, &secret).await)) }
         };
         requests.for_each_concurrent(None, run).await;
@@ -91,7 +93,8 @@ impl Participant {
         Ok(Rotation { nodes: self.take_step_everywhere(Some(secret)).await })
     }
 
-    /// This node goes first, so that the stored credentials follow the commit without a delay.
+    /// Runs a step of a root secret rotation on all nodes. This node goes first, so that the stored credentials follow
+    /// the commit without a delay.
     async fn take_step_everywhere(&self, secret: Option<&SecretKey>) -> Vec<NodeRotation> {
         let mut nodes = vec![self.take_step(secret).await];
         for (node, response) in self
@@ -109,7 +112,7 @@ impl Participant {
         nodes
     }
 
-    /// Prepares a rotation, or adopts its committed `secret`.
+    /// Prepares a rotation of the root secret on this node, or adopts its committed `secret`.
     async fn take_step(&self, secret: Option<&SecretKey>) -> NodeRotation {
         let result = match secret {
             Some(secret) => self.adopt(secret).await,

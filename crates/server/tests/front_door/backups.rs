@@ -17,14 +17,15 @@ use crate::door::Door;
 use crate::network::Network;
 use crate::versions::Version;
 
-/// The size from which a run deduplicates bodies.
+/// The size from which a backup run deduplicates object bodies.
 const LARGE_SIZE: usize = 256 << 10;
 
-/// A cluster with the bucket `bucket`, and a new repository.
+/// A test cluster with the bucket `bucket`, and a new backup repository.
 struct Backups {
     door: Door,
     network: Network,
-    /// Seeded entropy for the choices of a test. The repository has its own, so it does not influence them.
+    /// Seeded entropy for the random choices of a test. The backup repository has its own, so it does not influence
+    /// them.
     random: Env,
     repository: Repository,
     folder: TempDir,
@@ -61,7 +62,7 @@ impl Backups {
         self.restore_to(&self.network, point, bucket, Target::Copy).await
     }
 
-    /// Restores `point` into a new bucket, and returns the versions of that bucket.
+    /// Restores the restore point `point` into a new bucket, and returns the versions of that bucket.
     async fn restored_versions(&self, point: &Point) -> Vec<Version> {
         let bucket = format!("copy-{:x}", self.random.random_u128());
         let restored = self.restore(point, &bucket).await;
@@ -73,12 +74,12 @@ impl Backups {
         self.repository.points().await.unwrap().intact
     }
 
-    /// Reads the whole repository, and returns its problems.
+    /// Reads the whole backup repository, and returns its problems.
     async fn problems(&self) -> Vec<String> {
         Box::pin(self.repository.verify(100)).await.unwrap().problems
     }
 
-    /// Plans a pruning whose rule keeps the points for which `keeps` returns `true`.
+    /// Plans a pruning whose rule keeps the restore points for which `keeps` returns `true`.
     async fn plan(&self, keeps: impl Fn() -> bool) -> Result<Pruning> {
         Box::pin(self.repository.plan_pruning(|times| times.iter().map(|_| keeps()).collect())).await
     }
@@ -266,7 +267,7 @@ async fn pruning_is_refused_while_a_point_that_would_be_kept_is_damaged() {
 #[tokio::test]
 async fn pruning_keeps_the_pages_that_the_newest_point_shares_with_deleted_points() {
     let backups = Backups::open(1).await;
-    // A page has at most 128 entries, so the bucket has two pages.
+    // A page of the backup's index has at most 128 entries, so the bucket has two pages.
     let mut expected = Vec::new();
     for key in (0..130).map(|number| format!("key{number:03}")) {
         backups.door.store(&key, &key).await;
@@ -291,7 +292,7 @@ async fn pruning_keeps_every_remaining_point_restorable_over_random_histories() 
         let (backups, mut expected) = (Backups::open(seed).await, BTreeMap::new());
         let is_chosen = |one_in| backups.random.random_u128().is_multiple_of(one_in);
         for _ in 0..12 {
-            // The run is concurrent with the pruning: it happens between the plan and its execution.
+            // The backup run is concurrent with the pruning: it happens between the pruning's plan and its execution.
             let pruning = if is_chosen(2) { Some(backups.plan(|| is_chosen(2)).await.unwrap()) } else { None };
             for _ in 0..backups.random.random_u128() % 4 {
                 backups.change_randomly().await;

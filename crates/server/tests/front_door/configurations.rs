@@ -43,7 +43,7 @@ async fn configurations_are_set_read_and_removed() {
         assert!(door.put(&uri).body(document).send().await.status.is_success(), "{query}");
         let read = door.get(&uri).send().await;
         assert_eq!(read.status, StatusCode::OK, "{query}");
-        // The document that was read is valid input.
+        // The configuration document that GET returned must be accepted by PUT.
         assert!(door.put(&uri).body(read.body.clone()).send().await.status.is_success(), "{query}");
         assert_eq!(door.get(&uri).send().await.body, read.body, "{query}");
         assert_eq!(door.delete(&uri).send().await.status, StatusCode::NO_CONTENT, "{query}");

@@ -22,7 +22,7 @@ use tempfile::TempDir;
 
 pub const ACCESS_KEY: &str = "front-door";
 pub const SECRET_KEY: &str = "front-door-secret";
-/// The keys of an account that owns nothing here.
+/// The keys of a second account, which owns nothing in the test store.
 pub const OTHER_ACCESS_KEY: &str = "back-door";
 pub const OTHER_SECRET_KEY: &str = "back-door-secret";
 pub const HOST: &str = "localhost:9000";
@@ -34,7 +34,7 @@ pub struct Door {
     pub frontend: Arc<Frontend>,
     pub store: Store,
     pub identities: Arc<Directory>,
-    /// The account of the other keys.
+    /// The second account, which owns nothing in the test store.
     other: Account,
     _directory: TempDir,
 }
@@ -56,12 +56,12 @@ impl Response {
         std::str::from_utf8(&self.body).unwrap()
     }
 
-    /// The text of the first element called `name`.
+    /// Returns the text of the response's first XML element called `name`.
     pub fn element(&self, name: &str) -> Option<&str> {
         self.elements(name).first().copied()
     }
 
-    /// The texts of all elements called `name`.
+    /// Returns the texts of all XML elements called `name` in the response.
     pub fn elements(&self, name: &str) -> Vec<&str> {
         let (start, end) = (format!("<{name}>"), format!("</{name}>"));
         self.text().split(&start).skip(1).map(|rest| rest.split(&end).next().unwrap()).collect()
@@ -166,7 +166,7 @@ impl Door {
         assert_eq!(stored.status, StatusCode::OK, "{}", stored.text());
     }
 
-    /// The keys of the bucket `bucket`.
+    /// Returns the object keys in the bucket `bucket`.
     pub async fn keys(&self) -> Vec<String> {
         let listed = self.get("/bucket?list-type=2").send().await;
         listed.elements("Key").into_iter().map(str::to_owned).collect()
@@ -197,7 +197,7 @@ impl Call<'_> {
         self
     }
 
-    /// Signs for the other account.
+    /// Makes the second account, instead of root, sign the request.
     pub fn by_other(mut self) -> Self {
         (self.access_key, self.secret_key) = (OTHER_ACCESS_KEY, OTHER_SECRET_KEY);
         self
@@ -219,7 +219,7 @@ impl Call<'_> {
         if self.proof != Proof::None {
             self.apply_signature(&url, &mut request);
         }
-        // Servers see the target without the host.
+        // Remove the host from the URI, because servers see only the path and the query.
         *request.uri_mut() = request.uri().path_and_query().unwrap().as_str().parse().unwrap();
         request.map(|()| Body::from(self.body))
     }

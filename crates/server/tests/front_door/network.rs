@@ -69,7 +69,8 @@ impl Network {
                 return Ok(response);
             }
         }
-        // The client does not retry this status. After a broken connection it would wait for several backoffs.
+        // Fail with status 507, which the client does not retry. After a broken connection it would wait for several
+        // backoffs.
         Ok(Response::builder().status(StatusCode::INSUFFICIENT_STORAGE).body(Body::empty()).unwrap())
     }
 }

@@ -17,9 +17,9 @@ use crate::door::Door;
 use crate::network::Network;
 use crate::versions::Version;
 
-/// The number of changes in a page of the source. It is small, so that a few keys span several ranges.
+/// The number of changes in a page of the replication source. It is small, so that a few keys span several key ranges.
 const PAGE_COUNT: usize = 3;
-/// The number of MD5 among the checksum algorithms of a record.
+/// The number that identifies MD5 among the checksum algorithms of a version record.
 const MD5: u8 = 6;
 
 type Objects = BTreeMap<String, Bytes>;
@@ -34,7 +34,7 @@ pub struct MemorySource {
     protected: Option<&'static str>,
     /// The key whose body is corrupted on every read.
     corrupt: Option<&'static str>,
-    /// The keys whose bodies were read.
+    /// The keys whose bodies were read from the replication source.
     read: Mutex<BTreeSet<String>>,
 }
 
@@ -186,7 +186,7 @@ async fn changes_at_the_replica_since_the_base_are_undone() {
     let objects = [("a", "1"), ("b", "2")];
     let mut replica = Replica::of(&objects).await;
     let base = replica.snapshot().await;
-    // An unfinished round has sent changes that the source has reverted since.
+    // Set up a replica to which an unfinished round has sent changes that the source has reverted since.
     replica.send(&MemorySource::of(&[("b", "3"), ("c", "4")])).await.unwrap();
     replica.base = Some(base);
     let source = MemorySource { base: MemorySource::of(&objects).objects, ..MemorySource::of(&objects) };

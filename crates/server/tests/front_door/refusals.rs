@@ -34,7 +34,7 @@ async fn strangers_learn_nothing_about_buckets() {
             let refused = door.get(uri).proof(proof).secret_key("another secret").send().await;
             assert_eq!(refused.error(), expected, "{uri} {proof:?}");
         }
-        // Bucket names are not secret, but bucket contents are.
+        // A stranger may learn whether a bucket exists: bucket names are not secret, but bucket contents are.
         let expected = if uri.contains("missing") { (404, "NoSuchBucket") } else { (403, "AccessDenied") };
         assert_eq!(door.get(uri).anonymously().send().await.error(), expected, "{uri}");
     }
@@ -74,7 +74,7 @@ async fn no_way_of_sending_a_body_gets_past_a_wrong_signature() {
     assert_eq!(door.get("/").send().await.elements("Name"), ["bucket"]);
 }
 
-/// The request signature is valid, but the chunk signatures are not.
+/// Tests that an upload stores nothing if its request signature is valid, but its chunk signatures are not.
 #[tokio::test]
 async fn wrong_chunks_and_trailers_store_nothing() {
     let door = Door::open().await;

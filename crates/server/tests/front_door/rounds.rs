@@ -1,4 +1,4 @@
-//! Tests the rounds of links and pairs between two clusters, one round at a time.
+//! Tests one-way and two-way replication between two clusters, one round at a time.
 
 use std::future::{pending, ready};
 use std::pin::Pin;
@@ -21,10 +21,10 @@ use crate::reconciler::{MemorySource, start_round};
 use crate::versions::Version;
 
 const SITE: &str = "site";
-/// The interval between rounds. It is longer than every timeout, so that [`RoundClock`] recognizes it.
+/// The interval between replication rounds. It is longer than every timeout, so that [`RoundClock`] recognizes it.
 const INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
-/// A clock that lets the scheduler start at once, and reports when it waits for the next round.
+/// A clock that lets the replication scheduler start at once, and reports when it waits for the next round.
 struct RoundClock {
     real: Arc<dyn Clock>,
     has_started: AtomicBool,
@@ -77,7 +77,7 @@ impl Clusters {
         clusters
     }
 
-    /// Creates the service again, as a restart would. Only its stored state carries over.
+    /// Creates the replication service again, as a restart would. Only its stored state carries over.
     fn sites_in(&self, env: Env) -> Sites {
         Sites::new(env, self.here.store.clone(), self.here.identities.clone(), &[], |_| Ok(()))
     }
@@ -98,7 +98,7 @@ impl Clusters {
         Box::pin(self.sites().start_pair(&self.bucket().await, (SITE, "bucket"), overwrites)).await
     }
 
-    /// Runs the scheduler until one round has ended. Returns the state afterwards.
+    /// Runs the scheduler until one replication round has ended. Returns the target's state afterwards.
     async fn round(&self) -> TargetState {
         self.run_round().await;
         self.state().await
@@ -114,7 +114,7 @@ impl Clusters {
         }
     }
 
-    /// Runs rounds that are cut after 0, 1, 2 and more requests, until one is not cut.
+    /// Runs replication rounds whose network is cut after 0, 1, 2 and more requests, until one is not cut.
     async fn interrupted_rounds(&self) {
         for count in 0.. {
             self.network.cut_after(count);
@@ -148,7 +148,7 @@ fn rule() -> ReplicationRule {
     ReplicationRule { id, priority: 0, is_enabled: true, prefix, site, bucket, sends_markers: true, removes: true }
 }
 
-/// Returns clusters with a verified link, whose buckets have the object `a` with the body `1`.
+/// Returns two clusters with verified one-way replication, whose buckets have the object `a` with the body `1`.
 async fn linked(rule: ReplicationRule) -> Clusters {
     let clusters = Clusters::open().await;
     clusters.here.store("a", "1").await;

@@ -8,9 +8,9 @@ use crate::Document;
 /// Whether policy conditions can use the tags of a bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Abac {
-    /// Policies can use the tags. Tags must then be changed individually.
+    /// Policies can use the bucket's tags. Tags must then be changed individually.
     Enabled,
-    /// Policies ignore the tags.
+    /// Policies ignore the bucket's tags.
     #[default]
     Disabled,
 }

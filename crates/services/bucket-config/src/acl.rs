@@ -9,7 +9,7 @@ use crate::Document;
 
 impl Document for Acl {
     const KIND: u8 = 4;
-    // This is enough for 100 grants.
+    // The maximum size of an ACL document, which is enough for 100 grants.
     const SIZE_MAX: usize = 64 * 1024;
 
     fn parse(body: &[u8], _: &str) -> Result<Self> {
@@ -70,7 +70,7 @@ pub fn write<'a>(acl: &Acl, account: impl Fn(&str) -> Option<&'a Account>) -> St
     write_account(&mut document, &acl.owner, &account);
     document.close();
     document.open("AccessControlList");
-    // Groups come first, as in canned ACLs.
+    // Grants to groups come first, as in canned ACLs.
     let (groups, accounts): (Vec<_>, Vec<_>) =
         acl.grants.iter().partition(|grant| matches!(grant.grantee, Grantee::Group(_)));
     for grant in groups.into_iter().chain(accounts) {

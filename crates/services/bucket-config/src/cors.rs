@@ -6,13 +6,13 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// The maximum number of rules for a bucket.
+/// The maximum number of CORS rules for a bucket.
 const RULES_MAX: usize = 100;
 
 /// The maximum length of a rule ID, in characters.
 const ID_LENGTH_MAX: usize = 255;
 
-/// The methods that a rule may allow.
+/// The HTTP methods that a CORS rule may allow.
 const METHODS: [&str; 5] = ["GET", "PUT", "HEAD", "POST", "DELETE"];
 
 /// The CORS configuration of a bucket.
@@ -25,9 +25,9 @@ pub struct Cors {
 struct Rule {
     id: Option<String>,
     methods: Vec<String>,
-    /// The allowed origins, each with at most one `*`.
+    /// The origins that the CORS rule allows, each with at most one `*`.
     origins: Vec<String>,
-    /// The allowed headers, each with at most one `*`.
+    /// The request headers that the CORS rule allows, each with at most one `*`.
     headers: Vec<String>,
     exposed: Vec<String>,
     max_age_seconds: Option<u32>,

@@ -4,10 +4,10 @@ use s3_wire::Result;
 
 /// A bucket configuration, in the form that clients send and receive and that is stored.
 pub trait Document: Sized {
-    /// The number of the configuration in the metadata (`docs/formats/metadata-keys.md`).
+    /// The number that identifies this kind of bucket configuration in the metadata (`docs/formats/metadata-keys.md`).
     const KIND: u8;
 
-    /// The maximum size of a request body, in bytes.
+    /// The maximum size of the configuration document in a request body, in bytes.
     const SIZE_MAX: usize;
 
     /// Parses a document for the bucket called `bucket`.

@@ -9,17 +9,17 @@ use crate::Document;
 /// The name of SSE-S3 in headers and documents.
 pub const S3_NAME: &str = "AES256";
 
-/// The name of SSE-KMS.
+/// The name of SSE-KMS in headers and documents.
 pub const KMS_NAME: &str = "aws:kms";
 
-/// The name of DSSE-KMS.
+/// The name of DSSE-KMS in headers and documents.
 pub const DUAL_NAME: &str = "aws:kms:dsse";
 
 /// The encryption of new objects whose requests do not specify one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BucketEncryption {
-    /// The default method. It is `None` if the rule sets only `blocked` or `bucket_key`, and objects are then not
-    /// encrypted.
+    /// The default encryption method. It is `None` if the rule sets only `blocked` or `bucket_key`, and objects are
+    /// then not encrypted.
     default: Option<DefaultEncryption>,
     /// Whether SSE-KMS uses an S3 Bucket Key by default.
     bucket_key: Option<bool>,

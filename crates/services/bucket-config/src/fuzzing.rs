@@ -29,7 +29,7 @@ pub fn configuration(input: &[u8]) {
     document::<Website>(input);
     if let Ok(acl) = Acl::parse(input, "bucket") {
         let written = Acl::parse(acl.write().as_bytes(), "bucket").expect("a serialized value parses");
-        // Serialization moves the groups to the front, so the order may differ.
+        // Serializing an ACL moves grants to groups to the front, so the order of grants may differ.
         let same =
             acl.grants.len() == written.grants.len() && acl.grants.iter().all(|grant| written.grants.contains(grant));
         assert!(same && acl.owner == written.owner, "{acl:?}");

@@ -8,19 +8,19 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::{Document, acl};
 
-/// The maximum size of the prefix, in bytes. The generated suffix must still fit into a key.
+/// The maximum size of the key prefix of access logs, in bytes. The generated suffix must still fit into a key.
 const PREFIX_SIZE_MAX: usize = 800;
 
 /// The destination of a bucket's access logs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logging {
-    /// The name of the target bucket.
+    /// The name of the bucket that receives the access logs.
     pub target: String,
     /// The key prefix of the log objects.
     pub prefix: String,
     /// The grants on the log objects, in addition to those of the target bucket's owner.
     pub grants: Vec<Grant>,
-    /// The format of the key after the prefix.
+    /// The format of a log object's key after the prefix.
     pub key_format: KeyFormat,
 }
 
@@ -29,9 +29,9 @@ pub struct Logging {
 pub enum KeyFormat {
     /// The delivery time.
     Simple,
-    /// Partitioned by account, region, bucket and the date of the requests.
+    /// Log keys are partitioned by account, region, bucket and the date of the requests.
     PartitionedByEvent,
-    /// Partitioned by account, region, bucket and the date of delivery.
+    /// Log keys are partitioned by account, region, bucket and the date of delivery.
     PartitionedByDelivery,
 }
 
@@ -70,7 +70,7 @@ impl KeyFormat {
 
 impl Document for LoggingStatus {
     const KIND: u8 = 24;
-    // This is enough for 100 grants.
+    // The maximum size of a logging configuration, which is enough for 100 grants.
     const SIZE_MAX: usize = 64 * 1024;
 
     fn parse(body: &[u8], _: &str) -> Result<Self> {

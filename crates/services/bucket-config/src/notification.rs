@@ -11,7 +11,8 @@ const RULE_COUNT_MAX: usize = 100;
 const ID_SIZE_MAX: usize = 255;
 const FILTER_SIZE_MAX: usize = 1024;
 
-/// The element names of rules, each with the name of its ARN element. This server treats all of them alike.
+/// The XML element names of notification rules, each with the name of its ARN element. This server treats all of them
+/// alike.
 const ELEMENTS: [(&str, &str); 3] =
     [("TopicConfiguration", "Topic"), ("QueueConfiguration", "Queue"), ("CloudFunctionConfiguration", "CloudFunction")];
 
@@ -97,7 +98,7 @@ impl Rule {
             ));
         }
         let elements = ELEMENTS.into_iter().find(|(name, _)| *name == element.name()).ok_or(ErrorCode::MalformedXml)?;
-        // A misspelt filter must not select everything.
+        // Reject unknown elements, because a rule with a misspelt filter would select everything.
         check_children(element, &["Id", "Event", "Filter", elements.1])?;
         let id = element.child_text("Id")?.unwrap_or_default().to_owned();
         let arn = element.child_text(elements.1)?.ok_or(ErrorCode::MalformedXml)?.trim().to_owned();
@@ -140,8 +141,8 @@ impl Rule {
         Ok(NotificationRule { id: self.id.clone(), target, prefix, suffix, kinds, is_minio: self.is_minio() })
     }
 
-    /// Returns the prefix and the suffix. In MinIO `*` is a wildcard. It is redundant at the end of the prefix and at
-    /// the start of the suffix, and is rejected elsewhere.
+    /// Returns the key prefix and suffix of the rule's filter. In MinIO `*` is a wildcard. It is redundant at the end
+    /// of the prefix and at the start of the suffix, and is rejected elsewhere.
     fn affixes(&self) -> Result<[&str; 2]> {
         let [prefix, suffix] = ["prefix", "suffix"].map(|name| filter(&self.filters, name).unwrap_or_default());
         if !self.is_minio() {

@@ -22,8 +22,8 @@ impl BucketPolicy {
 
 impl Document for BucketPolicy {
     const KIND: u8 = 1;
-    // This exceeds the policy size limit, so that an oversized policy gets the policy error instead of a request size
-    // error.
+    // The request size limit exceeds the policy size limit, so that an oversized policy gets the policy error instead
+    // of a request size error.
     const SIZE_MAX: usize = 64 * 1024;
 
     fn parse(body: &[u8], bucket: &str) -> Result<Self> {

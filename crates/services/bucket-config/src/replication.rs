@@ -13,18 +13,19 @@ const TEXT_SIZE_MAX: usize = 1024;
 /// A `ReplicationConfiguration`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replication {
-    /// The role, which is only stored and returned. Replication uses the credentials of the site.
+    /// The IAM role of the replication configuration, which is only stored and returned. Replication uses the
+    /// credentials of the site.
     pub role: String,
-    /// The rules. There is at least one.
+    /// The replication rules. There is at least one.
     pub rules: Vec<ReplicationRule>,
 }
 
-/// A rule that selects keys and names their destination.
+/// A replication rule, which selects keys and names their destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicationRule {
     /// The rule ID.
     pub id: String,
-    /// Among the rules for one key and destination, the highest priority takes precedence.
+    /// The priority of the rule. Among the rules for one key and destination, the highest takes precedence.
     pub priority: u32,
     /// Whether the rule is enabled.
     pub is_enabled: bool,
@@ -34,7 +35,7 @@ pub struct ReplicationRule {
     pub site: String,
     /// The destination bucket.
     pub bucket: String,
-    /// Whether delete markers are sent.
+    /// Whether delete markers are replicated.
     pub sends_markers: bool,
     /// Whether version deletions are replicated (MinIO's `DeleteReplication`).
     pub removes: bool,
@@ -88,7 +89,7 @@ fn parse_rule((rule, number): (&Element, u32)) -> Result<ReplicationRule> {
     if filter.is_some() && rule.child("Prefix")?.is_some() {
         return Err(ErrorCode::MalformedXml.into());
     }
-    // The objects that these options control are always replicated.
+    // The selection criteria and `ExistingObjectReplication` cannot be disabled: their objects are always replicated.
     let criteria = rule.children("SourceSelectionCriteria").flat_map(Element::all_children);
     for always in criteria.chain(rule.children("ExistingObjectReplication")) {
         if !is_enabled(always)? {

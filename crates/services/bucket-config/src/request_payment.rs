@@ -8,7 +8,7 @@ use crate::Document;
 /// The party that pays for requests. With Requester Pays, each request must acknowledge the charge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payer {
-    /// The owner of the bucket.
+    /// The owner of the bucket pays for requests.
     BucketOwner,
     /// The requester.
     Requester,

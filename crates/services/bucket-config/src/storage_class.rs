@@ -16,7 +16,7 @@ pub enum DefaultStorageClass {
 }
 
 impl DefaultStorageClass {
-    /// Returns the name in headers and documents.
+    /// Returns the name of the storage class in headers and documents.
     pub fn name(self) -> &'static str {
         match self {
             Self::Standard => "STANDARD",

@@ -7,13 +7,13 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// The maximum number of routing rules.
+/// The maximum number of routing rules of a website.
 const RULES_MAX: usize = 50;
 
 /// The website configuration of a bucket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Website {
-    /// Every request is redirected to another host.
+    /// Every request to the website is redirected to another host.
     RedirectAll {
         /// The host to redirect to.
         host: String,
@@ -63,22 +63,22 @@ struct Redirect {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum NewKey {
-    /// Replace the whole key.
+    /// The redirect replaces the whole key.
     Whole(String),
-    /// Replace the prefix that the rule matched.
+    /// The redirect replaces the key prefix that the routing rule matched.
     Prefix(String),
 }
 
 /// The target of a redirect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RedirectTarget {
-    /// The protocol. `None` keeps that of the request.
+    /// The protocol of the redirect. `None` keeps that of the request.
     pub protocol: Option<Protocol>,
-    /// The host. `None` keeps that of the request.
+    /// The host to redirect to. `None` keeps that of the request.
     pub host: Option<String>,
     /// The key to redirect to.
     pub key: String,
-    /// The 3xx status code.
+    /// The 3xx status code of the redirect.
     pub status: StatusCode,
 }
 
@@ -205,7 +205,7 @@ fn error_status(text: &str) -> Result<StatusCode> {
 }
 
 fn redirect_status(text: &str) -> Result<StatusCode> {
-    // 300 and 304 are no redirects.
+    // The statuses 300 and 304 are not redirects, so a routing rule may not use them.
     const NO_REDIRECTS: [StatusCode; 2] = [StatusCode::MULTIPLE_CHOICES, StatusCode::NOT_MODIFIED];
     let status = StatusCode::try_from(text).ok();
     let status = status.filter(|status| status.is_redirection() && !NO_REDIRECTS.contains(status));

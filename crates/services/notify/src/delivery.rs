@@ -1,4 +1,4 @@
-//! [`Delivery`]: moves the events of one target from its queue to its sink.
+//! [`Delivery`]: moves the events of one notification target from its queue to its sink (the connection to the target).
 
 use std::time::Duration;
 
@@ -12,14 +12,14 @@ use crate::target::Target;
 
 /// The leader's polling interval for new events. The events of one interval are acknowledged by one command.
 const LOOK_PERIOD: Duration = Duration::from_millis(25);
-/// The backoff after failures.
+/// The backoff after failed deliveries of events.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(250), max: Duration::from_secs(16) };
-/// The longest throttle time that a target can request.
+/// The longest pause between deliveries that a notification target can request.
 const THROTTLE_TIME_MAX: Duration = Duration::from_secs(300);
-/// The timeout for connecting and sending one batch.
+/// The timeout for connecting to a notification target and sending one batch of events.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(30);
-/// The batch size doubles while batches take less than this, and halves otherwise. A slow target therefore gets small
-/// batches, which finish before the timeout.
+/// The target duration of a batch of events. The batch size doubles while batches take less, and halves otherwise. A
+/// slow target therefore gets small batches, which finish before the timeout.
 const BATCH_TIME: Duration = Duration::from_secs(2);
 const BATCH_LENGTH_MAX: usize = 512;
 /// The idle timeout of a connection. It is shorter than every keep-alive interval that the sinks negotiate.
@@ -30,12 +30,12 @@ pub(crate) struct Delivery<'a> {
     dialer: &'a Dialer,
     target: &'a Target,
     region: &'a str,
-    /// The open sink and the time of its last use.
+    /// The open connection to the notification target, and the time of its last use.
     sink: Option<(Box<dyn Sink>, Duration)>,
     batch_length: usize,
-    /// The number of consecutive failed attempts.
+    /// The number of consecutive failed delivery attempts.
     failures: u32,
-    /// The log index at which the queue was last found empty.
+    /// The Raft log index at which the event queue was last found empty.
     drained_at: Option<u64>,
 }
 
@@ -61,7 +61,7 @@ impl<'a> Delivery<'a> {
         }
     }
 
-    /// Sends one batch, read at log index `index` or later. Returns the delay before the next step.
+    /// Sends one batch of events, read at Raft log index `index` or later. Returns the delay before the next step.
     async fn step(&mut self, index: u64) -> store::Result<Duration> {
         let (id, clock) = (self.target.id(), &self.dialer.env.clock);
         let events = self.events.waiting(id, self.batch_length).await?;
@@ -78,7 +78,8 @@ impl<'a> Delivery<'a> {
         let messages = self.dialer.env.blocking(encode).await;
         let (begun, was_connected) = (clock.monotonic(), self.sink.is_some());
         if let Err(failure) = sink::within(self.dialer, ATTEMPT_TIME_MAX, self.send(&messages)).await {
-            // Batches of one let through all events that precede an event which the target rejects.
+            // Retry with one event per batch, so that all events before one that the target rejects are still
+            // delivered.
             self.batch_length = 1;
             // Servers close idle connections, so only an error on a new connection counts as a failure.
             return if was_connected { Ok(Duration::ZERO) } else { self.fail(self.target.explain(&failure)).await };
@@ -99,7 +100,7 @@ impl<'a> Delivery<'a> {
         Ok(requested.max(if is_full { Duration::ZERO } else { LOOK_PERIOD }))
     }
 
-    /// Sends a batch, and connects first if necessary. The sink is kept only after a success.
+    /// Sends a batch of events, and connects first if necessary. The connection is kept only after a success.
     async fn send(&mut self, messages: &[Message]) -> Attempt<()> {
         let mut sink = match self.sink.take() {
             Some((sink, _)) => sink,

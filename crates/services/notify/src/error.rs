@@ -3,18 +3,19 @@
 /// Why an operation on a target failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The setting is not `NAME=URL` with a valid name. The input is not quoted, because it may contain a secret.
+    /// A `--notify` value is not `NAME=URL` with a valid name. The input is not quoted, because it may contain a
+    /// secret.
     #[error("a target must be NAME=URL, with a name of 1 to 64 letters, digits, `-`, `_` and `.`")]
     Name,
-    /// The URL is invalid. Correct it.
+    /// The URL of a notification target is invalid. Correct it.
     #[error("the URL of {name} {fault}")]
     Url {
         /// The name of the target.
         name: String,
-        /// A description of the problem.
+        /// A description of the problem with the target's URL.
         fault: String,
     },
-    /// The name is unknown or ambiguous. Use another name, or `NAME:kind`.
+    /// The name of the notification target is unknown or ambiguous. Use another name, or `NAME:kind`.
     #[error("the target name is unknown or ambiguous")]
     NoSuchTarget,
     /// A test delivery failed. Check the target.
@@ -23,10 +24,10 @@ pub enum Error {
         /// The error from the target or the network, with secrets removed.
         reason: String,
     },
-    /// The store failed. Retry.
+    /// The object store failed. Retry.
     #[error(transparent)]
     Store(#[from] store::Error),
 }
 
-/// The result of this crate.
+/// The result of an operation on notification targets.
 pub type Result<T> = std::result::Result<T, Error>;

@@ -12,9 +12,9 @@ const SERVICE: &str = "s3.amazonaws.com";
 
 /// One event, in the forms that sinks need.
 pub(crate) struct Message {
-    /// The object, as `BUCKET/KEY`.
+    /// The object that the event is about, as `BUCKET/KEY`.
     pub(crate) key: String,
-    /// The id is stable across retries. It differs between targets and between clusters, because
+    /// The id of the message, which is stable across retries. It differs between targets and between clusters, because
     /// JetStream and Elasticsearch keep one message for each id.
     pub(crate) id: String,
     /// The event name, such as `s3:ObjectCreated:Put`.
@@ -23,7 +23,7 @@ pub(crate) struct Message {
     pub(crate) time: UnixMillis,
     /// The time of the delivery attempt.
     pub(crate) sent: UnixMillis,
-    /// The element of `Records`, as JSON.
+    /// The event's element of the `Records` array in an S3 event message, as JSON.
     pub(crate) record: String,
     /// The payload for webhooks and brokers.
     pub(crate) body: String,
@@ -83,7 +83,8 @@ impl Message {
         records(&self.record)
     }
 
-    /// Returns the hash of the key. It determines partitions and document IDs, so it must never change.
+    /// Returns the hash of the bucket and object key. It determines partitions and document IDs, so it must never
+    /// change.
     pub(crate) fn key_hash(&self) -> [u8; 32] {
         Sha256::digest(&self.key).into()
     }
@@ -132,7 +133,8 @@ fn record_of(position: Position, event: &Event, region: &str) -> String {
 }
 
 fn object_of(position: Position, Event { key, object, is_minio, .. }: &Event) -> Map<String, Value> {
-    // Both formats use form URL encoding, but Amazon S3 does not encode slashes.
+    // The event formats of MinIO and Amazon S3 both use form URL encoding for keys, but Amazon S3 does not encode
+    // slashes.
     let key = if *is_minio { encode(key).to_string() } else { encode_path(key).to_string() };
     let mut fields = vec![
         ("key", json!(key.replace("%20", "+"))),

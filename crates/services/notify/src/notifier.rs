@@ -38,7 +38,7 @@ pub struct Notifier {
 /// The delivery status of a target.
 #[derive(Clone, Debug, Default)]
 pub struct TargetStatus {
-    /// The value of [`Target::server`], or `None` if the target is not configured on this node.
+    /// The target's scheme, host and port ([`Target::server`]), or `None` if the target is not configured on this node.
     pub server: Option<String>,
     /// The pending events.
     pub backlog: Backlog,

@@ -20,10 +20,11 @@ pub struct Target {
     id: String,
     pub(crate) kind: &'static Kind,
     pub(crate) url: Url,
-    /// The user name. It and the next two fields are percent-decoded, and empty if the URL lacks them.
+    /// The user name in the target's URL. It, the password and the path are percent-decoded, and empty if the URL lacks
+    /// them.
     pub(crate) user: String,
     pub(crate) password: String,
-    /// The path, without its leading slash.
+    /// The path of the target's URL, without its leading slash.
     pub(crate) path: String,
 }
 
@@ -34,7 +35,7 @@ impl fmt::Debug for Target {
 }
 
 impl Target {
-    /// Parses `NAME=URL`.
+    /// Parses a notification target from `NAME=URL`.
     ///
     /// # Errors
     ///

@@ -93,12 +93,14 @@ async fn delivered() -> usize {
 #[tokio::test]
 async fn no_event_is_lost_unless_it_leaves_the_queue_before_it_is_sent() {
     assert_eq!(delivered().await, 100);
-    // The injected bug affects the whole process. No other test in this file delivers from a queue.
+    // The injected bug affects the whole process. That is safe, because no other test in this file delivers from a
+    // queue.
     Bug::CursorBeforeSend.inject();
     assert!(delivered().await < 100);
 }
 
-/// Kafka and NATS are omitted, because their libraries could bypass the mock network if the check failed.
+/// Tests that target names which resolve to link-local addresses are refused. Kafka and NATS are omitted, because their
+/// libraries could bypass the mock network if the check failed.
 #[cfg(feature = "all")]
 #[tokio::test]
 async fn names_of_link_local_addresses_are_refused() {

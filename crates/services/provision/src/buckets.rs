@@ -18,11 +18,13 @@ use crate::once::{Attempt, Found, Place, give};
 use crate::plan::Plan;
 use crate::settings::{Setting, kind};
 
-/// How long to wait for another node that has started an entry. A live node needs a few milliseconds for each step.
+/// How long to wait for another node that has started to provision the same entry. A live node needs a few milliseconds
+/// for each step.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Plan {
-    /// Applies the entries that were never applied to this store. Returns a warning for each entry that was skipped.
+    /// Applies the entries of the provisioning plan that were never applied to this store. Returns a warning for each
+    /// entry that was skipped.
     ///
     /// # Errors
     ///
@@ -43,7 +45,8 @@ impl Plan {
                 let reason = give(&place, &me, &entry, &entry.value()).await?;
                 left.extend(reason.map(|reason| format!("{} was not set: {reason}", entry.title())));
             }
-            // The flags and the files of a plan may each declare the bucket.
+            // Look for a policy in all declarations of the bucket, because flags and provisioning files may each
+            // declare it.
             let mut planned = self.buckets.iter().filter(|it| it.name == bucket.name).flat_map(|it| &it.settings);
             let has_policy = planned.any(|setting| setting.name() == "policy");
             if bucket.is_private {
@@ -60,7 +63,7 @@ impl Plan {
     }
 }
 
-/// A bucket, or one of its settings.
+/// An entry of a provisioning plan: a bucket, or one of its settings.
 struct Entry<'a> {
     bucket: &'a str,
     setting: Option<&'a Setting>,
@@ -84,7 +87,7 @@ impl Entry<'_> {
     }
 }
 
-/// The entry value of an existing bucket.
+/// The value that stands for an existing bucket when the bucket itself is the provisioned entry.
 const THERE: &str = "there";
 
 struct Buckets<'a> {
@@ -160,7 +163,7 @@ impl Buckets<'_> {
     }
 
     /// Returns a bucket, its policy and the version of the policy's provisioning record, if the policy allows something
-    /// to everyone and is the last one that a plan has set.
+    /// to everyone and is the last one that a provisioning plan has set.
     async fn planned_opening(&self, name: &str) -> Result<Option<(Bucket, Setting, u64)>> {
         let Some(bucket) = self.bucket(name).await? else { return Ok(None) };
         let document = self.store.buckets().configuration(&bucket, kind::<BucketPolicy>()).await?;
@@ -172,13 +175,14 @@ impl Buckets<'_> {
         Ok((state.values.last() == Some(&entry.value())).then_some((bucket, policy, version)))
     }
 
-    /// Removes the policy that [`Self::planned_opening`] finds. Any other policy stays.
+    /// Removes a public bucket policy that a provisioning plan has set ([`Self::planned_opening`]). Any other policy
+    /// stays.
     async fn withdraw_policy(&self, name: &str) -> Result<()> {
         let Some((bucket, policy, version)) = self.planned_opening(name).await? else { return Ok(()) };
         let entry = Entry { bucket: name, setting: Some(&policy) };
         let removed = self.store.buckets().change_configuration(&bucket, kind::<BucketPolicy>(), None).await;
         if attempt(removed)? == Attempt::Done {
-            // Resetting the record allows a later plan to make the bucket public again.
+            // Resetting the provisioning record allows a later plan to make the bucket public again.
             self.note(&entry, version, &ProvisionState::default()).await?;
         }
         Ok(())
@@ -188,7 +192,7 @@ impl Buckets<'_> {
     async fn is_closed(&self, bucket: &Bucket) -> Result<bool> {
         let block = self.store.buckets().configuration(bucket, kind::<PublicAccessBlock>()).await?;
         let block = block.map(|block| PublicAccessBlock::parse(&block, &bucket.name));
-        // An unreadable block is assumed to forbid them.
+        // An unreadable public access block is assumed to forbid public policies.
         Ok(block.is_some_and(|block| block.map_or(true, |block| block.block_public_policy)))
     }
 }
@@ -226,7 +230,7 @@ impl<'a> Place for Buckets<'a> {
     async fn note(&self, entry: &Entry<'a>, version: u64, note: &ProvisionState) -> Result<bool> {
         let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
         let document = SetDocument { name: entry.note_name(), expected, value: Some(note.encode()) };
-        // The compare-and-swap fails if another node has updated the record first.
+        // The compare-and-swap fails if another node has updated the provisioning record first.
         let command = Command::SetDocuments(SetDocuments { documents: vec![document] });
         Ok(self.consensus.propose(command).await?.is_ok())
     }

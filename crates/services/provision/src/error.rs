@@ -1,9 +1,9 @@
 //! The errors of applying a provisioning plan.
 
-/// The result type of this crate.
+/// The result of applying a provisioning plan.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why a plan could not be applied. In every case, the next server start continues the work.
+/// Why a provisioning plan could not be applied. In every case, the next server start continues the work.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Identities cannot be read or changed.
@@ -15,7 +15,7 @@ pub enum Error {
     /// A provisioning record cannot be read or written.
     #[error("cannot read or write the provisioning records")]
     Notes(#[from] meta::Error),
-    /// The retry limit was reached because other nodes kept changing the same entry.
+    /// The retry limit was reached because other nodes kept changing the same entry of the provisioning plan.
     #[error("other nodes are applying provisioning plans concurrently")]
     Contended,
 }

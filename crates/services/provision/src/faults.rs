@@ -5,7 +5,7 @@ use std::fmt;
 /// One validation error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// The line number, starting at 1. It is 0 if the input is not a file.
+    /// The line of the provisioning file that has the error, starting at 1. It is 0 if the input is not a file.
     pub line: usize,
     /// A description of the error. It never contains a secret.
     pub message: String,

@@ -24,7 +24,7 @@ pub enum Format {
     Yaml,
 }
 
-/// Server settings that affect how values are parsed.
+/// Server settings that affect how the values in a provisioning file are parsed.
 #[derive(Clone, Copy, Debug)]
 pub struct Conventions {
     /// Parses a size with a unit, and returns it in bytes.
@@ -43,9 +43,9 @@ pub struct Plan {
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedBucket {
     pub(crate) name: String,
-    /// The settings, in dependency order.
+    /// The bucket's settings, in dependency order.
     pub(crate) settings: Vec<Setting>,
-    /// Whether the plan says `private`, as opposed to nothing about access.
+    /// Whether the provisioning plan declares the bucket `private`, as opposed to saying nothing about access.
     pub(crate) is_private: bool,
 }
 
@@ -77,7 +77,8 @@ impl Plan {
             let line = bytes[..good].iter().filter(|byte| **byte == b'\n').count() + 1;
             return Err(Faults::one(line, "invalid UTF-8: save the file as UTF-8"));
         };
-        // Text that is copied from a web page may contain non-breaking spaces, which look like ordinary ones.
+        // Replace non-breaking spaces, which text that is copied from a web page may contain and which look like
+        // ordinary ones.
         let content = content.replace('\u{a0}', " ").replace("\r\n", "\n").replace('\r', "\n");
         if content.trim().is_empty() {
             return Err(Faults::one(1, "the file is empty"));
@@ -106,14 +107,14 @@ impl Plan {
     }
 }
 
-/// Builds a plan from the syntax tree of a file.
+/// Builds a provisioning plan from the syntax tree of a file.
 struct Reader<'a> {
     conventions: &'a Conventions,
     faults: Faults,
     plan: Plan,
 }
 
-/// A table whose keys are known.
+/// A table of a provisioning file whose keys are known.
 struct Table<'a> {
     line: usize,
     members: Vec<(String, &'a Node)>,
@@ -132,7 +133,7 @@ impl Reader<'_> {
             return;
         }
         let Some(file) = self.table(tree, "the file", &["policies", "groups", "users", "buckets"]) else { return };
-        // Sections are read in dependency order.
+        // The sections of the provisioning file are read in dependency order.
         let policies = self.each(&file, "policies", Self::policy);
         let groups = self.each(&file, "groups", |reader, node| reader.group(node, &policies));
         self.each(&file, "users", |reader, node| reader.user(node, &policies, &groups));
@@ -260,7 +261,8 @@ impl Reader<'_> {
         let Some(table) = self.table(node, "an access key", &["access_key", "secret_key"]) else { return };
         let (access_key, secret_key) = (self.required(&table, "access_key"), self.required(&table, "secret_key"));
         let Some((access_key, secret_key)) = access_key.zip(secret_key) else { return };
-        // Errors quote neither key. If the two were swapped, the secret would appear in the log.
+        // Errors quote neither the access key nor the secret key. If the two were swapped, the secret would appear in
+        // the log.
         match (AccessKey::parse(&access_key), SecretKey::parse(&secret_key)) {
             (Ok(access_key), Ok(secret_key)) => {
                 let mut keys = self.plan.identities.iter().filter_map(|identity| match identity {
@@ -310,7 +312,7 @@ impl Reader<'_> {
         Some(name)
     }
 
-    /// Checks the settings that require or exclude each other.
+    /// Checks the bucket settings that require or exclude each other.
     fn check_together(&mut self, table: &Table<'_>, settings: &mut Vec<Setting>) {
         if table.get("access").is_some() && table.get("policy").is_some() {
             self.faults.add(table.line, "a bucket can have `access` or `policy`, but not both");

@@ -13,7 +13,7 @@ use crate::plan::Conventions;
 use crate::tree::{Node, Value};
 use crate::{canned, xml};
 
-/// The keys of a bucket's table, except `name`, in dependency order.
+/// The keys of a bucket's table in a provisioning file, except `name`, in dependency order.
 pub(crate) const NAMES: [&str; 9] =
     ["versioning", "object_lock", "quota", "access", "policy", "tags", "encryption", "lifecycle", "cors"];
 
@@ -30,7 +30,7 @@ pub(crate) enum Setting {
     Configuration { kind: ConfigurationKind, document: Vec<u8>, opens: bool },
 }
 
-/// Why a value is refused.
+/// Why the value of a bucket setting is refused.
 type Refused = String;
 
 impl Setting {
@@ -106,7 +106,7 @@ impl Setting {
         }
     }
 
-    /// Returns the name of the setting among the entries of a plan.
+    /// Returns the name of the bucket setting among the entries of a provisioning plan.
     pub(crate) fn name(&self) -> &'static str {
         let names = [
             (kind::<BucketPolicy>(), "policy"),
@@ -125,7 +125,7 @@ impl Setting {
         }
     }
 
-    /// Serializes the value. The format must never change, because its digest is stored.
+    /// Serializes the setting's value. The format must never change, because its digest is stored.
     pub(crate) fn value(&self) -> String {
         match self {
             Self::Versioning(versioning) => versioning_text(*versioning).to_owned(),

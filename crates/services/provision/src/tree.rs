@@ -10,7 +10,7 @@ use toml::de::{DeTable, DeValue};
 use crate::faults::Faults;
 use crate::plan::Format;
 
-/// A value and its line number.
+/// A value in a provisioning file, and its line number.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) line: usize,
@@ -210,7 +210,7 @@ fn read_yaml(text: &str) -> Result<Node, Faults> {
     yaml_value(&mut events.into_iter().filter(|(event, _)| is_content(event)), 0)
 }
 
-/// The maximum nesting depth of YAML, which is the same as for JSON.
+/// The maximum nesting depth of a YAML file, which is the same as for JSON.
 const DEPTH_MAX: usize = 128;
 
 fn yaml_value<'a>(events: &mut impl Iterator<Item = (Event<'a>, Span)>, depth: usize) -> Result<Node, Faults> {

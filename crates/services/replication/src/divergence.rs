@@ -18,17 +18,19 @@ use crate::plain::BINDING_KEY;
 use crate::source::Selection;
 use crate::stored::Stored;
 
-/// Maximum number of diverging keys that are recorded.
+/// Maximum number of recorded keys whose current version differs between a replication source and its target.
 const KEYS_MAX: usize = 100;
 const HEADS_AT_ONCE: usize = 16;
 
-/// The diverging keys at one base of a link. No document is stored if the target has exactly the source's versions.
+/// The keys whose current version differs between source and target in a link's last verified state (its base). No
+/// document is stored if the target has exactly the source's versions.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Divergence {
-    /// The source's snapshot of that base. An older release moves the base without updating this record.
+    /// The source's snapshot in the replication base at which the keys were compared. An older release moves the base
+    /// without updating this record.
     pub(crate) base: SnapshotPin,
     pub(crate) keys: Vec<String>,
-    /// Whether keys may have been left out.
+    /// Whether further diverging keys may have been left out of the list.
     pub(crate) has_more: bool,
 }
 
@@ -42,13 +44,14 @@ impl Divergence {
         Stored::find(store, &Self::name(link)).await
     }
 
-    /// Returns whether `found` determines if any key diverges at `base`. If not, the next round does a full comparison.
+    /// Returns whether the stored record `found` tells if any key diverges at the replication base `base`. If not, the
+    /// next round does a full comparison.
     pub(crate) fn is_known(found: Option<&Self>, base: SnapshotPin, is_exact: bool) -> bool {
         found.map_or(is_exact, |found| found.base == base && !(found.keys.is_empty() && found.has_more))
     }
 
-    /// Compares the keys of `previous`, and those that `source` has changed, in the snapshots of both sides. Returns
-    /// `None` if the target cannot report its current versions.
+    /// Finds the diverging keys among those of `previous` and those that `source` has changed, in the snapshots of
+    /// source and target. Returns `None` if the target cannot report its current versions.
     pub(crate) async fn compare(
         source: &Selection<'_>,
         target: &Peer,
@@ -94,7 +97,7 @@ pub(crate) async fn current(
     if let Some(names) = target.current(snapshot, keys).await? {
         return Ok(Some(names));
     }
-    // Any key shows whether HeadObject is allowed.
+    // Probe whether HeadObject is allowed. Any key shows that.
     match target.service.head(ObjectName { bucket: &target.bucket, key: BINDING_KEY, version: None }).await {
         Err(error) if is_refused(&error) && !error.is_not_found() => return Ok(None),
         Err(error) if !error.is_not_found() => return Err(error.into()),

@@ -6,16 +6,16 @@ pub(crate) const UNREADABLE: &str = "unreadable versions remain";
 /// The reason why a site or a rule is rejected, or a round fails.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The request is invalid and must be corrected.
+    /// The request to configure replication is invalid and must be corrected.
     #[error("{0}")]
     Invalid(&'static str),
-    /// No site has this name. The operator must add it first.
+    /// No replication site has this name. The operator must add it first.
     #[error("site {name:?} does not exist: add it with `stonecrop site add`")]
     NoSite {
         /// The requested site name.
         name: String,
     },
-    /// A bucket is replicated to the site. That replication must be stopped first.
+    /// The site is in use, because a bucket is replicated to it. That replication must be stopped first.
     #[error("the bucket {bucket} is replicated to this site")]
     InUse {
         /// One of the buckets that use the site.
@@ -24,50 +24,55 @@ pub enum Error {
     /// Replicating would destroy data at the target. The operator must decide which side is authoritative.
     #[error("{0}. Nothing is sent. To make the target a replica anyway, run `stonecrop replicate --overwrite`")]
     Occupied(&'static str),
-    /// Verification failed after all changes were sent. No action is needed: the next round does a full comparison.
+    /// The replica failed verification after all changes were sent. No action is needed: the next round does a full
+    /// comparison.
     #[error("the target differs after all changes were sent; the next round runs a full comparison")]
     Unverified,
-    /// A bucket cannot take part in a pair. The message states the remedy.
+    /// A bucket cannot take part in two-way replication. The message states the remedy.
     #[error("{bucket} {problem}")]
     Unpaired {
         /// The affected bucket.
         bucket: String,
-        /// The problem and its remedy.
+        /// Why the bucket cannot take part in two-way replication, and the remedy.
         problem: &'static str,
     },
-    /// The target's receipts or binding do not match the acknowledged writes. No action is needed: the pass is
-    /// repeated.
+    /// In two-way replication, the target's write receipts or fencing token do not match the acknowledged writes. No
+    /// action is needed: the pass is repeated.
     #[error("the writes at the target do not match the writes that it acknowledged; the pass will be repeated")]
     Unsettled,
-    /// Too many versions fail in both directions. The pair is blocked until the cause is removed.
+    /// Too many versions fail to replicate in both directions. Two-way replication is blocked until the cause is
+    /// removed.
     #[error("both directions are blocked by too many failed versions; the first is {key}: {reason}")]
     TooManyFailures {
-        /// The key of the first failed version.
+        /// The key of the first version that failed to replicate.
         key: String,
-        /// The reason for the first failure.
+        /// The reason why the first failed version was not replicated.
         reason: String,
     },
-    /// A pass has more failures than can be recorded. All other versions are replicated until the cause is removed.
+    /// A pass of two-way replication has more failed versions than can be recorded. All other versions are replicated
+    /// until the cause is removed.
     #[error("{count} versions have failed; the first is {key}: {reason}")]
     ManyFailures {
-        /// The number of failed versions.
+        /// The number of versions that failed to replicate.
         count: usize,
-        /// The key of the first failed version.
+        /// The key of the first version that failed to replicate.
         key: String,
-        /// The reason for the first failure.
+        /// The reason why the first failed version was not replicated.
         reason: String,
     },
-    /// Both directions have many failures. All other versions are replicated until the causes are removed.
+    /// Many versions fail in both directions of two-way replication. All other versions are replicated until the causes
+    /// are removed.
     #[error("to the site: {0}; from the site: {1}")]
     BothWays(Box<Error>, Box<Error>),
-    /// Versions remain unreadable. The operator must remove the cause or restore them from a backup.
+    /// Versions of a replicated bucket remain unreadable. The operator must remove the cause or restore them from a
+    /// backup.
     #[error("{UNREADABLE} at {site}; the first is {key}: {reason}")]
     Unreadable {
-        /// The side of the pair that cannot read them.
+        /// The site that cannot read the versions.
         site: String,
         /// The key of the first unreadable version.
         key: String,
-        /// The reason why that version is unreadable, and why its repair failed.
+        /// The reason why the first unreadable version cannot be read, and why its repair failed.
         reason: String,
     },
     /// The replication client failed, usually in a request to the site.
@@ -81,7 +86,7 @@ pub enum Error {
     Identity(#[from] identity::Error),
 }
 
-/// Result of this crate.
+/// The result of a replication operation.
 pub type Result<T> = std::result::Result<T, Error>;
 
 impl From<s3_client::Error> for Error {

@@ -13,12 +13,12 @@ pub struct FailingReplication {
     pub bucket: String,
     /// The name of the remote site.
     pub site: String,
-    /// The error of the round, or the number of versions that have failed.
+    /// The error of the replication round, or the number of versions that have failed.
     pub reason: String,
 }
 
 impl Sites {
-    /// Returns the links and pairs whose last round has failed.
+    /// Returns the one-way and two-way replications whose last round has failed.
     ///
     /// # Errors
     ///
@@ -36,7 +36,7 @@ impl Sites {
         Ok(failures.collect())
     }
 
-    /// Returns the name and the reason for each site that has not received the identities.
+    /// Returns the name of each site to which identities have failed to replicate, and the reason.
     ///
     /// # Errors
     ///

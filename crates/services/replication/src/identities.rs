@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::scheduler::BACKOFF_MAX;
 use crate::site::{Connection, Sites};
 
-/// The interval between two comparisons on a node that is not the leader.
+/// The interval at which a node that is not the leader compares its identities with those at the sites.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(15);
 const OUTDATED: &str = "the identities at the site are out of date: run `stonecrop site list` to see the cause";
 
@@ -26,8 +26,8 @@ impl Sites {
         Ok(self.all().await?.into_values().filter(|site| site.options.identities).map(|site| site.source).collect())
     }
 
-    /// Sends all identities to a site, unless its hash shows that they are current. A new connection always sends them,
-    /// because the hash does not cover their origin.
+    /// Sends all identities to a site, unless the site's hash of them shows that they are current. A new connection
+    /// always sends them, because the hash does not cover their origin.
     pub(crate) async fn send_identities(&self, name: &str) -> Result<()> {
         let send = async {
             let connection = self.connect(name).await?;
@@ -35,8 +35,8 @@ impl Sites {
             if !site.options.identities {
                 return Ok(());
             }
-            // The site's hash is read before the export. If the site has newer identities than the export, this cluster
-            // was rolled back.
+            // The site's hash of the identities is read before they are exported. If the site has newer identities than
+            // the export, this cluster was rolled back.
             let seen = received_hash(&connection).await?;
             let identities = self.directory.export_to_site(self.store.events().cluster_id(), seen.clone()).await?;
             if seen != identities.hash() || !has_sent_identities.load(Ordering::Relaxed) {
@@ -55,7 +55,7 @@ impl Sites {
     /// Records a failure for each site that cannot be queried, or that keeps the same outdated identities for longer
     /// than the leader's maximum backoff. Sends no identities. Runs until it is dropped.
     pub(crate) async fn compare_identities(&self) {
-        // For each site, its outdated hash and when that was first seen.
+        // For each site, the hash of its outdated identities and when that was first seen.
         let mut outdated = BTreeMap::<String, (String, Duration)>::new();
         loop {
             self.env.clock.sleep(COMPARISON_INTERVAL).await;

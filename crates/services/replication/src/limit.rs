@@ -1,4 +1,4 @@
-//! [`Limiter`]: the bandwidth limit that all links to one site share.
+//! [`Limiter`]: the bandwidth limit that all replication to one site shares.
 
 use std::sync::Arc;
 

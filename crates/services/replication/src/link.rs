@@ -16,19 +16,20 @@ use crate::stored::Stored;
 
 /// Maximum number of replication targets per bucket.
 const TARGETS_MAX: usize = 16;
-/// Maximum number of attempts to update a link or pair that a round writes concurrently.
+/// Maximum number of attempts to update the stored state of a replication while a round writes it concurrently.
 pub(crate) const ATTEMPTS_MAX: usize = 8;
 
-/// The policy for a target that holds objects from another origin.
+/// The policy for a replication target that already holds objects from another origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Existing {
-    /// The target is left unchanged, and replication fails.
+    /// The target bucket is left unchanged, and replication fails.
     Refuse,
-    /// The target is taken over. This permission applies only once.
+    /// Replication takes over the target bucket and overwrites its objects. This permission applies only once.
     Overwrite,
 }
 
-/// The stored state of a link. It outlives its rules, so that the target recognizes its source if replication resumes.
+/// The stored state of a link (one-way replication of a bucket). It outlives its rules, so that the target recognizes
+/// its source if replication resumes.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Link {
     pub(crate) bucket_id: BucketId,
@@ -38,16 +39,16 @@ pub(crate) struct Link {
     /// The link's rules, as `ReplicationConfiguration` XML.
     pub(crate) configuration: Option<String>,
     pub(crate) existing: Existing,
-    /// The holder id of the link's local pinned snapshots.
+    /// The id under which the replication link pins its local snapshots.
     pub(crate) holder: u64,
     /// The fencing token of the most recently started round.
     pub(crate) binding: FencingToken,
-    /// Whether the target has ever accepted a binding of this link.
+    /// Whether the replication target has ever accepted a fencing token of this link.
     pub(crate) has_acquired: bool,
-    /// The rules of the last round, if they allowed the target to keep versions that the source lacks.
+    /// The rules of the last replication round, if they allowed the target to keep versions that the source lacks.
     pub(crate) kept_under: Option<String>,
     pub(crate) base: Option<Base>,
-    /// The error of the last round.
+    /// The error of the last replication round.
     pub(crate) error: Option<String>,
     pub(crate) failures: Failures,
 }
@@ -56,12 +57,12 @@ pub(crate) struct Link {
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Base {
     pub(crate) here: SnapshotPin,
-    /// The target's snapshot; `None` at a plain S3 service.
+    /// The target's snapshot of the last replicated state; `None` at a plain S3 service.
     pub(crate) there: Option<SnapshotPin>,
     pub(crate) round: u64,
     pub(crate) taken: u64,
     pub(crate) checked: u64,
-    /// The set digest of the versions that the rules select.
+    /// The set digest of the versions that the replication rules select.
     pub(crate) set_digest: SetDigest,
 }
 
@@ -123,8 +124,8 @@ impl Sites {
         self.change_links(bucket, by_target.keys().cloned().collect(), change).await
     }
 
-    /// Makes `rule` the only rule for its target, after checking that the target responds and may be written to. The
-    /// next round does a full comparison.
+    /// Makes `rule` the only replication rule for its target, after checking that the target responds and may be
+    /// written to. The next round does a full comparison.
     ///
     /// # Errors
     ///
@@ -155,7 +156,7 @@ impl Sites {
         self.change_links(bucket, vec![(site.clone(), target.clone())], change).await
     }
 
-    /// Removes the rules of a bucket that refer to `site`, and ends its pair with a bucket at that site.
+    /// Removes a bucket's replication rules that refer to `site`, and ends its two-way replication with that site.
     ///
     /// # Errors
     ///
@@ -189,7 +190,7 @@ impl Sites {
         Stored::list(&self.store, &format!("{}{}/", Link::PREFIX, bucket.id.0)).await
     }
 
-    /// Atomically applies `change` to all links of a bucket, creating the missing links to `targets` first.
+    /// Atomically applies `change` to all replication links of a bucket, creating the missing links to `targets` first.
     async fn change_links(
         &self,
         bucket: &Bucket,

@@ -12,23 +12,23 @@ use store::Store;
 use store::bucket::Bucket;
 use tokio::sync::OnceCell;
 
-/// The failure reason for a version or object that is kept at the target.
+/// The failure reason for a version or object that the target keeps, because it may be the only good copy.
 pub(crate) const KEPT: &str =
     "the data is kept, because it may be the only intact copy of a version that the sending site cannot read";
-/// Maximum number of lost bodies that are tracked. Beyond it, every body is treated as possibly lost.
+/// Maximum number of unreadable object bodies that are tracked. Beyond it, every body is treated as possibly lost.
 const BODIES_MAX: usize = 100_000;
 
-/// The source bucket, local or remote.
+/// The source bucket of a replication, local or remote.
 #[derive(Clone, Copy)]
 pub(crate) enum Origin<'a> {
     Here(&'a Store, &'a Bucket),
     There(&'a Peer),
 }
 
-/// The unreadable bodies of a bucket. The bucket is inspected lazily, on the first query.
+/// The unreadable object bodies of a bucket. The bucket is inspected lazily, on the first query.
 pub(crate) struct Losses<'a> {
     origin: Origin<'a>,
-    /// The size and ETag of each lost body; `None` if any body may be lost.
+    /// The size and ETag of each unreadable object body; `None` if any body may be lost.
     bodies: OnceCell<Option<Bodies>>,
 }
 
@@ -39,13 +39,15 @@ impl<'a> Losses<'a> {
         Self { origin, bodies: OnceCell::new() }
     }
 
-    /// Returns whether replacing `had` by `new`, or removing it, would drop a copy of a lost body.
+    /// Returns whether replacing the target's version `had` by `new`, or removing it, would drop a copy of a body that
+    /// the source has lost.
     pub(crate) async fn forbid(&self, had: &Record, new: Option<&Record>) -> Result<bool> {
         let Some(dropped) = body(had).filter(|had| new.and_then(body).as_ref() != Some(had)) else { return Ok(false) };
         Ok(self.bodies().await?.is_none_or(|bodies| bodies.contains(&dropped)))
     }
 
-    /// Returns whether a lost body may have this size. ETags are not compared, because a plain target computes its own.
+    /// Returns whether a body that the source has lost may have this size. ETags are not compared, because a plain S3
+    /// target computes its own.
     pub(crate) async fn include_size(&self, size: u64) -> Result<bool> {
         let has_size = |bodies: &Bodies| bodies.range((size, String::new())..).next().is_some_and(|it| it.0 == size);
         Ok(self.bodies().await?.is_none_or(has_size))
@@ -68,7 +70,8 @@ impl Origin<'_> {
                 let found = self.look_up(&rest[..rest.len().min(BATCH_COUNT_MAX)]).await?;
                 rest = &rest[found.len()..];
                 for Lookup { record, .. } in found {
-                    // A version that is gone may have been renamed since its inspection.
+                    // If an unreadable version is gone, any body may be lost: the version may have been renamed since
+                    // its inspection.
                     let Some(record) = record.filter(|_| bodies.len() < BODIES_MAX) else { return Ok(None) };
                     bodies.extend(body(&record));
                 }
@@ -78,7 +81,8 @@ impl Origin<'_> {
         Ok(Some(bodies))
     }
 
-    /// Completes the bucket's cached inspection and returns whether it found losses. An older release reports none.
+    /// Completes the bucket's cached check for unreadable versions, and returns whether it found any. An older release
+    /// reports none.
     async fn has_losses(self) -> Result<bool> {
         loop {
             let response = match self {
@@ -102,7 +106,7 @@ impl Origin<'_> {
         }
     }
 
-    /// Looks up a prefix of `names`, at least one name.
+    /// Looks up the first few versions in `names`, at least one.
     async fn look_up(self, names: &[Name]) -> Result<Vec<Lookup>> {
         match self {
             Self::Here(store, bucket) => {

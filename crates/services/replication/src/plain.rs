@@ -22,16 +22,17 @@ use crate::losses::KEPT;
 use crate::source::Selection;
 
 pub(crate) const BINDING_KEY: &str = ".stonecrop-replica";
-/// The header of the ownership mark. Its value is the source's id and a hash of the ETag, size, metadata and tags.
+/// The metadata header that marks an object at a plain S3 target as replicated from a source. Its value is the source's
+/// id and a hash of the ETag, size, metadata and tags.
 const MARK: &str = "x-amz-meta-stonecrop-source";
 const PAGE_SIZE: usize = 1000;
 const KEYS_AT_ONCE: usize = 16;
 const PART_SIZE_MIN: u64 = 8 << 20;
 const PART_COUNT_MAX: u64 = 10_000;
-/// The memory budget for the uploads of one round. A single larger part may exceed it.
+/// The memory budget for the uploads of one replication round. A single larger part may exceed it.
 const MEMORY_MIB: u16 = 32;
 
-/// One round to a plain S3 service.
+/// One replication round to a plain S3 service.
 pub(crate) struct PlainCopy<'a> {
     source: &'a Selection<'a>,
     target: &'a Peer,
@@ -57,7 +58,7 @@ impl<'a> PlainCopy<'a> {
         Self { source, target, binding, memory: Semaphore::new(MEMORY_MIB.into()) }
     }
 
-    /// Reconciles the keys that have changed since the base. Does nothing without a base.
+    /// Reconciles the keys that have changed since the last replicated state (the base). Does nothing without a base.
     pub(crate) async fn changes(&self) -> Result<Failures> {
         let (Selection { store, bucket, snapshot, span, .. }, mut failures) = (self.source, Failures::default());
         let Some(base) = &span.from else { return Ok(failures) };
@@ -91,7 +92,8 @@ impl<'a> PlainCopy<'a> {
             next = page.next;
             while let Some(mut listed) = theirs.take_if(|it| next.as_ref().is_none_or(|last| it.key <= *last)) {
                 let is_alike = ours.remove(&listed.key) == listed.versions.pop().map(|it| (it.size, it.etag));
-                // A listing shows neither metadata nor tags. Without a base, every key must be checked individually.
+                // A listing shows neither metadata nor tags. Without a previously replicated state, every key must be
+                // checked individually.
                 doubtful.extend((!is_alike || self.source.span.from.is_none()).then_some(listed.key));
                 if PAGE_SIZE <= doubtful.len() {
                     self.settle_all(std::mem::take(&mut doubtful), &mut failures).await?;
@@ -165,7 +167,7 @@ impl<'a> PlainCopy<'a> {
         }
     }
 
-    /// Fails if an object of this size may be the only good copy of a local version.
+    /// Fails if the target's object of this size may be the only good copy of a local version.
     async fn check_dispensable(&self, size: u64) -> Result<()> {
         if self.source.losses.include_size(size).await? { Err(Error::Invalid(KEPT)) } else { Ok(()) }
     }

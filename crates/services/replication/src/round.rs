@@ -22,24 +22,25 @@ use crate::source::{self, Rules, Selection};
 use crate::stored::Stored;
 
 const DAY_MILLIS: u64 = 24 * 3_600_000;
-/// Round numbers that a takeover skips. The previous source may have persisted some that never reached the target.
+/// How many round numbers are skipped when a replication target is taken over. The previous source may have persisted
+/// some that never reached the target.
 const TAKEOVER_ROUNDS: u64 = 1 << 32;
 
-/// The target bucket of a link.
+/// The target bucket of a one-way replication.
 pub(crate) struct Target {
     pub(crate) peer: Peer,
     pub(crate) is_plain: bool,
 }
 
-/// The observed state of a target that the link may write to.
+/// The observed state of a target bucket that the replication may write to.
 pub(crate) struct Found {
     exists: bool,
     binding: Option<FencingToken>,
-    /// Whether writing is allowed only because the operator has requested a takeover.
+    /// Whether writing to the target bucket is allowed only because the operator has requested a takeover.
     is_occupied: bool,
-    /// Whether the target may have versions that no base covers.
+    /// Whether the target may have versions that no earlier replication round has verified.
     is_unverified: bool,
-    /// Whether the target is unchanged since the base; `None` if it does not have the base.
+    /// Whether the target is unchanged since the last verified state (the base); `None` if it does not have the base.
     pub(crate) is_unchanged: Option<bool>,
 }
 
@@ -108,7 +109,8 @@ impl Target {
 }
 
 impl Sites {
-    /// Runs one round of the named link and stores its outcome. Returns whether it ended without an error or a failure.
+    /// Runs one round of the named one-way replication and stores its outcome. Returns whether it ended without an
+    /// error or a failure.
     pub(crate) async fn round(&self, name: &str) -> Result<bool> {
         let Some(mut link) = Stored::<Link>::find(&self.store, name).await? else { return Ok(true) };
         let Some(bucket) = self.living_bucket(&link.value.bucket, link.value.bucket_id, link.value.holder).await?
@@ -136,13 +138,15 @@ impl Sites {
             tracing::warn!(bucket = bucket.name, site, error, failed = failures.count, "replication is incomplete");
         }
         if !Rules::of(&before)?.is_empty() {
-            // The status needs a complete inspection of the source, and one request advances it only a little.
+            // Advance the source's check for unreadable versions: the replication status needs a complete one, and one
+            // status request advances it only a little.
             source::readability_status(&self.store, &bucket).await?;
         }
         Ok(is_whole)
     }
 
-    /// Returns the bucket with this name and id. If it was deleted, releases its remaining snapshots of `holder`.
+    /// Returns the bucket with this name and id. If it was deleted, releases its remaining snapshots that `holder` has
+    /// pinned.
     pub(crate) async fn living_bucket(&self, name: &str, id: BucketId, holder: u64) -> Result<Option<Bucket>> {
         match self.store.buckets().find(name).await {
             Ok(bucket) if bucket.id == id => return Ok(Some(bucket)),
@@ -196,8 +200,8 @@ impl Round<'_> {
                 found.is_unverified |= found.binding.is_some();
             }
         }
-        // The snapshot is taken before the round number is persisted. Any copy of these disks that has the round number
-        // therefore also has all data that the round sends.
+        // The snapshot is taken before the round number is persisted. Any copy of this cluster's disks that has the
+        // round number therefore also has all data that the round sends.
         let here = SnapshotPin::new(self.link.value.holder, env.random_u128());
         store.records().pin(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
         self.acquire(&found).await?;
@@ -211,7 +215,8 @@ impl Round<'_> {
         offered.map(|()| failures)
     }
 
-    /// Sends the bucket's settings to a Stonecrop target with this binding. An older release is skipped.
+    /// Sends the bucket's settings to a Stonecrop target with this fencing token. A target on an older release is
+    /// skipped.
     async fn offer_settings(&self, binding: Option<FencingToken>) -> Result<()> {
         let Some(binding) = binding.filter(|_| !self.target.is_plain) else { return Ok(()) };
         let offer = self.sites.store.records().offer_to_replica(self.bucket).await?;
@@ -221,7 +226,7 @@ impl Round<'_> {
         }
     }
 
-    /// Sends a snapshot, and makes it the base if it was replicated completely.
+    /// Replicates a snapshot, and makes it the base for the next round if it was replicated completely.
     async fn send(&mut self, here: SnapshotPin, found: &Found) -> Result<Failures> {
         let Sites { env, store, .. } = self.sites;
         let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
@@ -236,7 +241,7 @@ impl Round<'_> {
             self.reconcile(&selection, here, found).await?
         };
         let taken = selection.snapshot.created.0;
-        // The base advances even if the target cannot read some versions.
+        // The replicated snapshot becomes the base for the next round even if the target cannot read some versions.
         if failures.count == 0 || there.is_some() {
             if !self.target.is_plain && there.is_none() {
                 self.link.value.base = None;
@@ -251,7 +256,8 @@ impl Round<'_> {
         Ok(failures)
     }
 
-    /// Returns whether the source bucket is unchanged since the base, or `None` if the base is gone.
+    /// Returns whether the source bucket is unchanged since its last replicated snapshot, or `None` if that snapshot is
+    /// gone.
     async fn is_unchanged_here(&self) -> Result<Option<bool>> {
         let Some(base) = &self.link.value.base else { return Ok(None) };
         self.sites.is_unchanged(self.bucket, base.here).await
@@ -261,17 +267,19 @@ impl Round<'_> {
     async fn acquire(&mut self, found: &Found) -> Result<()> {
         let (store, Target { peer, is_plain }, link) = (&self.sites.store, &self.target, &mut self.link.value);
         match found.binding.filter(|_| found.is_occupied) {
-            // The previous source id is kept, because the ownership marks of the target's objects contain it.
+            // A takeover of a plain S3 target keeps the previous source id, because the ownership marks of the target's
+            // objects contain it.
             Some(other) if *is_plain => {
                 link.binding = FencingToken { round: other.round.saturating_add(TAKEOVER_ROUNDS), ..other }
             }
-            // A new source id ensures that the target still appears occupied if the claim fails.
+            // A takeover gets a new source id, so that the target still appears occupied if the claim fails.
             Some(_) => link.binding.source = self.sites.env.random_u128(),
             None => link.has_acquired &= found.exists,
         }
         link.binding.round = link.binding.round.saturating_add(1);
         let binding = link.binding;
-        // An empty bucket, or this link's own replica, has no objects to replace. It may have a public policy.
+        // A takeover replaces the target's settings even if there are no objects to replace: an empty bucket, or this
+        // link's own replica, may have a public policy.
         let replaces_settings = found.exists && link.existing == Existing::Overwrite;
         self.link.save(store).await?;
         if !found.exists {
@@ -331,7 +339,7 @@ impl Round<'_> {
         let reconciler = Reconciler { env, source, target, binding, base };
         self.release_there().await?;
         let mut failures = reconciler.send().await?;
-        // The round that creates a base relies on bytes that it has not sent, so the target reads them once.
+        // The round that first verifies a target relies on bytes that it has not sent, so the target reads them once.
         let is_unread = found.is_unverified && 0 < failures.count;
         let readability = match target.readability_status().await? {
             _ if found.is_unverified && !is_unread => reconciler.repair(Depth::Bytes).await?.readability,
@@ -349,7 +357,7 @@ impl Round<'_> {
         Ok((None, failures))
     }
 
-    /// Returns whether the diverging keys of the base are known, or the target cannot report them.
+    /// Returns whether it is known which keys diverged in the last replicated state, or the target cannot report them.
     async fn knows_divergence(&self) -> Result<bool> {
         let Some(Base { here, there: Some(there), .. }) = &self.link.value.base else { return Ok(true) };
         let found = Divergence::find(&self.sites.store, &self.link.name).await?.map(|found| found.value);
@@ -357,8 +365,8 @@ impl Round<'_> {
         Ok(is_known || divergence::current(&self.target.peer, *there, &[]).await?.is_none())
     }
 
-    /// Records the diverging keys of the snapshots that become the base. The round has found `kept` versions that only
-    /// the target has.
+    /// Records the keys whose current versions differ in the snapshots that become the replication base. The round has
+    /// found `kept` versions that only the target has.
     async fn note_divergence(
         &self,
         source: &Selection<'_>,
@@ -388,7 +396,7 @@ impl Round<'_> {
         }
     }
 
-    /// Deletes this link's snapshots at the target, except that of the base.
+    /// Deletes this replication's snapshots at the target, except that of the last verified state.
     async fn release_there(&self) -> Result<()> {
         let Link { binding, base, .. } = &self.link.value;
         if !self.target.is_plain {

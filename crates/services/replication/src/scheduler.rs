@@ -1,5 +1,5 @@
-//! Runs one background loop on the leader for each link, each pair, and each site that receives identities. Other nodes
-//! only compare identity hashes.
+//! Runs one background loop on the leader for each one-way or two-way replication, and each site that receives
+//! identities. Other nodes only compare identity hashes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,16 +15,16 @@ use crate::pair::Pair;
 use crate::site::{Site, Sites};
 use crate::stored::Stored;
 
-/// The interval at which sites and rules are polled.
+/// The interval at which the configured sites and replication rules are polled.
 const TICK: Duration = Duration::from_secs(1);
-/// Maximum number of concurrent rounds per site. A slow site does not delay other sites.
+/// Maximum number of concurrent replication rounds per site. A slow site does not delay other sites.
 const ROUNDS_AT_ONCE: usize = 8;
 /// Maximum factor by which consecutive failures lengthen the interval between rounds (linear backoff).
 pub(crate) const BACKOFF_MAX: u32 = 4;
-/// The interval between rounds of a link whose site was removed.
+/// The interval between the rounds of a replication whose site was removed.
 const IDLE_SECONDS: u64 = 3600;
 
-/// The work of one loop. The loop restarts when this value changes.
+/// The work of one background loop of replication. The loop restarts when this value changes.
 #[derive(Clone, PartialEq)]
 enum Job {
     Identities(Site),
@@ -33,7 +33,7 @@ enum Job {
     Pair { name: String, site: Option<Site>, start: (u128, u64) },
 }
 
-/// A running loop. Dropping it aborts the task.
+/// A running background loop of replication. Dropping it aborts the task.
 struct Running {
     job: Job,
     task: Task,
@@ -58,7 +58,8 @@ impl Job {
 impl Sites {
     /// Runs replication until the future is dropped.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
-        // The box makes this crate compile the rounds, not each caller (decision 0034).
+        // Boxing the future makes this crate compile the replication rounds, instead of each crate that calls it
+        // (decision 0034).
         Box::pin(self.schedule())
     }
 

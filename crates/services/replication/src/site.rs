@@ -36,9 +36,9 @@ pub type RecordCheck = fn(&Record) -> std::result::Result<(), String>;
 pub struct Sites {
     pub(crate) env: Env,
     pub(crate) store: Store,
-    /// Rejects records that a local PutObject could not have stored.
+    /// The check that rejects received versions which a local PutObject could not have stored.
     pub(crate) check_record: RecordCheck,
-    /// Maximum number of failed versions with which a pass of a pair can still complete.
+    /// Maximum number of failed versions with which a pass of two-way replication can still complete.
     pub(crate) pair_failures_max: usize,
     pub(crate) directory: Arc<Directory>,
     authorities: Arc<[u8]>,
@@ -78,11 +78,11 @@ impl Connection {
 }
 
 impl Sites {
-    /// The default of [`Sites::with_pair_failures_max`].
+    /// The default for how many versions may fail in a pass of two-way replication ([`Sites::with_pair_failures_max`]).
     pub const PAIR_FAILURES_MAX: usize = 1000;
 
-    /// Creates the service for `store`. `directory` seals the sites' secret keys. `authorities` holds CA certificates
-    /// (PEM) that are trusted in addition to the system's.
+    /// Creates the replication service for `store`. `directory` seals the sites' secret keys. `authorities` holds CA
+    /// certificates (PEM) that are trusted in addition to the system's.
     pub fn new(
         env: Env,
         store: Store,
@@ -103,7 +103,8 @@ impl Sites {
         }
     }
 
-    /// Changes how many versions may fail in a pass of a pair before it needs a return pass.
+    /// Changes how many versions may fail in a pass of two-way replication before it is abandoned for a return pass, in
+    /// the opposite direction.
     #[must_use]
     pub fn with_pair_failures_max(self, pair_failures_max: usize) -> Self {
         Self { pair_failures_max, ..self }
@@ -175,7 +176,8 @@ impl Sites {
             return Ok(kept.clone());
         }
         let opened = Arc::new(self.open(&site).await?);
-        // Rounds that start concurrently must share one limiter.
+        // Reuse a connection that was opened meanwhile: rounds that start concurrently must share one bandwidth
+        // limiter.
         let mut connections = self.connections.lock();
         connections.retain(|_, kept| kept.site.name != name || kept.site == site);
         Ok(connections.entry(site.name).or_insert(opened).clone())
@@ -235,7 +237,7 @@ fn check(NewSite { name, access_key, options, .. }: &NewSite) -> Result<()> {
             (1..=40).contains(&name.len()) && name.bytes().all(is_name),
             "a site name must have 1 to 40 characters from a-z, 0-9 and -",
         ),
-        // The message omits the address, which may contain a secret.
+        // The error message omits the site's address, which may contain a secret.
         (host.is_some_and(|host| !host.contains(['@', '/', '?', '#'])), "a site address must be http(s)://HOST:PORT"),
         (is_word(access_key) && is_word(&options.region), "the access key and the region must be ASCII without spaces"),
         ((1..=DAY_SECONDS).contains(&options.every_seconds), "the interval between rounds must be between 1s and 1d"),

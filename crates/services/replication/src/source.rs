@@ -1,4 +1,4 @@
-//! [`Selection`]: the versions of a snapshot that the rules of a link select.
+//! [`Selection`]: the versions of a snapshot that the replication rules for one target select.
 
 use std::sync::Arc;
 
@@ -15,15 +15,15 @@ use crate::limit::Limiter;
 use crate::link::Link;
 use crate::losses::{KEPT, Losses};
 
-/// The enabled rules of a link.
+/// The enabled replication rules for one target.
 pub(crate) struct Rules(Vec<ReplicationRule>);
 
-/// The versions that one round sends.
+/// The versions that one replication round sends.
 pub(crate) struct Selection<'a> {
     pub(crate) store: &'a Store,
     pub(crate) bucket: &'a Bucket,
     pub(crate) snapshot: Bucket,
-    /// The span from the base to the snapshot.
+    /// The range of changes from the last replicated snapshot to the one that is sent.
     pub(crate) span: Span,
     pub(crate) rules: Rules,
     pub(crate) limiter: Arc<Limiter>,
@@ -51,7 +51,7 @@ impl Rules {
         }
         let before = Self::of(&Link { configuration: link.kept_under.clone(), ..link.clone() })?;
         let now = Self::of(link)?;
-        // Testing the prefixes is sufficient: every key behaves like the longest of them that it starts with.
+        // Testing the rules' prefixes is sufficient: every key behaves like the longest of them that it starts with.
         Ok(now.0.iter().chain(&before.0).any(|rule| now.remove(&rule.prefix) && !before.remove(&rule.prefix)))
     }
 
@@ -69,7 +69,7 @@ impl Rules {
 }
 
 impl Selection<'_> {
-    /// Returns the set digest of the whole selection, given the digest of the base.
+    /// Returns the set digest of all selected versions, given the digest of the last replicated state.
     pub(crate) async fn compute_digest(&self, env: &Env, mut set_digest: SetDigest) -> Result<SetDigest> {
         let mut after = None;
         loop {

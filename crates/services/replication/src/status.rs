@@ -18,7 +18,7 @@ use crate::site::Sites;
 use crate::source::Rules;
 use crate::stored::Stored;
 
-/// Maximum number of pages that are read to count pending changes.
+/// Maximum number of pages that are read to count the changes that are not yet replicated.
 const COUNTED_PAGES_MAX: usize = 50;
 
 impl Sites {
@@ -39,7 +39,8 @@ impl Sites {
                 let here = ReadabilityStatus::of(Some(self.store.records().readability(bucket).await?));
                 qualify(&mut status, "this site", here);
                 self.check_readable(&mut status, &peer).await;
-                // The last round's error also contains the reason why the repair failed.
+                // Report the last round's error, because it also contains the reason why the repair of unreadable
+                // versions failed.
                 status.error = status.error.take().or(error.filter(|_| 0 < status.failed));
             }
             targets.push(status);
@@ -56,7 +57,7 @@ impl Sites {
         let (rules, target) = (Rules::of(&link)?, Target::of(&*self.connect(&link.site).await?, &link));
         let found = self.in_time(target.inspect(bucket, &link)).await;
         let pending = self.pending(bucket, link.base.as_ref().map(|base| base.here), |it| rules.select(it)).await?;
-        // A round that has started meanwhile makes the target look newer than its source.
+        // Check whether a round has started meanwhile, which makes the target look newer than its source.
         let has_moved =
             Stored::<Link>::find(&self.store, &name).await?.is_none_or(|now| now.value.binding != link.binding);
         let is_there =
@@ -95,7 +96,8 @@ impl Sites {
         };
         if has_arrived(&status) && !target.is_plain {
             self.check_readable(&mut status, &target.peer).await;
-            // The last round's failures also contain the reason why the repair failed.
+            // Report the last round's failures, because they also contain the reason why the repair of unreadable
+            // versions failed.
             if 0 < status.failed && 0 < link.failures.count {
                 (status.failed, status.failures) = (link.failures.count, link.failures.named.clone());
             }
@@ -157,7 +159,7 @@ impl Sites {
         }
     }
 
-    /// Counts the changes to the `selected` records since a snapshot.
+    /// Counts the changes to the `selected` version records since a snapshot.
     pub(crate) async fn pending(
         &self,
         bucket: &Bucket,
@@ -188,7 +190,7 @@ impl Sites {
     }
 }
 
-/// Returns whether the records of both sides match.
+/// Returns whether the replication status shows that the version records of source and target match.
 fn has_arrived(status: &TargetStatus) -> bool {
     matches!(status.state, TargetState::Proven | TargetState::Compared | TargetState::Incomplete)
 }
@@ -219,7 +221,7 @@ fn check_current(status: &mut TargetStatus, divergence: Option<&Divergence>, bas
 /// Downgrades `status` unless the source can read all its versions, and adds failback instructions.
 fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, readability: ReadabilityStatus) {
     let is_lost = readability.is_repairable();
-    // Versions that the source could not send are among the failures already.
+    // Versions that the source could not send are among the failures already, and are not reported again as unreadable.
     if has_arrived(status) || (status.failed == 0 && readability != ReadabilityStatus::Inspecting) {
         qualify(status, "the source", readability);
     }
@@ -241,7 +243,7 @@ fn check_source(status: &mut TargetStatus, bucket: &str, target: &Target, readab
     status.notes.push(way_back);
 }
 
-/// Downgrades the state according to the readability of one `side`.
+/// Downgrades the replication state according to whether one `side` can read its versions.
 fn qualify(status: &mut TargetStatus, side: &str, readability: ReadabilityStatus) {
     let note = match readability {
         ReadabilityStatus::Readable => return,

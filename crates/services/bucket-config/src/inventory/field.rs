@@ -1,8 +1,9 @@
-//! [`Field`]: the optional columns of a report.
+//! [`Field`]: the optional columns of an inventory report.
 
 macro_rules! fields {
     ($($variant:ident,)*) => {
-        /// An optional column. Reports list the columns in this order, regardless of the order in the configuration.
+        /// An optional column of an inventory report. Reports list the columns in this order, regardless of the order
+        /// in the configuration.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "the names are those of the S3 reference")]
         pub enum Field { $($variant,)* }

@@ -21,13 +21,13 @@ const DESTINATION_PREFIX_SIZE_MAX: usize = 800;
 /// One inventory configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inventory {
-    /// The ID, which is unique within the bucket.
+    /// The ID of the inventory configuration, which is unique within the bucket.
     pub id: String,
-    /// Whether reports are generated.
+    /// Whether inventory reports are generated.
     pub is_enabled: bool,
     /// The destination of the reports.
     pub destination: Destination,
-    /// The prefix of the keys to list.
+    /// The prefix of the keys that the inventory lists.
     pub prefix: Option<String>,
     /// Whether noncurrent versions and delete markers are also listed.
     pub has_all_versions: bool,
@@ -39,9 +39,9 @@ pub struct Inventory {
 /// The destination of inventory reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
-    /// The name of the bucket.
+    /// The name of the bucket that receives the inventory reports.
     pub bucket: String,
-    /// The account that must own the bucket.
+    /// The account that must own the destination bucket.
     pub account: Option<String>,
     /// The key prefix of the reports.
     pub prefix: Option<String>,
@@ -54,7 +54,7 @@ pub struct Destination {
 pub enum ReportEncryption {
     /// SSE-S3.
     S3,
-    /// SSE-KMS with this key id, which is visible ASCII.
+    /// The report is encrypted with SSE-KMS under this key id, which is visible ASCII.
     Kms(String),
 }
 
@@ -79,7 +79,7 @@ impl Inventory {
         document.finish()
     }
 
-    /// Appends the configuration to a list document.
+    /// Appends the inventory configuration to a ListBucketInventoryConfigurations response.
     pub fn write_into(&self, document: &mut Writer) {
         document.open(ROOT);
         self.write_content(document);

@@ -10,17 +10,18 @@ use s3_wire::{ErrorCode, Result};
 use super::{Inventory, ROOT, child};
 use crate::Document;
 
-/// The maximum number of configurations for a bucket, as on AWS.
+/// The maximum number of inventory configurations for a bucket, as on AWS.
 const COUNT_MAX: usize = 1000;
 
 /// The weekday of 1970-01-01, a Thursday, with Sunday as 0.
 const FIRST_WEEKDAY: u64 = 4;
 
-/// The configurations of a bucket by their ids.
+/// The inventory configurations of a bucket by their ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inventories(pub BTreeMap<String, Scheduled>);
 
-/// A configuration and the time of its next report. The `day` argument of the methods is 24 hours, except in tests.
+/// An inventory configuration and the time of its next report. The `day` argument of the methods is 24 hours, except in
+/// tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scheduled {
     /// The configuration.
@@ -29,7 +30,7 @@ pub struct Scheduled {
 }
 
 impl Inventories {
-    /// Adds or replaces a configuration. A new or changed configuration is due immediately.
+    /// Adds or replaces an inventory configuration. The report of a new or changed one is due immediately.
     ///
     /// # Errors
     ///
@@ -84,7 +85,7 @@ impl Document for Inventories {
         for Scheduled { inventory, due } in self.0.values() {
             document.open(ROOT);
             inventory.write_content(&mut document);
-            // The width is fixed, so that an accepted document cannot later exceed the size limit.
+            // The due time has a fixed width, so that an accepted document cannot later exceed the size limit.
             document.value("Due", format_args!("{:020}", due.0));
             document.close();
         }

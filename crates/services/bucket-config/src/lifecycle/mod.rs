@@ -12,7 +12,7 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
-/// The maximum number of rules for a bucket.
+/// The maximum number of lifecycle rules for a bucket.
 const RULES_MAX: usize = 1000;
 
 /// The maximum length of a rule ID, in characters.
@@ -30,7 +30,7 @@ pub struct Lifecycle {
     pub small_objects: SmallObjects,
 }
 
-/// Which small objects are excluded from transitions, unless a filter overrides that.
+/// Which small objects are excluded from lifecycle transitions, unless a rule's filter overrides that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SmallObjects {
     /// Objects below 128 KiB never transition.
@@ -44,18 +44,19 @@ impl SmallObjects {
     const NAMES: [(&'static str, Self); 2] =
         [("all_storage_classes_128K", Self::StayEverywhere), ("varies_by_storage_class", Self::StayUnlessArchived)];
 
-    /// Parses a header value.
+    /// Parses a value of the header `x-amz-transition-default-minimum-object-size`.
     pub fn parse(name: &str) -> Option<Self> {
         Self::NAMES.iter().find(|(own, _)| *own == name).map(|(_, found)| *found)
     }
 
-    /// Returns the header value.
+    /// Returns the value for the header `x-amz-transition-default-minimum-object-size`.
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(_, own)| *own == self).map_or("", |(name, _)| name)
     }
 }
 
-/// The element of the stored document that holds a value which clients send as a header.
+/// The element of the stored lifecycle document that holds the minimum object size for transitions, which clients send
+/// as a header.
 const SMALL_OBJECTS: &str = "TransitionDefaultMinimumObjectSize";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,7 +81,7 @@ enum Form {
 }
 
 impl Lifecycle {
-    /// Assigns an ID from `name` to each rule that has none.
+    /// Assigns an ID from `name` to each lifecycle rule that has none.
     pub fn name_rules(&mut self, mut name: impl FnMut() -> String) {
         for rule in &mut self.rules {
             rule.id.get_or_insert_with(&mut name);
@@ -92,7 +93,7 @@ impl Lifecycle {
         self.rules.iter_mut().for_each(|rule| rule.is_enabled = false);
     }
 
-    /// Returns the document for a GET response.
+    /// Returns the lifecycle document for a GET response.
     pub fn response_document(&self) -> String {
         self.document().finish()
     }
@@ -266,7 +267,7 @@ fn parse_filter(filter: &Element) -> Result<(Form, bool, Filter)> {
     Ok((form, has_prefix, read))
 }
 
-/// Parses the conditions among the children of an element.
+/// Parses the conditions of a lifecycle filter among the children of an XML element.
 fn parse_conditions(element: &Element) -> Result<(Form, bool, Filter)> {
     let prefix = element.child_text("Prefix")?;
     let tags = parse_tags(element)?;

@@ -35,7 +35,7 @@ pub(super) const KIND: Kind = Kind {
 };
 
 struct Amqp {
-    /// The channel, which also keeps its connection open.
+    /// The AMQP channel, which also keeps its connection open.
     channel: Channel,
     exchange: ShortString,
     routing_key: ShortString,
@@ -50,7 +50,8 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     if !target.path.is_empty() {
         uri.vhost.clone_from(&target.path);
     }
-    // The library's thread gets a pipe that closes with the sink, so it cannot wait forever for an unresponsive broker.
+    // The AMQP library's thread gets a pipe that closes with the sink, so it cannot wait forever for an unresponsive
+    // broker.
     let (mut stream, (mut ours, theirs)) = (dialer.connect(target).await?, duplex(PIPE_SIZE));
     let driver = dialer.drive(async move { copy_bidirectional(&mut stream, &mut ours).await });
     let theirs = Mutex::new(Some(theirs));
@@ -97,7 +98,7 @@ fn properties(Message { key, id, name, .. }: &Message) -> BasicProperties {
     properties.with_delivery_mode(PERSISTENT).with_message_id(id.as_str().into()).with_headers(headers)
 }
 
-/// Tokio's reactor with a pipe as its stream type. The library takes the connection type from its reactor.
+/// Tokio's reactor with a pipe as its stream type. The AMQP library takes the connection type from its reactor.
 #[derive(Clone, Debug)]
 struct PipeReactor(Tokio);
 

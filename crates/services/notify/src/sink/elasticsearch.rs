@@ -11,8 +11,8 @@ use crate::message::{Message, Row};
 use crate::target::Target;
 
 const RESPONSE_SIZE_MAX: usize = 4 << 20;
-/// The index mappings. Users control keys and metadata names, which must neither determine field types nor exhaust the
-/// field limit of the index.
+/// The Elasticsearch index mappings. Users control keys and metadata names, which must neither determine field types
+/// nor exhaust the field limit of the index.
 const MAPPINGS: &str = r#"{"mappings": {"date_detection": false, "properties": {
     "Records.eventTime": {"type": "date"},
     "Records.s3.object.userMetadata": {"type": "object", "enabled": false}}}}"#;

@@ -22,7 +22,8 @@ pub(super) struct HttpSession {
 }
 
 impl HttpSession {
-    /// Creates a session. A user name without a password is a token, which is sent with the scheme `token_scheme`.
+    /// Creates an HTTP session with a target. A user name without a password is a token, which is sent with the scheme
+    /// `token_scheme`.
     pub(super) fn new(dialer: &Dialer, target: &Target, token_scheme: &str) -> Attempt<Self> {
         let mut headers = HeaderMap::new();
         headers.insert(HOST, target.url[Position::BeforeHost..Position::AfterPort].parse()?);

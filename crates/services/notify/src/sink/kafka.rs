@@ -28,17 +28,18 @@ use crate::dial::Dialer;
 use crate::message::Message;
 use crate::target::Target;
 
-/// The maximum number of events in a request. Even the largest events then fit the brokers' default limit of one
+/// The maximum number of events in a Kafka request. Even the largest events then fit the brokers' default limit of one
 /// megabyte.
 const REQUEST_LENGTH_MAX: usize = 64;
 /// The maximum size of a response, in bytes. The largest response is the metadata of one topic.
 const RESPONSE_SIZE_MAX: usize = 16 << 20;
 /// The connection timeout for each bootstrap broker.
 const BOOTSTRAP_TIME_MAX: Duration = Duration::from_secs(5);
-/// The metadata request is retried, because a new topic briefly has no leaders.
+/// The maximum number of requests for a Kafka topic's metadata. They are retried, because a new topic briefly has no
+/// leaders.
 const METADATA_ATTEMPTS_MAX: u32 = 12;
 const METADATA_INTERVAL: Duration = Duration::from_millis(250);
-/// The leader's timeout for its replicas, in milliseconds. It is below the timeout of a delivery.
+/// How long a Kafka partition leader waits for its replicas, in milliseconds. It is below the timeout of a delivery.
 const REPLICATION_MILLIS_MAX: i32 = 25_000;
 
 pub(super) const KIND: Kind = Kind {
@@ -56,9 +57,9 @@ type Broker = Messenger<BufStream<Box<dyn Stream>>>;
 /// looks up the leaders again.
 struct Kafka {
     topic: String,
-    /// The leader of each partition.
+    /// The leading broker of each Kafka partition.
     leaders: Vec<Arc<Broker>>,
-    /// The longest throttle time in the last responses.
+    /// The longest throttle time that the brokers requested in their last responses.
     throttle_time: Duration,
 }
 
@@ -152,7 +153,8 @@ impl Sink for Kafka {
 }
 
 impl Kafka {
-    /// Returns the throttle time of the last response. The broker itself delays the requests before it.
+    /// Sends `messages` to a Kafka partition, and returns the throttle time of the last response. The broker itself
+    /// delays the earlier requests.
     async fn produce(&self, partition: usize, messages: Vec<&Message>) -> Attempt<Duration> {
         let mut throttle_millis = 0;
         for messages in messages.chunks(REQUEST_LENGTH_MAX) {
@@ -175,7 +177,7 @@ impl Kafka {
     }
 }
 
-/// Builds a record batch without a producer ID.
+/// Builds a Kafka record batch without a producer ID.
 fn batch(messages: &[&Message]) -> RecordBatch {
     // The timestamp is the send time. With the event time, the broker could expire an old backlog on arrival.
     let sent = messages.first().map_or(0, |message| message.sent.0.cast_signed());

@@ -1,5 +1,5 @@
-//! [`Sink`]: a connection to a target. Each kind of target has one file. Decision 0027 explains the choice of
-//! libraries.
+//! [`Sink`]: a connection to a notification target. Each kind of target has one file. Decision 0027 explains the choice
+//! of libraries.
 
 #[cfg(feature = "amqp")]
 mod amqp;
@@ -30,9 +30,9 @@ pub(crate) type Failure = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) type Attempt<T> = Result<T, Failure>;
 type Pending<'a, T> = BoxFuture<'a, Attempt<T>>;
 
-/// A connection to a target.
+/// A connection to a notification target.
 pub(crate) trait Sink: Send {
-    /// Returns once the target has confirmed all messages. Those of one key arrive in order.
+    /// Sends `messages`, and returns once the target has confirmed all of them. Those of one key arrive in order.
     fn send<'a>(&'a mut self, messages: &'a [Message]) -> Pending<'a, ()>;
 
     /// Returns the throttle time that the target requested after the last batch.
@@ -48,15 +48,15 @@ pub(crate) type Parameter = (&'static str, &'static [&'static str]);
 /// event.
 pub(crate) const FORMAT: Parameter = ("format", &["namespace", "access"]);
 
-/// A kind of target.
+/// A kind of notification target, such as a webhook or Kafka.
 pub(crate) struct Kind {
-    /// The name of the kind, as in MinIO's ARNs.
+    /// The name of the kind of target, as in MinIO's ARNs.
     pub(crate) name: &'static str,
     /// The scheme and the default port, first without TLS and then with TLS.
     pub(crate) schemes: [(&'static str, u16); 2],
     /// The URL syntax, for error messages.
     pub(crate) form: &'static str,
-    /// The known parameters, or `None` if the query string is passed on to the target.
+    /// The known URL parameters, or `None` if the query string is passed on to the target.
     pub(crate) parameters: Option<&'static [Parameter]>,
     /// Returns whether a URL has all required parts.
     pub(crate) is_complete: fn(&Target) -> bool,
@@ -69,7 +69,7 @@ impl Kind {
     }
 }
 
-/// The kinds of targets that this build supports.
+/// The kinds of notification targets that this build supports.
 pub(crate) static KINDS: &[Kind] = &[
     webhook::KIND,
     #[cfg(feature = "amqp")]

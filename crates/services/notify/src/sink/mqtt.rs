@@ -14,7 +14,7 @@ use crate::target::Target;
 
 const PACKET_SIZE_MAX: usize = 1 << 20;
 const KEEP_ALIVE_SECONDS: u16 = 60;
-/// The maximum number of messages in flight. This is Mosquitto's default.
+/// The maximum number of MQTT messages in flight. This is Mosquitto's default.
 const WINDOW: usize = 20;
 
 pub(super) const KIND: Kind = Kind {
@@ -36,7 +36,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let mut sink =
         Mqtt { stream: dialer.connect(target).await?, received: BytesMut::new(), topic: target.path.clone() };
     let login = (!target.user.is_empty()).then(|| Login::new(&target.user, &target.password));
-    // Every broker must accept a client ID of 23 letters and digits.
+    // The client ID has 23 letters and digits, which every MQTT broker must accept.
     let plain = Connect::new(format!("stonecrop{:014x}", dialer.env.random_u128() >> 72));
     sink.write(vec![Packet::Connect(Connect { keep_alive: KEEP_ALIVE_SECONDS, login, ..plain })]).await?;
     match sink.read().await? {

@@ -35,7 +35,7 @@ struct Nats {
     clock: Arc<dyn Clock>,
     subject: String,
     has_jetstream: bool,
-    /// The first error from the server. Such errors do not refer to a particular message.
+    /// The first error from the NATS server. Such errors do not refer to a particular message.
     refusal: Arc<OnceLock<String>>,
 }
 
@@ -85,7 +85,8 @@ impl Nats {
             self.client.publish(self.subject.clone(), message.body.clone().into()).await?;
         }
         self.echo().await?;
-        // Any error has arrived by now, but the library reports it from another task, which cannot be awaited.
+        // Pause for errors: any has arrived by now, but the NATS library reports it from another task, which cannot be
+        // awaited.
         self.clock.sleep(REFUSAL_TIME).await;
         Ok(())
     }

@@ -12,10 +12,10 @@ use crate::dial::{Dialer, Driver};
 use crate::message::{Message, Row};
 use crate::target::Target;
 
-/// The message `SSLRequest`: its length, and the code 80877103.
+/// PostgreSQL's message `SSLRequest`: its length, and the code 80877103.
 const TLS_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 
-/// The column definitions of a format, and the statement that takes a batch as two arrays.
+/// The column definitions of an event table, and the SQL statement that writes a batch of events, given as two arrays.
 const LOG: [&str; 2] = [
     "event_time TIMESTAMP WITH TIME ZONE NOT NULL, event_data JSONB",
     "INSERT INTO {table} (event_time, event_data)
@@ -60,7 +60,8 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let driver = dialer.drive(connection);
     let (table, is_log) = (quoted(&target.parameter("table")), target.is_log());
     let [columns, statement] = if is_log { LOG } else { NAMESPACE };
-    // `IF NOT EXISTS` would require the privilege to create tables, even if the table exists.
+    // Check for the table first: `CREATE TABLE IF NOT EXISTS` would require the privilege to create tables, even if it
+    // exists.
     if client.query_one("SELECT to_regclass($1) IS NULL", &[&table]).await?.try_get(0)? {
         client.batch_execute(&format!("CREATE TABLE {table} ({columns})")).await?;
     }

@@ -39,7 +39,7 @@ async fn connect(dialer: &Dialer, target: &Target) -> Attempt<Box<dyn Sink>> {
     let (connection, driver) = MultiplexedConnection::new_with_config(&login, stream, config).await?;
     let (key, is_log) = (target.parameter("key"), target.is_log());
     let mut sink = Redis { connection, key, is_log, _driver: dialer.drive(driver) };
-    // This fails if the key holds a value of another type.
+    // Check the type of the Redis key: the length query fails if the key holds a value of another type.
     redis::cmd(if is_log { "LLEN" } else { "HLEN" }).arg(&sink.key).exec_async(&mut sink.connection).await?;
     Ok(Box::new(sink))
 }

@@ -9,27 +9,27 @@ use identity::{Begun, ProvisionState};
 
 use crate::error::{Error, Result};
 
-/// An upper bound on the steps for one entry, even if several nodes start it concurrently.
+/// An upper bound on the steps to provision one entry, even if several nodes start it concurrently.
 const STEPS_MAX: usize = 64;
 
-/// The current state of an entry in the store.
+/// The current state in the store of a provisioning plan's entry: a bucket or a setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Found {
     /// Whether the owner of the entry, such as the bucket of a setting, exists.
     pub(crate) has_owner: bool,
-    /// The digest of its value, if it has one.
+    /// The digest of the entry's current value, if it has one.
     pub(crate) value: Option<String>,
     /// A token that changes whenever the entry changes.
     pub(crate) stamp: String,
-    /// Whether the entry is unchanged since it was recorded as started.
+    /// Whether the entry is unchanged since the start of its provisioning was recorded.
     pub(crate) is_untouched: bool,
 }
 
-/// The outcome of an attempt to set a value.
+/// The outcome of an attempt to set the value of a provisioned entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Attempt {
     Done,
-    /// The entry changed concurrently, so nothing was set.
+    /// The provisioned entry changed concurrently, so nothing was set.
     Overtaken,
     /// The store rejected the value for this reason.
     Refused(String),
@@ -39,10 +39,11 @@ pub(crate) enum Attempt {
 pub(crate) trait Place: Sync {
     type Entry: Sync;
 
-    /// Returns the version and the content of an entry's record. The version is 0 if there is no record.
+    /// Returns the version and the content of an entry's provisioning record. The version is 0 if there is no record.
     fn recall(&self, entry: &Self::Entry) -> impl Future<Output = Result<(u64, ProvisionState)>> + Send;
 
-    /// Replaces the record if it still has this version (compare-and-swap). Returns whether it was replaced.
+    /// Replaces an entry's provisioning record if it still has this version (compare-and-swap). Returns whether it was
+    /// replaced.
     fn note(
         &self,
         entry: &Self::Entry,
@@ -50,25 +51,25 @@ pub(crate) trait Place: Sync {
         note: &ProvisionState,
     ) -> impl Future<Output = Result<bool>> + Send;
 
-    /// Returns the current state of an entry. `begun` is the start marker in its record.
+    /// Returns the current state of a provisioned entry. `begun` is the start marker in its provisioning record.
     fn find(&self, entry: &Self::Entry, begun: Option<&Begun>) -> impl Future<Output = Result<Found>> + Send;
 
-    /// Sets the value, unless the entry has changed since `found` was read.
+    /// Sets a provisioned entry to its planned value, unless the entry has changed since `found` was read.
     fn set(&self, entry: &Self::Entry, found: &Found) -> impl Future<Output = Result<Attempt>> + Send;
 
-    /// Waits longer than another node needs for one step.
+    /// Waits longer than another node needs for one provisioning step.
     fn wait_for_other_node(&self) -> impl Future<Output = ()> + Send;
 }
 
-/// The next action for an entry.
+/// The next action to provision an entry.
 #[derive(Debug, PartialEq, Eq)]
 enum Step {
-    /// Nothing remains to be done.
+    /// Nothing remains to be done to provision the entry.
     End,
-    /// Another server start has begun the entry. Wait to see whether it continues.
+    /// Another server start has begun to provision the entry. Wait to see whether it continues.
     Wait,
     Set,
-    /// Write this record, then continue. The text, if any, is the reason for skipping the value.
+    /// Write this provisioning record, then continue. The text, if any, is the reason for skipping the planned value.
     Note(ProvisionState, Option<&'static str>),
 }
 
@@ -76,8 +77,8 @@ const GONE: &str = "its bucket no longer exists";
 const CHANGED: &str = "it was changed outside the plan";
 const DOUBTFUL: &str = "an earlier start was interrupted while applying it, and the store has changed since";
 
-/// Chooses the next action of the server start `me` for an entry whose desired value is `value`. `has_waited` is true
-/// if it has already waited for the start that began the entry.
+/// Chooses the next provisioning action of the server start `me` for an entry whose desired value is `value`.
+/// `has_waited` is true if it has already waited for the start that began the entry.
 fn step(me: &str, value: &str, state: &ProvisionState, found: &Found, has_waited: bool) -> Step {
     let last = state.values.last();
     let goes_on = state.begun.is_some() && last.is_some_and(|last| last == value);
@@ -94,7 +95,8 @@ fn step(me: &str, value: &str, state: &ProvisionState, found: &Found, has_waited
         if found.value.as_ref() == last || !found.has_owner {
             return Step::Note(settled, None);
         }
-        // Only the start that began the entry may set it, so any other change must be treated as a manual one.
+        // Only the server start that began to provision the entry may set it, so any other change must be treated as a
+        // manual one.
         if !is_mine && !found.is_untouched {
             return Step::Note(settled, Some(DOUBTFUL));
         }
@@ -145,7 +147,7 @@ pub(crate) async fn give<P: Place>(place: &P, me: &str, entry: &P::Entry, value:
         match attempt {
             Attempt::Overtaken => {}
             Attempt::Done => drop(place.note(entry, version, &next).await?),
-            // The value is removed from the record, so that the next start tries it again.
+            // The rejected value is removed from the provisioning record, so that the next server start tries it again.
             Attempt::Refused(why) => {
                 let mut before = next;
                 before.values.pop();

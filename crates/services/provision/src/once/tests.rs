@@ -1,5 +1,5 @@
-//! Randomized tests. Nodes apply plans concurrently or in sequence and crash at any step, while users change entries.
-//! The model detects every value that is applied against the rules.
+//! Randomized tests of provisioning. Nodes apply plans concurrently or in sequence and crash at any step, while users
+//! change entries. The model detects every value that is applied against the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::{Pin, pin};
@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 
 use super::*;
 
-/// A bucket number and a setting number. `None` denotes the bucket itself.
+/// The name of a plan's entry: a bucket number and a setting number. `None` denotes the bucket itself.
 type Name = (u8, Option<u8>);
 
 /// An entry of a plan: its name and value.
@@ -21,9 +21,9 @@ struct World {
     /// A counter for each bucket that increases with each change. It is not reset when the bucket is recreated.
     configured: BTreeMap<u8, u64>,
     buckets_removed: u64,
-    /// The values that plans have set, in order.
+    /// The values that provisioning plans have set for each entry, in order.
     set: BTreeMap<Name, Vec<u32>>,
-    /// The entries that users have changed after a plan set them.
+    /// The buckets and settings that users have changed after a provisioning plan set them.
     closed: BTreeSet<Name>,
     /// How often each running node has been polled.
     polls: BTreeMap<usize, u64>,
@@ -50,7 +50,7 @@ impl World {
         }
     }
 
-    /// Simulates a manual change or deletion.
+    /// Simulates a user's change or deletion of a bucket or setting.
     fn meddle(&mut self, name: Name, value: Option<u32>) {
         let (bucket, setting) = name;
         if setting.is_some() && !self.values.contains_key(&(bucket, None)) {
@@ -156,7 +156,7 @@ impl Random {
     }
 }
 
-/// Generates the plan for revision `edition` of the file, in dependency order. Some entries get a new value.
+/// Generates the plan for revision `edition` of a provisioning file, in dependency order. Some entries get a new value.
 fn plan(random: &mut Random, edition: u32, former: &[Wanted]) -> Vec<Wanted> {
     let names = (0..2).flat_map(|bucket| [None, Some(0), Some(1)].map(|setting| (bucket, setting)));
     let mut buckets = BTreeSet::new();
@@ -222,7 +222,7 @@ fn history(seed: u64, has_people: bool) {
                 }
             });
         }
-        // The last start is not interrupted.
+        // A final server start applies the newest plan without interruption.
         let node = Node { world: &world, number: 0 };
         let mut last = pin!(carry_out(node, usize::MAX - edition as usize, newest.clone()));
         while last.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {}

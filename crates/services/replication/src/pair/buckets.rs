@@ -26,7 +26,7 @@ use crate::source;
 /// Maximum number of concurrent requests to the site for one page.
 const REQUESTS_AT_ONCE: usize = 4;
 
-/// Both buckets of a pair.
+/// Both buckets of a two-way replication (a pair).
 pub(super) struct Buckets<'a> {
     pub(super) sites: &'a Sites,
     pub(super) here: &'a Bucket,
@@ -34,7 +34,7 @@ pub(super) struct Buckets<'a> {
     pub(super) connection: Arc<Connection>,
 }
 
-/// The observed state of two buckets that are eligible to be a pair.
+/// The observed state of two buckets that are eligible for two-way replication.
 pub(super) struct Found {
     /// The state of each bucket; `None` if it does not exist.
     pub(super) pairings: BySide<Option<Pairing>>,
@@ -130,7 +130,7 @@ impl<'a> Buckets<'a> {
         }
     }
 
-    /// Deletes all snapshots of `holder`.
+    /// Deletes all snapshots that the holder id `holder` has pinned on one side of the pair.
     pub(super) async fn release(&self, side: Side, holder: u64) -> Result<()> {
         match side {
             Side::Here => Ok(self.records().release(self.here, holder, None).await?),
@@ -138,7 +138,8 @@ impl<'a> Buckets<'a> {
         }
     }
 
-    /// Deletes the snapshots of passes, except those with these tags. `binding` fences the call against a newer round.
+    /// Deletes one side's snapshots of replication passes, except those with these tags. `binding` fences the call
+    /// against a newer round.
     pub(super) async fn keep(&self, side: Side, binding: FencingToken, tags: Vec<u64>) -> Result<()> {
         match side {
             Side::Here => Ok(self.records().keep(self.here, binding, &tags).await?),
@@ -153,7 +154,7 @@ impl<'a> Buckets<'a> {
         })
     }
 
-    /// Returns the set digest of all changes in a span.
+    /// Returns the set digest of one side's changes in `span`, a range of names between two snapshots.
     pub(super) async fn compute_digest(&self, side: Side, mut span: Span) -> Result<SetDigest> {
         if side == Side::There {
             return Ok(self.there.compute_digest(span).await?);
@@ -177,7 +178,7 @@ impl<'a> Buckets<'a> {
         } == Some(true))
     }
 
-    /// Looks up each name in `snapshot`, or in the live bucket if that is `None`.
+    /// Looks up each version name in `snapshot`, or in the live bucket if that is `None`.
     pub(super) async fn look_up(
         &self,
         side: Side,

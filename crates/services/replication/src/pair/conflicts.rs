@@ -1,4 +1,4 @@
-//! [`Conflicts`]: the writes that lost a conflict with the other side, and the snapshots that preserve them.
+//! [`Conflicts`]: the writes that lost a conflict in two-way replication, and the snapshots that preserve them.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -12,39 +12,40 @@ use crate::error::Result;
 use crate::stored::Stored;
 
 const LISTED_MAX: usize = 100;
-/// Maximum number of conflicts that are recorded before their versions are written. The list then has room for both
-/// losers of each, so an interrupted pass recognizes them.
+/// Maximum number of conflicts that are recorded before their versions are written. The conflict list then has room for
+/// both losing versions of each, so an interrupted replication pass recognizes them.
 pub(super) const UNWRITTEN_MAX: usize = LISTED_MAX / 2;
 const SNAPSHOTS_MAX: usize = 100;
 const KEPT_SECONDS: u64 = 7 * 24 * 3600;
-/// How long a conflict snapshot is reused for further losers of the same pass.
+/// How long a snapshot of losing versions is reused for further conflicts of the same replication pass.
 const REUSED_SECONDS: u64 = 24 * 3600;
 
-/// The losing versions of a pair, oldest first.
+/// The versions that lost a conflict in two-way replication, oldest first.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Conflicts {
     /// The total number of conflicts, including those that are no longer listed.
     pub(crate) count: u64,
     /// The most recent conflicts.
     pub(crate) listed: VecDeque<Conflict>,
-    /// The holder ids of the most recent conflict snapshots. Each holder has one snapshot.
+    /// The holder ids of the most recent snapshots that preserve losing versions. Each holder has one snapshot.
     pub(crate) holders: VecDeque<(Side, u64)>,
 }
 
-/// A losing version, as it was before the conflict was resolved.
+/// A version that lost a conflict in two-way replication, as it was before the conflict was resolved.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Conflict {
     pub(crate) name: Name,
     pub(crate) stamp: [u8; 16],
     pub(crate) modified: u64,
     pub(crate) size: u64,
-    /// The side on which the version was written and is preserved.
+    /// The side of the pair on which the losing version was written and is preserved.
     pub(crate) side: Side,
     pub(crate) snapshot: SnapshotPin,
     pub(crate) noticed: u64,
 }
 
-/// Preserves each side's losers in a snapshot and records them in the list. They may be replaced once this returns.
+/// Preserves the versions that lost a conflict in a snapshot on their side, and adds them to the conflict list. They
+/// may be replaced once this returns.
 pub(super) async fn keep(buckets: &Buckets<'_>, pair: &mut Stored<Pair>, mut lost: BySide<Vec<Record>>) -> Result<()> {
     let before = pair.value.conflicts.count;
     for side in Side::BOTH {
@@ -65,8 +66,8 @@ pub(super) async fn keep(buckets: &Buckets<'_>, pair: &mut Stored<Pair>, mut los
     if before < pair.value.conflicts.count { pair.save(&buckets.sites.store).await } else { Ok(()) }
 }
 
-/// Returns a snapshot and the losers that it contains. The other losers were replaced meanwhile by a client of their
-/// own side. Snapshots are reused where possible, also when a pass is repeated.
+/// Returns a snapshot and the losing versions that it preserves. The other losing versions were replaced meanwhile by a
+/// client of their own side. Snapshots are reused where possible, also when a pass is repeated.
 async fn snapshot(
     buckets: &Buckets<'_>,
     pair: &mut Pair,
@@ -110,7 +111,8 @@ impl Conflicts {
 async fn kept_in(buckets: &Buckets<'_>, side: Side, snapshot: SnapshotPin, losers: &[Record]) -> Result<Vec<Record>> {
     let names: Vec<_> = losers.iter().map(|loser| loser.name.clone()).collect();
     let found = buckets.look_up(side, Some(snapshot), &names).await?.into_iter().map(|found| found.record);
-    // Only the body is compared: a version still loses if its tags, locks or annotations have changed meanwhile.
+    // Only the body is compared: a version still loses its conflict if its tags, locks or annotations have changed
+    // meanwhile.
     Ok(found.zip(losers).filter_map(|(found, loser)| found.filter(|found| found.has_same_body(loser))).collect())
 }
 

@@ -1,4 +1,5 @@
-//! [`Failures`]: the versions that failed in a pass, up to the capacity of the pair's document.
+//! [`Failures`]: the versions that failed in a pass of two-way replication, as many as the pair's stored state can
+//! hold.
 
 use replication_client::REASON_LENGTH_MAX;
 use replication_wire::message;
@@ -6,13 +7,13 @@ use replication_wire::message;
 use super::Undelivered;
 use super::buckets::Buckets;
 
-/// Maximum encoded size, in bytes, of a completed pass's failed versions in the pair's document.
+/// Maximum encoded size, in bytes, of a completed replication pass's failed versions in the pair's stored state.
 const FAILED_SIZE_MAX: usize = 1 << 20;
 
-/// The versions that have failed in a pass.
+/// The versions that have failed in a pass of two-way replication.
 pub(super) struct Failures {
     pub(super) count: usize,
-    /// The failures that fit into the pair's document. The first one is always included.
+    /// The failed versions that fit into the stored state of the pair. The first one is always included.
     pub(super) listed: Vec<Undelivered>,
     size: usize,
     count_max: usize,
@@ -23,7 +24,7 @@ impl Failures {
         Self { count: 0, listed: Vec::new(), size: 0, count_max: buckets.sites.pair_failures_max }
     }
 
-    /// Returns whether all failures fit into the pair's document.
+    /// Returns whether all failed versions fit into the stored state of the pair.
     pub(super) fn fit(&self) -> bool {
         self.count <= self.count_max && self.size <= FAILED_SIZE_MAX
     }

@@ -1,4 +1,4 @@
-//! Checks that the lifecycle rules of one bucket do not delete the other one's objects when both become a pair.
+//! Checks that the lifecycle rules of one bucket do not delete the other one's objects when two-way replication starts.
 
 use bucket_config::{Document, Lifecycle};
 use replication_wire::Span;
@@ -12,7 +12,8 @@ use crate::error::{Error, Result};
 const EXPIRES: &str = "has lifecycle rules that the other bucket lacks, and they would delete that bucket's objects on \
                        both sides: disable them, or give both buckets the same rules";
 
-/// Refuses a new pair if one bucket has an expiring rule that the other one lacks, unless that other one is empty.
+/// Refuses new two-way replication if one bucket has an expiring lifecycle rule that the other one lacks, unless that
+/// other one is empty.
 pub(super) async fn check_new_pair(buckets: &Buckets<'_>, pair: &Pair, found: &Found) -> Result<()> {
     if Side::BOTH.into_iter().all(|side| found.binding(side).is_some()) || found.pairings[Side::There].is_none() {
         return Ok(());

@@ -44,62 +44,67 @@ use crate::stored::Stored;
 /// Whether the operator accepts that only one of two concurrent writes to a key survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Overwrites {
-    /// Both writes are kept. The bucket must have versioning, and conflicting null versions fail to replicate.
+    /// Both of two concurrent writes are kept as versions. The bucket must have versioning, and conflicting null
+    /// versions fail to replicate.
     KeptAsVersions,
-    /// The later write replaces the earlier one.
+    /// The later of two concurrent writes replaces the earlier one.
     LastWriterWins,
 }
 
-/// The stored state of a pair.
+/// The stored state of a pair: two buckets with two-way replication.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Pair {
     pub(crate) bucket_id: BucketId,
     pub(crate) bucket: String,
     pub(crate) site: String,
     pub(crate) target: String,
-    /// The source id in the bindings of both buckets.
+    /// The source id in the fencing tokens (bindings) of both buckets.
     pub(crate) source: u128,
     pub(crate) overwrites: Overwrites,
-    /// How many times an operator has started this pair.
+    /// How many times an operator has started two-way replication between these buckets.
     pub(crate) starts: u64,
-    /// Whether both buckets have accepted the pair's binding since the last start.
+    /// Whether both buckets have accepted the pair's fencing token since two-way replication was last started.
     pub(crate) is_made: bool,
     pub(crate) progress: Progress,
     pub(crate) conflicts: Conflicts,
-    /// The error of the last round.
+    /// The error of the last replication round.
     pub(crate) error: Option<String>,
 }
 
-/// The persistent progress of a pair's passes.
+/// The persistent progress of two-way replication, whose passes each merge one side's snapshot into the other side.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// The side that is the source of the next pass. The other one's `last` is the base.
+    /// The side that is the source of the next replication pass. The snapshot of the other side's last pass is the
+    /// merge base.
     pub(crate) turn: Side,
-    /// The snapshot of that pass once it has started, and its timestamp.
+    /// The source snapshot of the replication pass in progress, if any, and its timestamp.
     pub(crate) open: Option<(SnapshotPin, u64)>,
-    /// For each side, the newest snapshot that preserves losers of that pass, and its timestamp.
+    /// For each side, the newest snapshot that preserves versions which lost a conflict in the current pass, and its
+    /// timestamp.
     pub(crate) keeping: BySide<Option<(SnapshotPin, u64)>>,
-    /// The last completed pass from each side.
+    /// The last completed replication pass from each side of the pair.
     pub(crate) last: BySide<Option<Ended>>,
-    /// The snapshot that preceded the base on the same side.
+    /// The snapshot that preceded the merge base on the same side of the pair.
     pub(crate) earlier: Option<SnapshotPin>,
-    /// A round number of the site's binding at which the site was known to contain the base.
+    /// A round number of the remote bucket's fencing token at which that bucket was known to contain the merge base.
     pub(crate) site_round: u64,
 }
 
-/// A pass that has completed, or that was abandoned because its return pass needs a return pass too.
+/// A replication pass that has completed, or that was abandoned because both it and its return pass (in the opposite
+/// direction) had too many failures.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub(crate) snapshot: SnapshotPin,
     pub(crate) taken: u64,
-    /// The completion time; zero if the pass was abandoned. `failed` then omits the versions that have a receipt.
+    /// The time at which the replication pass completed; zero if it was abandoned. `failed` then omits the versions
+    /// that have a write receipt.
     pub(crate) ended: u64,
     pub(crate) set_digest: SetDigest,
-    /// The versions of the snapshot that the other side has not applied.
+    /// The versions in the pass's snapshot that the other side of the pair has not applied.
     pub(crate) failed: Vec<Undelivered>,
 }
 
-/// A version that a pass has failed to deliver.
+/// A version that a pass of two-way replication has failed to deliver.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Undelivered {
     pub(crate) name: Name,
@@ -180,8 +185,8 @@ impl Sites {
         Err(store::Error::ConcurrentChange.into())
     }
 
-    /// Ends the pair of `bucket` with `site`, and returns whether there was one. Both buckets keep their data. An
-    /// unreachable site also keeps its binding until its bucket is promoted.
+    /// Ends the two-way replication of `bucket` with `site`, and returns whether there was one. Both buckets keep their
+    /// data. An unreachable site also keeps its fencing token until its bucket is promoted.
     pub(crate) async fn stop_pair(&self, bucket: &Bucket, site: &str) -> Result<bool> {
         for _ in 0..ATTEMPTS_MAX {
             let Some(pair) = self.pair_of(bucket).await?.filter(|pair| pair.value.site == site) else {
@@ -205,7 +210,7 @@ impl Sites {
         Stored::find(&self.store, &Pair::name_of(bucket)).await
     }
 
-    /// Promotes the site's bucket to an ordinary bucket. A failure is only logged.
+    /// Promotes the pair's bucket at the remote site to an ordinary bucket. A failure is only logged.
     async fn release_site(&self, pair: &Pair) {
         let release = async {
             let peer = self.connect(&pair.site).await?.peer(&pair.target);

@@ -12,13 +12,14 @@ use super::Side;
 use super::buckets::Buckets;
 use crate::error::Result;
 
-/// The site number of the delete markers of lifecycle rules. Their position does not follow from their date.
+/// The site number in the version ids of delete markers that lifecycle rules create. Their position in the version
+/// order does not follow from their date.
 const EXPIRY_SITE: u16 = u16::MAX;
 
 /// A null version that is about to move up in the target's version order.
 pub(super) struct Rise<'a> {
     null: &'a mut Record,
-    /// The version's current position at the target; 0 if it is new there.
+    /// The null version's current position in the target's version order; 0 if it is new there.
     floor: u64,
 }
 
@@ -26,9 +27,9 @@ pub(super) struct Rise<'a> {
 struct Search {
     date: u64,
     ceiling: Option<u64>,
-    /// The time of the last id that was visited.
+    /// The timestamp of the last version id that the search has visited.
     last: u64,
-    /// The highest time up to `last` that no visited id has.
+    /// The highest timestamp up to `last` that no visited version id has.
     free: u64,
 }
 
@@ -43,14 +44,14 @@ struct Cursor<'a> {
 }
 
 impl<'a> Rise<'a> {
-    /// Returns `None` unless writing `record` over `had` raises a null version. An existing null version without a
-    /// position is skipped: the metadata state machine assigns one.
+    /// Returns the move of a null version up the version order, if writing `record` over `had` causes one. An existing
+    /// null version without a position is skipped: the metadata state machine assigns one.
     pub(super) fn of(record: &'a mut Record, had: Option<&Record>) -> Option<Self> {
         let floor = had.filter(|had| had.has_same_body(record)).map_or(Some(0), |had| had.place)?;
         (floor < record.place?).then_some(Self { null: record, floor })
     }
 
-    /// Returns the range of names that the null version would move past: exclusive start, inclusive end.
+    /// Returns the range of version names that the null version would move past: exclusive start, inclusive end.
     fn range(&self) -> (Name, Name) {
         let name = |time| Name { key: self.null.name.key.clone(), id: Some((time, u16::MAX)) };
         (name(self.floor), name(self.null.place.unwrap_or(self.floor)))
@@ -93,7 +94,8 @@ impl Cursor<'_> {
     }
 }
 
-/// Stops each null version below the first later version that it would pass at `target`. `rises` are sorted by key.
+/// Limits how far each null version moves up the version order at `target`: it stays below the first later version.
+/// `rises` are sorted by key.
 pub(super) async fn limit(buckets: &Buckets<'_>, target: Side, rises: Vec<Rise<'_>>) -> Result<()> {
     let Some((first, last)) = rises.first().zip(rises.last()) else { return Ok(()) };
     let (next, end) = (Some(first.range().0), last.range().1);

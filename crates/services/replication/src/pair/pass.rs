@@ -27,24 +27,24 @@ use crate::stored::Stored;
 /// Maximum number of times a version is merged again because the target's version changed concurrently.
 const ATTEMPTS_MAX: usize = 4;
 
-/// For each name, its record in each side's snapshot. The outer `None` means that it has not been looked up.
+/// For each version name, its record in each side's snapshot. The outer `None` means that it has not been looked up.
 type Candidates = BTreeMap<Name, BySide<Option<Option<Record>>>>;
 
-/// The set of names that a comparison covers.
+/// The version names that a comparison of both sides covers: the changed ones, or all.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Changed,
     All,
 }
 
-/// The action that a run takes for names that differ.
+/// What a replication pass does with versions that differ: deliver them, or record their merge bases.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Task {
     Deliver,
     Carry,
 }
 
-/// A version that the source has changed.
+/// A version that has changed at the source of a replication pass since its merge base.
 struct News {
     name: Name,
     base: Option<Record>,
@@ -56,21 +56,21 @@ struct News {
 /// The planned change of one version at the target.
 struct Step {
     news: News,
-    /// The target's current version.
+    /// The version as the replication target currently has it.
     had: Option<Record>,
     merged: Merged,
 }
 
-/// An open pass with too many failures to complete.
+/// A replication pass that has started, but has too many failed versions to complete.
 #[derive(Clone)]
 pub(super) struct Unfinished {
     pub(super) snapshot: SnapshotPin,
     pub(super) set_digest: SetDigest,
-    /// The binding of the pass's target. The receipts do not change while that bucket has this round.
+    /// The fencing token of the pass's target bucket, whose write receipts do not change while it has this token.
     pub(super) binding: FencingToken,
 }
 
-/// One attempt at a pass.
+/// One attempt at a pass of two-way replication, which merges one side's snapshot into the other side.
 pub(super) struct Pass<'a> {
     buckets: &'a Buckets<'a>,
     pair: &'a mut Stored<Pair>,
@@ -80,17 +80,17 @@ pub(super) struct Pass<'a> {
     base: Option<SnapshotPin>,
     /// For each side, the predecessor of the snapshot that is compared, if both predecessors still exist.
     previous: Option<BySide<SnapshotPin>>,
-    /// In a return pass, the [round](Unfinished::binding) of the source.
+    /// In the return pass after an unfinished one, the [fencing token](Unfinished::binding) of the source.
     returns: Option<FencingToken>,
     /// The target's binding.
     binding: FencingToken,
-    /// The names that failed in the last two passes. Those of the last pass have their own merge base.
+    /// The versions that failed in the last two replication passes. Those of the last have their own merge base.
     retried: BTreeMap<Name, Option<Option<Record>>>,
-    /// The set digest of the base plus the differences found so far.
+    /// The set digest of the merge base plus the differences that the pass has found so far.
     reached: SetDigest,
     written: u64,
     failed: Failures,
-    /// The bodies that the source cannot read.
+    /// The object bodies that the replication source cannot read.
     losses: Losses<'a>,
 }
 
@@ -132,7 +132,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Makes this the return pass of `unfinished`.
+    /// Makes this pass the return pass of `unfinished`, which merges in the opposite direction.
     pub(super) fn against(self, unfinished: Unfinished) -> Self {
         let last = |side: Side| self.pair.value.progress.last[side].as_ref().map(|last| last.snapshot);
         let previous = last(Side::Here).zip(last(Side::There)).map(|(here, there)| BySide::new(here, there));
@@ -147,8 +147,8 @@ impl<'a> Pass<'a> {
         Self { task: Task::Carry, ..self }
     }
 
-    /// Merges the whole snapshot, whose set digest is `set_digest`. Returns the number of versions written and the
-    /// failures.
+    /// Merges the source's whole snapshot, whose set digest is `set_digest`, into the target. Returns the number of
+    /// versions written and the failures.
     pub(super) async fn run(mut self, set_digest: &SetDigest) -> Result<(u64, Failures)> {
         if self.previous.is_some() {
             self.compare(Scope::Changed).await?;
@@ -161,7 +161,7 @@ impl<'a> Pass<'a> {
         Ok((self.written, self.failed))
     }
 
-    /// Iterates over the changes of both sides. Each page of local changes defines a range of names.
+    /// Compares the changes of both sides of the pair. Each page of local changes defines a range of version names.
     async fn compare(&mut self, scope: Scope) -> Result<()> {
         self.examine(self.retried.keys().map(|name| (name.clone(), BySide::default())).collect()).await?;
         let mut spans = self.spans(scope);
@@ -179,7 +179,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns each side's span. Without a base the live target is listed, which saves a lookup per existing version.
+    /// Returns what to list per side. Without a merge base the live target is listed, saving a lookup per version.
     fn spans(&self, scope: Scope) -> BySide<Span> {
         let mut spans = BySide::<Span>::default();
         for (side, to) in [(self.source, Some(self.snapshot)), (self.source.other(), self.base)] {
@@ -218,7 +218,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Delivers those candidates that the source has changed.
+    /// Delivers to the target those candidate versions that the source has changed.
     async fn examine(&mut self, candidates: Candidates) -> Result<()> {
         let (mut news, differences) = self.find_news(candidates).await?;
         self.reached.add(&self.buckets.sites.env.blocking(move || SetDigest::of(&differences)).await);
@@ -232,7 +232,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Returns the candidates that the source has changed, and the differences between the two snapshots.
+    /// Returns the candidate versions that the source has changed, and how its snapshot differs from the merge base.
     async fn find_news(&self, mut candidates: Candidates) -> Result<(Vec<News>, Vec<Change>)> {
         let (source, target) = (self.source, self.source.other());
         self.complete(&mut candidates, source, self.snapshot).await?;
@@ -266,7 +266,7 @@ impl<'a> Pass<'a> {
     async fn restore_bases(&self, news: &mut Vec<News>, binding: FencingToken) -> Result<()> {
         let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
         let found = self.buckets.look_up(self.source, None, &names).await?;
-        // A receipt of a later round would refer to a write that the snapshot lacks, which would look like a deletion.
+        // Fail in a later round: its receipts refer to writes that the snapshot lacks, which would look like deletions.
         if self.buckets.pairing(self.source).await?.description.binding != Some(binding) {
             return Err(Error::Unsettled);
         }
@@ -287,7 +287,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Records the merge bases of `news`. A no-op write creates the receipt.
+    /// Records the merge bases of the changed versions `news`, as receipts of no-op writes or else as failures.
     async fn carry(&mut self, news: Vec<News>) -> Result<()> {
         let names = Vec::from_iter(news.iter().map(|it| it.name.clone()));
         let found = self.buckets.look_up(self.source.other(), None, &names).await?;
@@ -296,7 +296,7 @@ impl<'a> Pass<'a> {
             if has_receipt {
                 continue;
             }
-            // Rewriting a delete marker is not a no-op: it would emit an event.
+            // A delete marker cannot get its receipt by a no-op write, because rewriting it would emit an event.
             let stays = had.as_ref().is_none_or(|had| had.is_readable() && had.object.is_some());
             if stays && is_same(&news.base, &news.source) {
                 writes.push(swap(news.name.clone(), had.as_ref(), had.clone()));
@@ -344,7 +344,8 @@ impl<'a> Pass<'a> {
         let (mut steps, mut undelivered) = (Vec::new(), Vec::new());
         for (mut news, found) in news.into_iter().zip(self.buckets.look_up(target, None, &names).await?) {
             if found.has_receipt {
-                // A write that reported failure was applied after all. Other receipts are from earlier attempts.
+                // A write that reported failure has a receipt, so it was applied. Other receipts are from earlier
+                // attempts.
                 self.written += u64::from(news.failure.is_some());
                 continue;
             }
@@ -360,7 +361,7 @@ impl<'a> Pass<'a> {
             }
             let has_other_body = news.source.as_ref().zip(had.as_ref()).is_some_and(|(it, had)| !it.has_same_body(had));
             if is_as_tried && has_other_body && !merged.losers.is_empty() {
-                // The conflict is resolved and counted, and only its write has failed. The loser becomes the base.
+                // The conflict is counted and only its write has failed, so the losing version becomes the merge base.
                 news.base = if merged.losers.contains(&Loser::Target) { had.clone() } else { news.source.clone() };
             }
             match failure.or(obstacle.map(str::to_owned)) {
@@ -372,7 +373,7 @@ impl<'a> Pass<'a> {
         Ok(steps)
     }
 
-    /// Gives new versions the target's default retention, and removes the steps for which that fails.
+    /// Gives new versions the target's default retention, and drops the planned changes for which that fails.
     async fn apply_default_retention(&mut self, steps: &mut Vec<Step>) -> Result<()> {
         if !steps.iter().any(Step::is_new) {
             return Ok(());
@@ -409,7 +410,7 @@ impl<'a> Pass<'a> {
                 moves.insert(name.clone(), swap(name, Some(&null), Some(lowered)));
             }
         }
-        // The receipt of a move would mark the source's own change of that null version as delivered.
+        // Do not move a null version that the source has changed: the move's receipt would mark that change delivered.
         let candidates: Candidates = moves.keys().map(|name| (name.clone(), BySide::default())).collect();
         for news in self.find_news(candidates).await?.0 {
             moves.remove(&news.name);
@@ -421,7 +422,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Preserves the losers of conflicts, then writes the steps. Returns the versions whose writes failed.
+    /// Preserves versions that lose conflicts, then writes the planned changes. Returns the versions that failed.
     async fn write(&mut self, steps: Vec<Step>) -> Result<Vec<News>> {
         let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
         for Step { news, had, merged: Merged { record, losers } } in steps {

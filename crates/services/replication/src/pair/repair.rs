@@ -10,18 +10,18 @@ use super::{BySide, Pair, Side};
 use crate::error::{Error, Result};
 use crate::source;
 
-/// A side with unreadable versions.
+/// A bucket in two-way replication that has unreadable versions.
 pub(super) struct Damaged<'a> {
     pub(super) buckets: &'a Buckets<'a>,
     pub(super) side: Side,
-    /// The binding of that side.
+    /// The fencing token of the bucket with the unreadable versions.
     pub(super) binding: FencingToken,
-    /// The snapshot of the other side that supplies the good copies.
+    /// The snapshot of the partner bucket that supplies the good copies.
     pub(super) good: SnapshotPin,
 }
 
 impl Damaged<'_> {
-    /// Repairs the whole bucket, and returns its state afterwards.
+    /// Repairs the whole bucket from its partner, and returns whether its versions are readable afterwards.
     pub(super) async fn repair(self, remedy: Remedy) -> Result<ReadabilityStatus> {
         Ok(replication_client::repair(&self.buckets.sites.env, &self, Depth::Index, remedy).await?.readability)
     }
@@ -66,7 +66,8 @@ pub(super) fn require_readable(pair: &Pair, readabilities: &BySide<ReadabilitySt
     Ok(())
 }
 
-/// Turns a replacement into a compare-and-swap, because clients may change the version meanwhile.
+/// Turns the replacement of an unreadable version into a compare-and-swap, because clients may change the version
+/// meanwhile.
 fn conditional(write: Write) -> Write {
     let Write::Put(had, pieces) = write else { return write };
     let (name, expected) = (had.name.clone(), Some(had.stamp()));

@@ -15,8 +15,8 @@ const ADVICE: &str = "If that bucket has enabled lifecycle rules, they may delet
                       Disable them there, then restore again.";
 
 impl Sites {
-    /// Checks the partner of `bucket` before all its versions are restored. An unreachable partner yields only a
-    /// warning, because a restore must not depend on another site.
+    /// Checks the two-way replication partner of `bucket` before all its versions are restored. An unreachable partner
+    /// yields only a warning, because a restore must not depend on another site.
     ///
     /// # Errors
     ///

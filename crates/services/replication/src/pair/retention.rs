@@ -11,7 +11,7 @@ use super::Side;
 use super::buckets::Buckets;
 use crate::error::Result;
 
-/// How much later than the arrival or `Last-Modified` the period of a default retention may start.
+/// How much later than a version's arrival or `Last-Modified` time the period of a default retention may start.
 const START_TOLERANCE_MILLIS: u64 = 60_000;
 /// Maximum clock skew between the sites. Beyond it, one of them would compute wrong retention dates.
 const SKEW_MILLIS_MAX: u64 = 3_600_000;
@@ -20,17 +20,17 @@ const SKEWED: &str =
 const CONTRADICTION: &str = "one bucket has the stricter default retention mode and the other has the longer period: \
      set the same default retention on both";
 
-/// The default retentions of both buckets.
+/// The default retentions of both buckets in two-way replication.
 pub(super) struct Defaults {
     source: Option<DefaultRetention>,
     target: DefaultRetention,
-    /// The later of the two sites' times.
+    /// The current time, by whichever of the two sites' clocks is later.
     now: UnixMillis,
     skew_millis: u64,
 }
 
 impl Defaults {
-    /// Reads the current defaults. Returns `None` if the target has none.
+    /// Reads the current default retentions of both buckets. Returns `None` if the target has none.
     pub(super) async fn read(buckets: &Buckets<'_>, source: Side) -> Result<Option<Self>> {
         let Some(target) = buckets.default_retention(source.other()).await? else { return Ok(None) };
         let source = buckets.default_retention(source).await?;
@@ -39,8 +39,8 @@ impl Defaults {
         Ok(Some(Self { source, target, now: UnixMillis(here.0.max(there.0)), skew_millis: here.0.abs_diff(there.0) }))
     }
 
-    /// Sets the retention of a version that is new to the target. Fails if no retention satisfies both defaults,
-    /// or if the clocks differ.
+    /// Sets the retention of a version that is new to the target. Fails if no retention satisfies the default
+    /// retentions of both buckets, or if the sites' clocks differ.
     pub(super) fn apply(&self, record: &mut Record) -> std::result::Result<(), &'static str> {
         let Some(object) = &mut record.object else { return Ok(()) };
         if SKEW_MILLIS_MAX < self.skew_millis {
@@ -48,12 +48,14 @@ impl Defaults {
         }
         let wanted = retention(self.target, self.now);
         if let Some(own) = object.retention {
-            // A record does not store the origin of its retention. One that exceeds the source's default is explicit.
+            // A version does not record where its retention came from. One that exceeds the source's default counts as
+            // explicit.
             let start = UnixMillis(record.modified.max(self.now.0).saturating_add(START_TOLERANCE_MILLIS));
             let has_ended = own.until <= self.now.0;
             let inherited = self.source.filter(|default| has_ended || covers(retention(*default, start), own));
             match inherited.map(|default| retention(default, self.now)) {
-                // This includes a retention that has ended: pairing must not lock an old archive again.
+                // The source's default is strict enough, so the retention is kept even if it has ended: starting
+                // two-way replication must not lock an old archive again.
                 Some(source) if covers(source, wanted) => return Ok(()),
                 _ if has_ended => {}
                 None => return Ok(()),
@@ -61,7 +63,7 @@ impl Defaults {
                 Some(_) => return Err(CONTRADICTION),
             }
         }
-        // A source whose clock is ahead may have set a later date, which must not be shortened.
+        // A source whose clock is ahead may have set a later retain-until date, which must not be shortened.
         let until = object.retention.map_or(wanted.until, |own| own.until.max(wanted.until));
         object.retention = Some(Retention { until, ..wanted });
         Ok(())
@@ -72,7 +74,7 @@ fn retention(default: DefaultRetention, start: UnixMillis) -> Retention {
     Retention { is_compliance: default.mode == RetentionMode::Compliance, until: default.from(start).until.0 }
 }
 
-/// Returns whether `one` is at least as strict and at least as long as `other`.
+/// Returns whether the retention `one` is at least as strict and at least as long as `other`.
 fn covers(one: Retention, other: Retention) -> bool {
     (one.is_compliance || !other.is_compliance) && other.until <= one.until
 }
@@ -98,7 +100,7 @@ mod tests {
         Retention { is_compliance: mode == Compliance, until: NOW + days * DAY_MILLIS }
     }
 
-    /// Returns the retention at the target of a version that arrives with `own`.
+    /// Returns the retention at the target of a version that arrives with the retention `own`.
     fn applied(defaults: &Defaults, own: Option<Retention>) -> std::result::Result<Retention, &'static str> {
         let mut record = retained(record("key", NOW), own);
         defaults.apply(&mut record).map(|()| record.object.unwrap().retention.unwrap())

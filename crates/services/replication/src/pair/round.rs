@@ -20,20 +20,21 @@ use crate::error::{Error, Result, UNREADABLE};
 use crate::site::Sites;
 use crate::stored::Stored;
 
-/// Maximum passes per round: one from each side, and one that finds both sides equal.
+/// Maximum number of passes in a round of two-way replication: one from each side, and one that finds both sides equal.
 const PASSES_MAX: usize = 3;
-/// The bits of the round number that vary within one pass. The other bits identify the pass.
+/// The bits of a fencing token's round number that vary within one replication pass. The other bits identify the pass.
 const STEP_MASK: u64 = 0xffff;
 
 struct Round<'a> {
     buckets: Buckets<'a>,
     pair: &'a mut Stored<Pair>,
-    /// For each source, the error of its last pass if that had too many failures to complete.
+    /// For each side of the pair, the error of the last pass from it, if that had too many failures to complete.
     overflows: BySide<Option<Error>>,
 }
 
 impl Sites {
-    /// Runs one round of the named pair and stores its outcome. Returns whether it ended without an error or a failure.
+    /// Runs one round of the named two-way replication and stores its outcome. Returns whether it ended without an
+    /// error or a failure.
     pub(crate) async fn pair_round(&self, name: &str) -> Result<bool> {
         let Some(mut pair) = Stored::<Pair>::find(&self.store, name).await? else { return Ok(true) };
         let Pair { bucket_id, bucket, source, .. } = &pair.value;
@@ -63,7 +64,8 @@ impl Round<'_> {
         self.take_turns(0).await?;
         let mut readabilities = repair::readability_statuses(&self.buckets).await?;
         if Side::BOTH.into_iter().any(|side| readabilities[side].is_repairable()) {
-            // The good copies are read from the last snapshots, which may predate an earlier replacement.
+            // Force a new pass from each side first: repair reads good copies from the last snapshots, which may
+            // predate an earlier replacement.
             self.take_turns(Side::BOTH.len()).await?;
             self.repair(&mut readabilities).await?;
         }
@@ -74,7 +76,7 @@ impl Round<'_> {
         }
     }
 
-    /// Runs passes. The first `forced` ones run even if both sides are the same.
+    /// Runs replication passes in alternating directions. The first `forced` ones run even if both sides are the same.
     async fn take_turns(&mut self, forced: usize) -> Result<()> {
         for count in 0..PASSES_MAX {
             let found = self.buckets.inspect(&self.pair.value).await?;
@@ -85,7 +87,7 @@ impl Round<'_> {
             }
             let is_finished = match self.begun_return(&found) {
                 Some((open, bindings)) => {
-                    // This compare-and-swap fences a former leader.
+                    // Saving the pair's state is a compare-and-swap, which fences a former leader.
                     self.save().await?;
                     self.return_pass(&found, open, bindings).await?;
                     0 < count && Side::BOTH.into_iter().all(|side| self.overflows[side].is_some())
@@ -106,10 +108,12 @@ impl Round<'_> {
     /// Repairs each side from the last snapshot of the other side, and updates its readability in `readabilities`.
     async fn repair(&mut self, readabilities: &mut BySide<ReadabilityStatus>) -> Result<()> {
         let found = self.buckets.inspect(&self.pair.value).await?;
-        // This compare-and-swap confirms that no other leader has started a pass under the bindings just read.
+        // Saving the pair's state is a compare-and-swap, which confirms that no other leader has started a pass under
+        // the fencing tokens just read.
         self.save().await?;
         let progress = &self.pair.value.progress;
-        // A replacement creates a receipt, which an open pass would mistake for one of its own writes.
+        // While a pass is open, only shards are repaired: replacing a version creates a receipt, which the pass would
+        // mistake for one of its own writes.
         let remedy = if progress.open.is_none() { Remedy::ShardsAndReplacements } else { Remedy::Shards };
         for side in Side::BOTH {
             let good = progress.last[side.other()].as_ref().map(|last| last.snapshot);
@@ -122,7 +126,8 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// Validates the stored progress. Drops missing snapshots, and resets the base unless both sides still contain it.
+    /// Validates the stored progress of two-way replication. Drops missing snapshots, and resets the merge base unless
+    /// both sides still contain it.
     fn doubt(&mut self, found: &Found) {
         let progress = &mut self.pair.value.progress;
         let (source, target) = (progress.turn, progress.turn.other());
@@ -131,13 +136,15 @@ impl Round<'_> {
         let is_of_open_pass = |side| is_of_pass(found.binding(side), open);
         let is_of_return = |side| is_of_pass(found.binding(side), returned);
         let is_site_known = found.binding(Side::There).is_some_and(|binding| {
-            // The receipts of an earlier attempt need not match the bases that were carried over.
+            // The remote source of a return pass must have exactly the recorded round: the receipts of an earlier
+            // attempt need not match the merge bases that were carried over.
             let is_frozen = is_returning && target == Side::There;
             let is_of_a_pass = !is_frozen && (is_of_open_pass(Side::There) || is_of_return(Side::There));
             binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_injected()
         });
         let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
-        // If the snapshot of a started pass is gone, the writes of that pass can no longer be determined.
+        // If the snapshot of a started pass is gone, the writes of that pass can no longer be determined, so the
+        // progress is reset.
         let has_open = match returned {
             Some(returned) => found.has(target, returned),
             None => open.is_none_or(|open| found.has(source, open) || !is_of_open_pass(target)),
@@ -169,7 +176,7 @@ impl Round<'_> {
     async fn pass(&mut self, found: &Found) -> Result<()> {
         let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
         let (target, set_digest) = (source.other(), self.compute_digest(source, snapshot).await?);
-        // The site is claimed first, so that the local bucket stays unpaired if the site refuses.
+        // The remote bucket is claimed first, so that the local bucket stays unpaired if the site refuses.
         let there = self.acquire(Side::There, found, found.binding(Side::There), snapshot).await?;
         let mut bindings =
             BySide::new(self.acquire(Side::Here, found, found.binding(Side::Here), snapshot).await?, there);
@@ -191,13 +198,15 @@ impl Round<'_> {
         self.return_pass(found, (snapshot, taken), bindings).await
     }
 
-    /// Takes the snapshot of a return pass from `side`.
+    /// Takes the snapshot of `side` for a return pass, which follows a pass with too many failures in the opposite
+    /// direction.
     async fn pin_for_return(&self, side: Side, bindings: BySide<FencingToken>) -> Result<()> {
         let seconds = self.buckets.connection.site.options.hold_seconds;
         self.buckets.pin(side, return_snapshot(bindings[side]), seconds).await
     }
 
-    /// Persists that the current pass has too many failures and needs a return pass.
+    /// Persists that the current replication pass has too many failures and needs a return pass, in the opposite
+    /// direction.
     async fn note_return(
         &mut self,
         (snapshot, taken): (SnapshotPin, u64),
@@ -211,14 +220,15 @@ impl Round<'_> {
         self.save().await
     }
 
-    /// Returns the open pass and both bindings if its return pass has started. The open pass must not write again.
+    /// Returns the unfinished replication pass and the fencing tokens of both sides, if its return pass has started.
+    /// The unfinished pass must not write again.
     fn begun_return(&self, found: &Found) -> Option<((SnapshotPin, u64), BySide<FencingToken>)> {
         let open = self.pair.value.progress.unfinished(found)?;
         Some((open, BySide::new(found.binding(Side::Here)?, found.binding(Side::There)?)))
     }
 
-    /// Merges the target of the `open` pass into its source, and abandons that pass. The target keeps its round, and
-    /// with it the receipts.
+    /// Runs a return pass: merges the target of the unfinished pass `open` into its source, and abandons that pass. The
+    /// target keeps its round number, and with it the write receipts.
     async fn return_pass(
         &mut self,
         found: &Found,
@@ -273,7 +283,7 @@ impl Round<'_> {
         if closed.description.binding == Some(binding) && is_counted { Ok(binding) } else { Err(Error::Unsettled) }
     }
 
-    /// Makes the snapshot of a pass from `source` the base.
+    /// Completes a replication pass from `source`, whose snapshot becomes the merge base.
     async fn end(&mut self, source: Side, ended: Ended, bindings: BySide<FencingToken>) -> Result<()> {
         self.advance(source, ended);
         (self.pair.value.progress.site_round, self.overflows[source]) = (bindings[Side::There].round, None);
@@ -281,14 +291,16 @@ impl Round<'_> {
         self.release(bindings, &[]).await
     }
 
-    /// Records `ended` and makes its target the source of the next pass. Does not persist the change.
+    /// Records the replication pass `ended` and makes its target the source of the next pass. Does not persist the
+    /// change.
     fn advance(&mut self, source: Side, ended: Ended) {
         let progress = &mut self.pair.value.progress;
         progress.earlier = progress.last[source].replace(ended).map(|last| last.snapshot);
         (progress.turn, progress.open, progress.keeping) = (source.other(), None, BySide::default());
     }
 
-    /// Persists the pass, which fences a former leader, and takes its snapshot unless it already has one.
+    /// Starts a replication pass: persists it, which fences a former leader, and takes its snapshot unless it already
+    /// has one.
     async fn open(&mut self, found: &Found) -> Result<(SnapshotPin, u64)> {
         let Buckets { sites, there, connection, .. } = &self.buckets;
         if found.pairings[Side::There].is_none() {
@@ -302,7 +314,8 @@ impl Round<'_> {
         self.pair.value.progress.open = Some((snapshot, taken));
         self.pair.save(&sites.store).await?;
         if open.is_none() {
-            // Otherwise only a completed pass releases snapshots, and the first pass may never complete.
+            // Without a merge base, release earlier snapshots now. Otherwise only a completed pass releases them, and
+            // the first pass may never complete.
             if self.pair.value.progress.base().is_none() {
                 self.buckets.release(turn, snapshot.holder).await?;
             }
@@ -311,7 +324,8 @@ impl Round<'_> {
         Ok((snapshot, taken))
     }
 
-    /// Advances a bucket's binding, by compare-and-swap, to the next round of the pass with this snapshot.
+    /// Advances a bucket's fencing token, by compare-and-swap, to the next round number of the replication pass with
+    /// this snapshot.
     async fn acquire(
         &self,
         side: Side,
@@ -319,7 +333,8 @@ impl Round<'_> {
         expected: Option<FencingToken>,
         snapshot: SnapshotPin,
     ) -> Result<FencingToken> {
-        // The stride is random, so that another leader or an old copy of the disks does not pick the same round.
+        // The round number grows by a random stride, so that another leader or an old copy of the disks does not pick
+        // the same one.
         let stride = 1 + u64::try_from(self.buckets.sites.env.random_u128() % 0x7fff).expect("the remainder is small");
         let step = expected.map_or(0, |binding| binding.round).wrapping_add(stride) & STEP_MASK;
         let binding = FencingToken { source: self.pair.value.source, round: snapshot.tag & !STEP_MASK | step };
@@ -338,7 +353,7 @@ impl Round<'_> {
         Ok(set_digest)
     }
 
-    /// Deletes the snapshots that no pass needs. Those of `open` passes stay.
+    /// Deletes the snapshots that no replication pass needs. Those of the passes in progress, `open`, stay.
     async fn release(&self, bindings: BySide<FencingToken>, open: &[SnapshotPin]) -> Result<()> {
         let Progress { last, earlier, .. } = &self.pair.value.progress;
         for side in Side::BOTH {
@@ -359,13 +374,15 @@ impl Round<'_> {
 }
 
 impl Progress {
-    /// Returns the snapshot of the open pass and its timestamp, if the document marks a return pass.
+    /// Returns the snapshot of the unfinished replication pass and its timestamp, if the stored progress shows that its
+    /// return pass has started.
     fn unfinished(&self, found: &Found) -> Option<(SnapshotPin, u64)> {
         self.open.map(|(open, taken)| (masked(open), taken)).filter(|(open, _)| found.has(self.turn, *open))
     }
 }
 
-/// Converts between the name of an open snapshot and its name during a return pass.
+/// Converts between the snapshot name of an unfinished replication pass and the name that is stored during its return
+/// pass.
 ///
 /// The masked name belongs to the same pass, but no snapshot has it. A leader of release 0.6 therefore starts from an
 /// empty base. If it repeated the open pass, it would trust a base that lacks the writes of the return pass.
@@ -379,7 +396,7 @@ fn return_snapshot(binding: FencingToken) -> SnapshotPin {
     SnapshotPin { holder: binding.holder(), tag: binding.round.rotate_left(16) }
 }
 
-/// Returns whether the round of `binding` belongs to the pass with this snapshot.
+/// Returns whether the round number in the fencing token `binding` belongs to the replication pass with this snapshot.
 fn is_of_pass(binding: Option<FencingToken>, snapshot: Option<SnapshotPin>) -> bool {
     binding.zip(snapshot).is_some_and(|(binding, snapshot)| (snapshot.tag ^ binding.round) & !STEP_MASK == 0)
 }

@@ -1,20 +1,20 @@
-//! [`Side`]: one of the two buckets of a pair.
+//! [`Side`]: one of the two buckets in two-way replication.
 
 use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 
-/// One of the two buckets of a pair.
+/// One of the two buckets in two-way replication.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Side {
-    /// The bucket in this cluster, which runs the passes.
+    /// The bucket in this cluster, which coordinates the two-way replication.
     #[default]
     Here,
     /// The bucket at the remote site.
     There,
 }
 
-/// A value for each side.
+/// A value for each of the two buckets in two-way replication.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct BySide<T>([T; 2]);
 

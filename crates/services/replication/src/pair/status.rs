@@ -14,7 +14,7 @@ use crate::site::Sites;
 use crate::status::arrived;
 
 impl Sites {
-    /// Returns the versions that lost a conflict with a write of the other side.
+    /// Returns the versions that lost a conflict with a write at the other site in two-way replication.
     ///
     /// # Errors
     ///
