@@ -9,7 +9,7 @@ pub enum DiskState {
     InService,
     /// The last write failed, and the disk continues with a new extent. Prefer other disks for writes.
     Suspect {
-        /// The reason why the last write failed.
+        /// The cause of the failure that made the disk suspect. Later failures do not replace it.
         reason: String,
     },
     /// The disk has failed, and all I/O is rejected until it is reopened.
@@ -60,9 +60,9 @@ pub struct Finding {
     /// The shard that is lost on this disk. `None` if the shard is unknown, or if the range held only tombstones or
     /// extent log entries.
     pub identity: Option<ShardIdentity>,
-    /// Number of the extent in which the damage was found.
+    /// Number of the affected extent. For a lost extent log entry, it is the extent that the entry described.
     pub extent: u32,
-    /// Byte offset of the damage in the extent.
+    /// Byte offset in the extent at which the affected record or range starts. Zero if the damage has no such position.
     pub offset: u64,
     /// The kind of damage.
     pub damage: Damage,

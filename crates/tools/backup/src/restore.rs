@@ -260,7 +260,7 @@ fn outcome(Repaired { count, readability, .. }: Repaired, is_same: bool) -> Resu
 }
 
 /// Binds the bucket to the restore with a fencing token. The cluster suspends the settings that would obstruct the
-/// restore, and keeps those of the backup until the bucket is promoted.
+/// restore, and keeps those of the backup, so that promoting an incompletely restored bucket can apply them.
 async fn acquire(bucket: &Peer, acquire: Acquire, index: &Index, target: Target) -> replication_client::Result<()> {
     let (offer, rules) = match target {
         Target::Original(rules) => {

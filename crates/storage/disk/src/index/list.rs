@@ -25,8 +25,8 @@ const RUN_SIZE: usize = 40;
 pub(super) struct List {
     /// The sorted runs cover all records before this log position.
     pub(super) place: Position,
-    /// The extents that existed when the run list was written, each with its nonce and the totals of the records that
-    /// the runs reference.
+    /// The extents that existed at the log position `place`, each with its nonce and the totals of the records that the
+    /// runs reference. A merge rewrites the list, but leaves these unchanged.
     pub(super) extents: BTreeMap<u32, (u64, Tally)>,
     /// The young runs: sorted runs whose key ranges may overlap, newest first.
     pub(super) young: Vec<RunDescriptor>,

@@ -40,7 +40,7 @@ pub struct FsckReport {
     pub buckets: u64,
     /// Snapshots of buckets. Their contents are not counted as objects.
     pub snapshots: u64,
-    /// Number of objects. A key counts once, regardless of its versions.
+    /// Number of current versions of objects. A key whose newest version is a delete marker does not count.
     pub objects: u64,
     /// Versions of objects that are not current.
     pub noncurrent_versions: u64,
@@ -172,8 +172,8 @@ impl Fsck {
     pub(crate) async fn run(mut self) -> Result<FsckReport> {
         let topology = self.store.cluster().topology();
         let absent = self.store.cluster().absent_disks(&topology).await.map_err(|error| Error::metadata(&error))?;
-        // An offline check of one stopped node cannot search the disks of other nodes, so it requires all disks to be
-        // local.
+        // An offline check of one stopped node cannot search the disks of other nodes, so it declares a stripe lost
+        // only if all disks are local.
         self.has_all_disks =
             absent.is_empty() && topology.disks().values().all(|cluster_disk| cluster_disk.local().is_some());
         self.check_objects().await?;
