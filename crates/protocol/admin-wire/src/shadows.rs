@@ -95,7 +95,7 @@ words! {
         /// A complete pass over the migration source found no key left to copy. The migration source is no longer
         /// accessed.
         Complete = "complete",
-        /// An operator ended the shadow before all objects were copied from the migration source.
+        /// An operator ended the shadow before a pass had confirmed that no key was left to copy.
         Abandoned = "abandoned",
     }
 }

@@ -174,7 +174,7 @@ pub struct WorkReport {
 pub struct Census {
     /// The completion time of the shard audit, in milliseconds since the Unix epoch.
     pub ended: u64,
-    /// The number of shards that should exist on the node, according to the manifests.
+    /// The number of shards that should exist according to the manifests, among those that the node audits.
     pub shards: u64,
     /// The number of shards that the audit found missing from disks that responded.
     pub lost: u64,

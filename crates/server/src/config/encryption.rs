@@ -67,7 +67,7 @@ pub(crate) struct KeysConfig {
     pub(crate) lost_keys: Vec<String>,
 }
 
-/// A source of the named encryption keys for SSE-KMS.
+/// A source of the named encryption keys, which SSE-KMS and optionally SSE-S3 use.
 #[derive(Clone, Debug)]
 pub(crate) enum KeyServiceConfig {
     /// The named keys are read from a key file.

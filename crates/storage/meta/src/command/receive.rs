@@ -12,7 +12,7 @@ use crate::view::BucketId;
 /// bucket.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BindBucket {
-    /// The bucket to bind or unbind, which must have neither lifecycle rules nor a shadow.
+    /// The bucket to bind or unbind. It must have no shadow and, to be bound, no lifecycle rules.
     pub bucket: BucketId,
     /// The binding (fencing token) that the bucket must have now.
     pub expected: Option<FencingToken>,

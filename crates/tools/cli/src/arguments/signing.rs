@@ -53,7 +53,7 @@ impl Signing {
         self.access_key.as_deref().zip(self.secret_key.as_deref())
     }
 
-    /// Creates an endpoint like [`Signing::endpoint`], but signs with the credentials in the arguments.
+    /// Creates an endpoint like [`Signing::endpoint`], but with other credentials than those from the flags.
     pub(crate) fn endpoint_as(&self, url: &str, access_key: &str, secret_key: &str) -> anyhow::Result<Endpoint> {
         let endpoint = Endpoint::new(url, &self.region, access_key, secret_key)?;
         match self.ca_bundle.as_deref().map(Path::new) {
