@@ -13,10 +13,12 @@ use sim::{PowerCuts, Report, Simulation};
 /// Run deterministic simulations with injected faults, and check the data for violations.
 #[derive(Parser)]
 struct Arguments {
-    /// Set the seed, which determines the workload, the faults, their timing and the corruption.
+    /// Set the seed of the first run, which determines the workload, the faults, their timing and the corruption.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Set the number of simulation runs. Runs use consecutive seeds, each in its own process.
+    ///
+    /// No further run starts after one has failed.
     #[arg(long, default_value_t = 1)]
     runs: u64,
     /// Limit the number of concurrent runs [default: the number of processors].
@@ -28,19 +30,21 @@ struct Arguments {
     /// Inject faults for this many virtual seconds.
     #[arg(long, default_value_t = 40)]
     seconds: u64,
-    /// Take, read and delete snapshots during the run.
+    /// Take, read and delete bucket snapshots during the simulation run.
     #[arg(long)]
     past: bool,
-    /// Make the bucket shadow a bucket of a migration source.
+    /// Simulate a lazy migration: the bucket serves the objects of a source bucket while it copies them.
     #[arg(long)]
     shadow: bool,
     /// Replicate a bucket between two single-node clusters, one-way or two-way.
     #[arg(long, conflicts_with_all = ["nodes", "past", "shadow"])]
     sites: bool,
-    /// Print every event of the last run.
+    /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]
     trace: bool,
     /// Print the nodes' log messages that match this filter, such as `info` or `store=debug`.
+    ///
+    /// Ignored if --runs is above 1.
     #[arg(long)]
     log: Option<String>,
     /// Inject a bug to test whether the checks detect it. Pass `list` to list the bugs.
@@ -48,9 +52,11 @@ struct Arguments {
     #[arg(long, value_parser = bug_of)]
     bug: Option<env::Bug>,
     /// Simulate this many power cuts of one multithreaded node, instead of deterministic runs.
+    ///
+    /// The flags --runs, --jobs, --nodes, --seconds, --past, --shadow, --sites and --trace are then ignored.
     #[arg(long)]
     cuts: Option<u64>,
-    /// Set the number of disks of the node for `--cuts`.
+    /// Set the number of disks of the node whose power cuts --cuts simulates. Ignored without --cuts.
     #[arg(long, default_value_t = 6)]
     disks: usize,
 }

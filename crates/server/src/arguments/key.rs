@@ -14,12 +14,15 @@ pub(crate) struct KeyArguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeyAction {
-    /// Add a new key to a key file. Servers load the key at their next start.
+    /// Generate a named encryption key for SSE-KMS, and add it to a key file.
+    ///
+    /// Servers load the key at their next start. An existing key is never replaced. Back up the file: objects that are
+    /// encrypted with the key are unreadable without it.
     Create {
-        /// Key name, which clients send in `x-amz-server-side-encryption-aws-kms-key-id`.
+        /// Name of the new encryption key, which clients send in `x-amz-server-side-encryption-aws-kms-key-id`.
         name: String,
 
-        /// Add the key to this file. A missing file is created.
+        /// Add the encryption key to this key file. A missing file is created.
         #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE")]
         key_file: PathBuf,
 
@@ -27,7 +30,7 @@ pub(crate) enum KeyAction {
         #[arg(long)]
         json: bool,
     },
-    /// List the buckets, forks and snapshots that need each key, and report missing keys.
+    /// List the buckets, snapshots and forks (writable copies) that need each encryption key, and report missing keys.
     Usage(Box<UsageArguments>),
 }
 

@@ -43,11 +43,11 @@ impl Cli {
 pub(crate) enum Command {
     /// Serve S3 from one or more storage directories, one per disk.
     Server(Box<ServerArguments>),
-    /// Check that objects and shards are consistent. The server must be stopped.
+    /// Check the stored objects for missing or corrupt shards and missing encryption keys. The server must be stopped.
     Fsck(FsckArguments),
-    /// Recover a cluster that has permanently lost quorum. The node must be stopped.
+    /// Recover a cluster that has permanently lost a majority of its voting nodes. This node must be stopped.
     ///
-    /// Without --take-over, the command only prints the node's last Raft term and index. See
+    /// Without --take-over, the command only prints the node's last Raft term and index, and the cluster's members. See
     /// docs/operate/failure-recovery.md for the procedure.
     Recover(RecoverArguments),
     /// Inspect and manage a running server or cluster.
@@ -57,6 +57,9 @@ pub(crate) enum Command {
     /// generated.
     Admin(Box<AdminArguments>),
     /// Get temporary credentials by logging in to the console with OpenID Connect, LDAP or an access key.
+    ///
+    /// The command prints an address to open in a browser, and a code to enter there. The credentials are valid for up
+    /// to an hour.
     Login(LoginArguments),
     /// Create encryption keys and show their usage.
     Key(KeyArguments),
@@ -81,6 +84,8 @@ pub(crate) struct FsckArguments {
     pub(crate) disks: Vec<PathBuf>,
 
     /// Check encrypted objects against the named keys in this file.
+    ///
+    /// Without it, the named keys that objects need are reported as unchecked, and do not fail the check.
     #[arg(long, value_name = "FILE", env = "STONECROP_KEY_FILE")]
     pub(crate) key_file: Option<PathBuf>,
 
@@ -95,7 +100,11 @@ pub(crate) struct RecoverArguments {
     #[arg(value_name = "DISK", required = true)]
     pub(crate) disks: Vec<PathBuf>,
 
-    /// Make this node the only voter. Without this flag, only the node's Raft state is printed.
+    /// Make this node the cluster's only Raft voter from its next start. Writes that its Raft log lacks are lost.
+    ///
+    /// Use this only if a majority of the voters is permanently lost. Stop all remaining nodes, and choose the one with
+    /// the highest term, then the highest index. Never start the lost nodes with their old data. Without this flag,
+    /// only the node's Raft state is printed.
     #[arg(long)]
     pub(crate) take_over: bool,
 

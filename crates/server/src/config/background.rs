@@ -25,36 +25,44 @@ pub(super) struct BackgroundSettings {
 
     /// Set the snapshot schedule for buckets without their own, such as "hourly:24 daily:30" [default: off].
     ///
-    /// The schedule does not apply to forks. Use the same value on all nodes, because the leader's value applies.
+    /// `daily:30` keeps the first snapshot of each of the last 30 days that have one. Scheduled snapshots that no rule
+    /// keeps are deleted, also after a change of the rules, except the newest and locked ones. An unchanged bucket gets
+    /// no new snapshot, unless the schedule locks snapshots. The schedule does not apply to forks (writable copies of
+    /// buckets). Use the same value on all nodes, because the leader's value applies.
     #[arg(long, value_name = "RULES", env = "STONECROP_SNAPSHOTS")]
     snapshots: Option<String>,
 
-    /// Report a backup as overdue at this age, such as 26h [default: 8d].
+    /// Warn when the newest backup of a bucket is older than this, such as 26h [default: 8d].
     ///
     /// The range is 1s to 35d, with the units d, h, m and s. `off` disables the warning. If an age is set, the server
     /// also warns while no bucket has a backup. Use the same value on all nodes.
     #[arg(long, value_name = "TIME", env = "STONECROP_BACKUP_MAX_AGE")]
     backup_max_age: Option<String>,
 
-    /// Set the length of a day for lifecycle rules and inventories, in seconds [default: 86400].
+    /// Set the length of a day for lifecycle rules, inventories and event retention, in seconds [default: 86400].
     ///
-    /// The range is 1 to 86400. Use a shorter day only for testing.
+    /// The range is 1 to 86400. Use a shorter day only for testing, because lifecycle rules then delete objects sooner.
+    /// A bucket's rules keep the day length with which they were set, even after a restart with another value.
     #[arg(long, value_name = "SECONDS", env = "STONECROP_LIFECYCLE_DAY", value_parser = whole_number)]
     lifecycle_day: Option<u32>,
 
-    /// Deliver buffered access log lines to their target bucket after this many seconds, 1 to 86400 [default: 300].
+    /// Deliver buffered server access logs to their target bucket after this many seconds, 1 to 86400 [default: 300].
+    ///
+    /// A large buffer is delivered sooner.
     #[arg(long, value_name = "SECONDS", env = "STONECROP_ACCESS_LOG_DELIVERY", value_parser = whole_number)]
     access_log_delivery: Option<u32>,
 
     /// Accept replicated and restored version ids that are up to this many hours in the future [default: 1].
     ///
-    /// The minimum is 1.
+    /// The minimum is 1. A version id contains a timestamp. Accepting a future one permanently advances the clock that
+    /// issues the version ids of all buckets.
     #[arg(long, value_name = "HOURS", env = "STONECROP_VERSION_ID_LEAD_HOURS", value_parser = whole_number)]
     version_id_lead_hours: Option<u32>,
 
-    /// Do not verify the objects of shadow buckets against their ETags.
+    /// Do not verify objects that shadow buckets read from their migration source against the source's ETags.
     ///
-    /// Use this if the migration source runs as `minio server --no-compat`.
+    /// A shadow bucket serves the objects of a bucket in another store while it copies them. Use this if the source's
+    /// ETags are not MD5 digests, as with `minio server --no-compat`.
     #[arg(long, env = "STONECROP_SHADOW_OPAQUE_ETAGS")]
     shadow_opaque_etags: bool,
 }

@@ -23,7 +23,7 @@ pub(super) struct BasicSettings {
     /// file is `disks`. In the variable, commas separate the directories.
     ///
     /// `http://node{1...4}:9000/mnt/disk{1...6}` specifies the disks of four machines. Start each machine with the same
-    /// arguments and the same root credentials.
+    /// arguments and the same root credentials. The nodes communicate on the S3 port plus 2.
     #[arg(value_name = "DISK", env = "STONECROP_DISKS", value_delimiter = ',', display_order = 0)]
     disks: Option<Vec<PathBuf>>,
 
@@ -41,17 +41,23 @@ pub(super) struct BasicSettings {
 
     /// Set the URL at which clients reach S3 through a proxy or a port mapping [default: derived from --address].
     ///
-    /// The URL must have no path. The server prints it at startup, also in the snippet for the aws CLI.
+    /// The URL must have no path. The server prints it at startup, also in the snippet for the aws CLI. The console and
+    /// `stonecrop login` pass it on to users.
     #[arg(long, value_name = "URL", env = "STONECROP_PUBLIC_URL")]
     public_url: Option<String>,
 
     /// Write the server's local S3 URL to this file, for health checks and scripts.
+    ///
+    /// Each start overwrites the file, before the server is ready for requests.
     #[arg(long, value_name = "FILE", env = "STONECROP_URL_FILE")]
     pub(super) url_file: Option<PathBuf>,
 
-    /// Set the number of data and parity shards, such as 4+2 [default: depends on the number of disks and nodes].
+    /// Set the erasure code as data and parity shards, such as 4+2 [default: depends on the number of disks and nodes].
     ///
-    /// The value is fixed at the first start. See docs/operate/planning.md.
+    /// The value is fixed at the first start, and the server refuses to start with another. The default is 1+0 (no
+    /// redundancy) for one disk, 1+1 for two, 1+2 for three, 2+2 for four or five, and 4+2 for more. It is 8+4 for at
+    /// least 12 disks on at least three nodes. With --init and join tokens, only the disks of the first node count. See
+    /// docs/operate/planning.md.
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]
     erasure: Option<String>,
 }

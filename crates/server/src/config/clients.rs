@@ -28,12 +28,12 @@ pub(super) struct ClientSettings {
     #[arg(long, value_name = "DOMAIN", env = "STONECROP_WEBSITE_DOMAIN", value_delimiter = ',')]
     website_domain: Option<Vec<String>>,
 
-    /// Accept all Signature Version 2 requests, or none with `=false` [default: only presigned URLs for one object].
+    /// Accept all Signature Version 2 requests, or none with `=false` [default: only GET and HEAD of an object].
     #[arg(long, value_name = "BOOL", env = "STONECROP_SIGNATURE_V2", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", value_parser = FalseyValueParser::new())]
     signature_v2: Option<bool>,
 
-    /// Allow identity providers at private addresses and without TLS.
+    /// Allow the OpenID Connect providers that are registered through IAM to use private addresses and plain HTTP.
     #[arg(long, env = "STONECROP_PRIVATE_ISSUERS")]
     private_issuers: bool,
 

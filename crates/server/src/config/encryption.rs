@@ -26,7 +26,7 @@ pub(super) struct EncryptionSettings {
     #[arg(long, value_name = "URL", env = "STONECROP_KMS_VAULT_ADDRESS")]
     kms_vault_address: Option<String>,
 
-    /// Read the Vault token from this file.
+    /// Read the token for the Vault server that holds the SSE-KMS keys from this file.
     #[arg(long, value_name = "FILE", env = "STONECROP_KMS_VAULT_TOKEN_FILE")]
     kms_vault_token_file: Option<PathBuf>,
 
@@ -38,15 +38,17 @@ pub(super) struct EncryptionSettings {
     #[arg(long, value_name = "FILE", env = "STONECROP_KMS_VAULT_CA_FILE")]
     kms_vault_ca_file: Option<PathBuf>,
 
-    /// Use this named key for SSE-S3, and for SSE-KMS without a key id [default: the master key].
+    /// Use this key of --key-file or Vault for SSE-S3, and for SSE-KMS without a key id [default: the master key, which
+    /// the first start generates].
     #[arg(long, value_name = "NAME", env = "STONECROP_SSE_S3_KEY")]
     sse_s3_key: Option<String>,
 
-    /// Declare the key or root secret with this fingerprint lost, and start with another key or secret.
+    /// Declare the encryption key or root secret key with this fingerprint lost, and start with another one.
     ///
-    /// Objects that were encrypted with a lost key stay unreadable. For a lost root secret, the access keys of all
-    /// users are deleted. The server prints the fingerprint when it refuses to start. Repeat the flag, or separate
-    /// several fingerprints with commas.
+    /// Objects that were encrypted with a lost key stay unreadable. For a lost root secret key, the access keys of all
+    /// users are deleted, and the secret keys for replication targets and migration sources must be set again. The
+    /// server prints the fingerprint when it refuses to start. Repeat the flag, or separate several fingerprints with
+    /// commas.
     #[arg(long, value_name = "FINGERPRINT", env = "STONECROP_REPLACE_LOST_KEY", value_delimiter = ',')]
     replace_lost_key: Option<Vec<String>>,
 

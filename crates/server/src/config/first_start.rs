@@ -18,10 +18,12 @@ const FILE_SIZE_MAX: u64 = 16 * 1024 * 1024;
 #[command(next_help_heading = "First start")]
 #[serde(default)]
 pub(super) struct FirstStartSettings {
-    /// Create this bucket once, such as `photos` or `photos:public,versioned`.
+    /// Create this bucket once at startup, such as `photos` or `photos:download,versioned`.
     ///
-    /// The options are private (the default), download, upload, public, versioned and locked. Repeat the flag, or
-    /// separate several buckets with spaces. Manual changes and deletions are never reverted.
+    /// The options are private (the default), download, upload, public, versioned and locked. Without credentials,
+    /// anyone can list and read objects with download, write and delete them with upload, and do both with public. The
+    /// option locked enables Object Lock and versioning. Repeat the flag, or separate several buckets with spaces.
+    /// Manual changes and deletions are never reverted.
     #[arg(long, value_name = "BUCKET[:OPTIONS]", env = "STONECROP_CREATE_BUCKET", value_delimiter = ' ')]
     create_bucket: Option<Vec<String>>,
 

@@ -34,12 +34,15 @@ pub(super) struct LoginSettings {
     /// email].
     #[arg(long, value_name = "SCOPES", env = "STONECROP_OIDC_SCOPES")]
     oidc_scopes: Option<String>,
-    /// Read the user's policy names from this claim of the ID token [default: policy].
+    /// Read the names of a user's IAM policies from this claim of the OpenID Connect ID token [default: policy].
+    ///
+    /// The claim is a list, or one string with commas between the names.
     #[arg(long, value_name = "NAME", env = "STONECROP_OIDC_POLICY_CLAIM")]
     oidc_policy_claim: Option<String>,
     /// Enable single sign-on with this LDAP server: `ldaps://HOST`, or `ldap://HOST` for StartTLS.
     ///
-    /// Requires --ldap-group-base, and either --ldap-user-dn or --ldap-user-base.
+    /// Requires --ldap-group-base, and either --ldap-user-dn or --ldap-user-base. With `ldap://`, a loopback host is
+    /// reached without TLS.
     #[arg(long, value_name = "URL", env = "STONECROP_LDAP_URL")]
     ldap_url: Option<String>,
     /// Search for LDAP users and groups as this service account. Requires --ldap-bind-password or its file.
@@ -53,7 +56,10 @@ pub(super) struct LoginSettings {
     /// Read the password of the LDAP service account from this file, unless --ldap-bind-password is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_LDAP_BIND_PASSWORD_FILE")]
     ldap_bind_password_file: Option<PathBuf>,
-    /// Build a user's DN from this template instead of searching for the user. `%s` is the user name.
+    /// Build an LDAP user's DN from this template instead of searching for the user. `%s` is the user name.
+    ///
+    /// An example is `uid=%s,dc=example,dc=com`. This setting cannot be combined with --ldap-user-base or
+    /// --ldap-user-filter.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_USER_DN")]
     ldap_user_dn: Option<String>,
     /// Search for LDAP users below this base DN.
@@ -65,7 +71,7 @@ pub(super) struct LoginSettings {
     /// Search for LDAP groups below this base DN. The groups' common names are the names of the user's policies.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_GROUP_BASE")]
     ldap_group_base: Option<String>,
-    /// Find a user's groups with this filter. `%d` is the user's DN and `%s` the user name [default:
+    /// Find an LDAP user's groups with this filter. `%d` is the user's DN and `%s` the user name [default:
     /// (|(member=%d)(uniqueMember=%d))].
     #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_GROUP_FILTER")]
     ldap_group_filter: Option<String>,

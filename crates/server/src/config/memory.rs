@@ -15,16 +15,17 @@ const MIB: usize = 1024 * 1024;
 pub(super) struct MemorySettings {
     /// Limit the server's total memory, such as 4GiB [default: 1GiB, plus 256MiB per additional disk].
     ///
-    /// The minimum is 256MiB. If the control group has a lower limit than the default, that limit applies. Without this
-    /// setting, the read cache can grow beyond the default, until the server uses a quarter of the memory of the
-    /// machine or its control group.
+    /// The minimum is 256MiB. If the control group has a lower limit, that limit applies. Without this setting, the
+    /// read cache can grow beyond the default, until the server uses a quarter of the memory of the machine or its
+    /// control group.
     #[arg(long, value_name = "SIZE", env = "STONECROP_MEMORY")]
     memory: Option<String>,
 
-    /// Limit the memory for request and response bodies in flight, in MiB [default: an eighth of --memory].
+    /// Limit the memory for request and response bodies in flight, in MiB [default: 128, scaled with --memory].
     ///
-    /// The range is 32 to 65536. This memory is part of --memory. The metric `stonecrop_body_memory_used_bytes` reports
-    /// its use.
+    /// The range is 32 to 65536. The default is part of --memory, and is scaled by the ratio of --memory to its
+    /// default. A higher value does not shrink the other parts, so the total can exceed --memory. The metric
+    /// `stonecrop_body_memory_used_bytes` reports the use.
     #[arg(long, value_name = "MIB", env = "STONECROP_BODY_MEMORY_MIB", value_parser = whole_number)]
     body_memory_mib: Option<u32>,
 }

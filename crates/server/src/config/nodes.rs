@@ -20,12 +20,15 @@ const CLUSTER_SECRET_SIZE_MIN: usize = 12;
 #[serde(default)]
 pub(super) struct NodeSettings {
     /// Run as a cluster node that other nodes reach at this address.
+    ///
+    /// The node also listens on this address. With --cluster-secret, the default is this machine's entry in --join.
     #[arg(long, value_name = "HOST:PORT", env = "STONECROP_NODE_ADDRESS")]
     node_address: Option<String>,
 
     /// Create a cluster that other nodes can join, and print a join token.
     ///
-    /// Use this only for the first start of the first node. Requires --node-address.
+    /// Use this only for the first start of the first node: the server refuses it for directories that are already in
+    /// use. Requires --node-address.
     #[arg(long, conflicts_with_all = ["join", "token", "token_file"])]
     init: bool,
 
@@ -39,7 +42,8 @@ pub(super) struct NodeSettings {
 
     /// Join the cluster with this token, which the first node or `stonecrop admin token` prints.
     ///
-    /// Prefer the environment variable, because other users of the machine can read flags.
+    /// A new node also needs --join and --node-address. Prefer the environment variable, because other users of the
+    /// machine can read flags.
     #[arg(long, value_name = "TOKEN", env = "STONECROP_JOIN_TOKEN", hide_env_values = true)]
     token: Option<String>,
 
@@ -60,6 +64,9 @@ pub(super) struct NodeSettings {
     cluster_secret_file: Option<PathBuf>,
 
     /// Set the failure domain of this node: the name of its rack, room or zone, up to 64 bytes.
+    ///
+    /// Nodes with the same name are assumed to fail together. Set it at every start: a start without it moves the node
+    /// to the unnamed rack.
     #[arg(long, value_name = "NAME", env = "STONECROP_RACK")]
     rack: Option<String>,
 }

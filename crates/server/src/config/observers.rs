@@ -23,7 +23,8 @@ const TRACES_PATH: &str = "/v1/traces";
 pub(super) struct ObserverSettings {
     /// Send an audit event for each request to this webhook.
     ///
-    /// Events are queued on disk until the webhook accepts them.
+    /// Events are queued on disk until the webhook accepts them, and can arrive more than once. New events are dropped
+    /// while the queue is full (--audit-queue-size).
     #[arg(long, value_name = "URL", env = "STONECROP_AUDIT_WEBHOOK", hide_env_values = true)]
     audit_webhook: Option<String>,
 
@@ -60,7 +61,7 @@ pub(super) struct ObserverSettings {
     )]
     otlp_header: Option<Vec<String>>,
 
-    /// Trace this fraction of requests, from 0 to 1 [default: 1].
+    /// Send OpenTelemetry traces for this fraction of requests, from 0 to 1 [default: 1].
     ///
     /// The sampling decision in a request's `traceparent` header takes precedence.
     #[arg(long, value_name = "RATIO", env = "STONECROP_OTLP_SAMPLE")]

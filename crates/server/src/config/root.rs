@@ -15,7 +15,8 @@ use super::{Error, secret};
 pub(super) struct RootSettings {
     /// Set the access key of the root user [default: generated at the first start].
     ///
-    /// Set it together with the secret key.
+    /// Set it together with the secret key. It has 3 to 128 letters, digits or the characters `_-.@`. Configured
+    /// credentials that differ from the generated ones replace them, and are then required at every start.
     #[arg(long, value_name = "KEY", env = "STONECROP_ACCESS_KEY", hide_env_values = true)]
     access_key: Option<String>,
 
@@ -25,7 +26,8 @@ pub(super) struct RootSettings {
 
     /// Set the secret key of the root user [default: generated at the first start].
     ///
-    /// Prefer the environment variable, because other users of the machine can read flags.
+    /// It has 8 to 128 printable ASCII characters, without spaces. To change it, also set --previous-secret-key for one
+    /// start. Prefer the environment variable, because other users of the machine can read flags.
     #[arg(long, value_name = "SECRET", env = "STONECROP_SECRET_KEY", hide_env_values = true)]
     secret_key: Option<String>,
 
@@ -33,7 +35,7 @@ pub(super) struct RootSettings {
     #[arg(long, value_name = "FILE", env = "STONECROP_SECRET_KEY_FILE")]
     secret_key_file: Option<PathBuf>,
 
-    /// Supply the previous root secret key at the first start after a change.
+    /// Supply the previous root secret key at the first start with a new one.
     ///
     /// The server needs it to decrypt the secret keys of other users. See docs/use/root-secret.md.
     #[arg(long, value_name = "SECRET", env = "STONECROP_PREVIOUS_SECRET_KEY", hide_env_values = true)]

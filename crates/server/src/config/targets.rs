@@ -10,7 +10,7 @@ use super::Error;
 #[command(next_help_heading = "Notifications")]
 #[serde(default)]
 pub(super) struct TargetSettings {
-    /// Define a target for bucket notifications.
+    /// Define a named target to which buckets can send event notifications.
     ///
     /// The target is an HTTP or HTTPS webhook, or a kafka, nats, amqp, mqtt, redis, postgresql or elasticsearch URL.
     /// See docs/use/notifications.md. Repeat the flag, or separate several targets with spaces. The targets must be the

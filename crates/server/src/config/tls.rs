@@ -40,17 +40,19 @@ pub(super) struct TlsSettings {
     #[arg(long, value_name = "FILE", env = "STONECROP_TLS_CLIENT_CA")]
     tls_client_ca: Option<PathBuf>,
 
-    /// Obtain a certificate for this domain name from Let's Encrypt. By setting this, you accept its terms of service.
+    /// Serve HTTPS with a certificate from Let's Encrypt for this domain name. By setting this, you accept its terms of
+    /// service.
     ///
-    /// The name must reach this server on port 443. Repeat the flag, or separate several names with commas.
+    /// The name must reach this server on port 443. The certificate is renewed automatically. Until the first one is
+    /// issued, the server uses a self-signed certificate. Repeat the flag, or separate several names with commas.
     #[arg(long, value_name = "DOMAIN", env = "STONECROP_TLS_ACME", value_delimiter = ',')]
     tls_acme: Option<Vec<String>>,
 
-    /// Set the contact email address of the ACME account.
+    /// Set the contact email address of the ACME account that obtains the certificates for --tls-acme.
     #[arg(long, value_name = "ADDRESS", env = "STONECROP_TLS_ACME_EMAIL")]
     tls_acme_email: Option<String>,
 
-    /// Use the ACME server with this directory URL [default: Let's Encrypt].
+    /// Obtain the certificates for --tls-acme from the ACME server with this directory URL [default: Let's Encrypt].
     #[arg(long, value_name = "URL", env = "STONECROP_TLS_ACME_DIRECTORY")]
     tls_acme_directory: Option<String>,
 }
