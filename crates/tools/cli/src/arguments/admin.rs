@@ -20,7 +20,7 @@ pub struct AdminArguments {
     #[command(flatten)]
     pub(crate) signing: Signing,
 
-    /// Print the response as one JSON object.
+    /// Print the response as JSON.
     #[arg(long, global = true)]
     pub(crate) json: bool,
 
@@ -38,7 +38,7 @@ pub(crate) struct ReclaimArguments {
     #[command(flatten)]
     signing: Signing,
 
-    /// Print the response as one JSON object.
+    /// Print the response as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -61,7 +61,7 @@ pub(crate) struct Watch {
 /// The `--wait` flag, which waits for an admin operation to complete.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct Wait {
-    /// Wait until the operation is complete, and report progress on standard error.
+    /// Wait until the data is moved, repaired or copied, and report progress on standard error.
     #[arg(long)]
     pub(crate) wait: bool,
 }
@@ -81,8 +81,9 @@ pub(crate) struct TraceArguments {
     #[arg(long, value_name = "TIME", value_parser = read_time)]
     pub(crate) slower: Option<Duration>,
 
-    /// Also trace the nodes at these comma-separated admin addresses. Needed for nodes whose admin port differs from
-    /// that of --endpoint.
+    /// Trace the nodes at these comma-separated admin addresses, in addition to the node at --endpoint.
+    ///
+    /// No other nodes are then traced. By default, all nodes that use the admin port of --endpoint are traced.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     pub(crate) also: Vec<String>,
 }
@@ -94,7 +95,7 @@ pub(crate) struct SpeedtestArguments {
     #[arg(long, value_name = "PART", value_delimiter = ',')]
     pub(crate) only: Vec<SpeedtestPart>,
 
-    /// Set the size of the test objects, from 1 byte to 1GiB.
+    /// Set the size of the speed test's objects, from 1 byte to 1GiB.
     #[arg(long, value_name = "SIZE", default_value = "4MiB", value_parser = read_object_size)]
     pub(crate) size: usize,
 
@@ -102,7 +103,7 @@ pub(crate) struct SpeedtestArguments {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub(crate) seconds: u64,
 
-    /// Limit the number of connections to each S3 address, 1 to 1024.
+    /// Limit the speed test to this many connections to each S3 address, 1 to 1024.
     #[arg(long, value_name = "N", default_value_t = 256, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub(crate) connections: u16,
 
@@ -118,7 +119,7 @@ pub(crate) enum SpeedtestPart {
     Disks,
     /// Send data between all pairs of nodes.
     Links,
-    /// Write and read objects with an increasing number of connections.
+    /// Write and read objects in a temporary bucket, doubling the connections until the throughput stops rising.
     Objects,
 }
 
@@ -127,22 +128,26 @@ pub(crate) enum SpeedtestPart {
 pub(crate) enum AdminCommand {
     /// Show the health status, nodes, disks, capacity and background work.
     Info(Watch),
-    /// Print a join token for new nodes. The token is valid for one day.
+    /// Create and print a token with which any number of new nodes can join the cluster for 24 hours.
     Token,
     /// Print a token for reading the metrics that contain bucket names. The token is valid until the root secret
     /// changes.
     MetricsToken,
-    /// Show this node's requests, errors and latency in the last hour, and when the cluster will be full.
+    /// Show the queried node's requests, errors and latency in the last hour, and when the cluster will be full.
     Activity,
-    /// List the TLS certificates that this node presents to clients.
+    /// List the TLS certificates that the queried node presents to clients.
     Certificates,
     /// Manage accounts. Each account has its own buckets, root user and users.
     #[command(subcommand)]
     Account(AccountAction),
-    /// Replace the root secret on all nodes, without a restart.
+    /// Replace the root user's secret key on all nodes, without a restart.
+    ///
+    /// All nodes must be running. Metrics tokens and the root user's sessions become invalid. If a node's configuration
+    /// sets the secret, update it before the node restarts.
     RotateRootSecret {
-        /// File that contains the new secret. If the file does not exist, the command first generates a secret and
-        /// writes the file. Use a new file for each rotation.
+        /// File that contains the new root secret. If the file does not exist, a secret is generated and written to it.
+        ///
+        /// Use a new file for each rotation: the file of an earlier rotation makes that secret valid again.
         file: PathBuf,
     },
     #[command(flatten)]
@@ -163,26 +168,30 @@ pub(crate) enum AdminCommand {
     #[command(subcommand)]
     Scrub(ScrubAction),
     /// Start garbage collection now, to free the space that only deleted snapshots used.
+    ///
+    /// The command waits up to 20 seconds for the scan, which then continues in the background.
     Reclaim,
     /// Show how much disk space snapshots retain for data that their buckets no longer have.
+    ///
+    /// The sizes exclude parity, and are upper bounds of what deleting the snapshots would free.
     Held,
     /// Show or finish a rolling upgrade.
     #[command(subcommand)]
     Upgrade(UpgradeAction),
-    /// Show client requests as they complete, until Ctrl-C.
+    /// Show the client requests of the cluster's nodes as they complete, until Ctrl-C.
     Trace(TraceArguments),
     /// Measure the throughput of disks, network links and objects.
     ///
     /// The command reports the slowest disk and the slowest network link. The test slows down clients while it runs.
     /// The exit code is 1 if a measurement failed.
     Speedtest(SpeedtestArguments),
-    /// Show bucket usage, and manage quotas and shadow buckets.
+    /// Show bucket usage, and manage quotas and shadows (lazy migrations from another S3 store).
     #[command(subcommand)]
     Bucket(BucketAction),
-    /// Show and test notification targets, and discard queued events.
+    /// Show and test the targets of bucket event notifications, and discard queued events.
     #[command(subcommand)]
     Notify(NotifyAction),
-    /// Inspect the placement table.
+    /// Inspect the placement table, which assigns shards to disks.
     #[command(subcommand)]
     Table(TableAction),
     /// Check whether a node can be stopped now without affecting clients.
@@ -208,6 +217,8 @@ pub(crate) enum AccountAction {
     /// List all accounts with their ids.
     List,
     /// Remove an account. The account must have no buckets, users, groups, roles or policies.
+    ///
+    /// A deleted bucket that still has snapshots counts as a bucket.
     Remove {
         /// Account name.
         name: String,
@@ -217,21 +228,23 @@ pub(crate) enum AccountAction {
 /// The subcommands of `stonecrop admin disk`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DiskAction {
-    /// Add a directory of a running node as a disk.
+    /// Add a directory of a running node as a disk, and move a share of the data to it in the background.
     Add {
-        /// Node number.
+        /// Node number, as `stonecrop admin info` shows it.
         node: u64,
         /// Absolute path of the directory on the node that receives the disk. The directory must be empty, missing, or
         /// a disk that was removed.
         path: PathBuf,
-        /// Do not prompt for confirmation if the store has no parity.
+        /// Add the disk without a prompt. The prompt appears only on a terminal, if the store has no parity.
         #[arg(long)]
         yes: bool,
 
         #[command(flatten)]
         wait: Wait,
     },
-    /// Move all data off a disk.
+    /// Move all data off a disk in the background, so that the disk can be removed.
+    ///
+    /// The command fails if the other disks are too few for the erasure code, or lack the space.
     Drain {
         /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
@@ -247,7 +260,10 @@ pub(crate) enum DiskAction {
         #[command(flatten)]
         wait: Wait,
     },
-    /// Take a disk offline. After 15 minutes, its data is rebuilt on other disks.
+    /// Take a disk offline. Its data is rebuilt on other disks after 15 minutes, or sooner if little parity is left.
+    ///
+    /// The command fails if reads or writes would fail without the disk, if too few disks would remain for the erasure
+    /// code, or if it is the node's last working disk.
     Offline {
         /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
@@ -258,6 +274,8 @@ pub(crate) enum DiskAction {
         disk: String,
     },
     /// Remove a disk permanently. The disk must be drained (`empty`), or its data rebuilt on other disks (`out`).
+    ///
+    /// The disk is not erased, and can still contain objects and secrets. A node's last working disk cannot be removed.
     Remove {
         /// First digits of the disk id, as `stonecrop admin info` shows them.
         disk: String,
@@ -267,9 +285,11 @@ pub(crate) enum DiskAction {
 /// The subcommands of `stonecrop admin node`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeAction {
-    /// Move all data off the disks of a node. The node continues to serve requests.
+    /// Move all data off the disks of a node in the background. The node continues to serve requests.
+    ///
+    /// The command fails if the other disks are too few for the erasure code, or lack the space.
     Drain {
-        /// Node number.
+        /// Node number, as `stonecrop admin info` shows it.
         node: u64,
 
         #[command(flatten)]
@@ -277,15 +297,18 @@ pub(crate) enum NodeAction {
     },
     /// Cancel a drain or a pending removal, so that the node's disks receive their share of the data again.
     Undrain {
-        /// Node number.
+        /// Node number, as `stonecrop admin info` shows it.
         node: u64,
 
         #[command(flatten)]
         wait: Wait,
     },
-    /// Drain all disks of a node, and then remove the node permanently.
+    /// Move all data off a node in the background, and then remove the node from the cluster permanently.
+    ///
+    /// Keep the node running until `stonecrop admin info` no longer lists it. Its disks are not erased. The command
+    /// fails if the other disks are too few for the erasure code, or lack the space.
     Remove {
-        /// Node number.
+        /// Node number, as `stonecrop admin info` shows it.
         node: u64,
 
         #[command(flatten)]
@@ -298,44 +321,47 @@ pub(crate) enum NodeAction {
 pub(crate) enum HealAction {
     /// Show the repair backlog, the rate, the remaining time and any lost data.
     Status(Watch),
-    /// List the objects that have lost more shards than their parity.
+    /// List the object versions that cannot be repaired, because they have lost more shards than their parity.
     ///
-    /// The exit code is 1 if there are any, or if the list is incomplete.
+    /// Snapshots are not listed. The exit code is 1 if any data is unreadable, or if the list is incomplete.
     Lost,
-    /// Resume repair, and make all nodes search for missing shards now.
+    /// Resume the repair of missing shards if it was stopped, and make all nodes search for missing shards now.
     Start(Wait),
-    /// Stop all background repair and rebuilding until `heal start`. The setting persists across restarts.
+    /// Stop repairing and rebuilding missing shards until `heal start`. The setting persists across restarts.
     Stop,
 }
 
 /// The subcommands of `stonecrop admin rebalance`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RebalanceAction {
-    /// Show the data that remains to be moved, the rate and the remaining time.
+    /// Show the data that rebalancing has yet to move to its assigned disks, the rate and the remaining time.
     Status(Watch),
-    /// Pause rebalancing until `rebalance resume`.
+    /// Pause moving data between disks, including drains, until `rebalance resume`.
     ///
     /// The setting persists across restarts. New objects are still written to their assigned disks.
     Pause,
-    /// Resume rebalancing.
+    /// Resume moving data to its assigned disks after `rebalance pause`.
     Resume(Wait),
 }
 
 /// The subcommands of `stonecrop admin scrub`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ScrubAction {
-    /// Show each disk's scrub progress, its findings and the time of its next scrub.
+    /// Show each disk's progress in rereading its data (scrub), the corruption found and the time of the next scrub.
     Status(Watch),
-    /// Scrub all disks of all nodes now, from the beginning and at full speed.
+    /// Reread all disks of all nodes now to detect corruption, from the beginning and at full speed.
     Start,
 }
 
 /// The subcommands of `stonecrop admin upgrade`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UpgradeAction {
-    /// Show the cluster's feature level, and the highest level that each node supports.
+    /// Show the cluster's feature level (the version of its data formats), and the highest that each node supports.
     Status,
-    /// Raise the feature level to the highest that all nodes support. A downgrade is impossible afterwards.
+    /// Finish a rolling upgrade. A downgrade to the previous release is impossible afterwards.
+    ///
+    /// The feature level (the version of the data formats) rises to the highest that all nodes support. All nodes must
+    /// be running. Without this command, the level rises three days after the last node was upgraded.
     Finish,
 }
 
@@ -344,22 +370,34 @@ pub(crate) enum UpgradeAction {
 pub(crate) enum BucketAction {
     /// List all buckets with their exact current usage and their quotas.
     List(Watch),
-    /// Serve a bucket from a migration source while its objects are copied.
+    /// Migrate a bucket lazily from another S3 store, or show or control such a migration (a shadow).
+    ///
+    /// The bucket in this store serves the source's objects at once, and copies them on request and in the background.
+    /// Writes and deletions never reach the source. The shadow ends when a full scan of the source finds nothing
+    /// missing. Until then, the bucket cannot be deleted, forked or restored, and no snapshots are taken.
     Shadow(ShadowArguments),
-    /// Show a bucket's usage and quota, or set its quota. To set both limits, pass them in one command.
+    /// Show a bucket's usage and quota, or replace its quota.
+    ///
+    /// Setting only one of --bytes and --objects removes the other limit. Writes that would exceed a limit are
+    /// rejected. Existing objects are kept, and snapshots are not counted.
     Quota {
         /// Bucket name.
         name: String,
 
-        /// Limit the total size of all object versions, in bytes or with a unit, such as 10GiB.
+        /// Limit the size of the bucket, in bytes or with a unit, such as 10GiB.
+        ///
+        /// All object versions and unfinished uploads are counted. Without --objects, the object limit is removed.
+        /// removed.
         #[arg(long, value_name = "SIZE", value_parser = read_size)]
         bytes: Option<u64>,
 
-        /// Limit the number of objects. Each key is counted once, regardless of its versions.
+        /// Limit the number of current objects in the bucket. Without --bytes, the size limit is removed.
+        ///
+        /// Older versions and delete markers are not counted.
         #[arg(long, value_name = "COUNT")]
         objects: Option<u64>,
 
-        /// Remove both limits.
+        /// Remove the bucket's quota: both the size limit and the object limit.
         #[arg(long, conflicts_with_all = ["bytes", "objects"])]
         none: bool,
     },
@@ -407,7 +445,7 @@ pub fn read_size(text: &str) -> Result<u64, String> {
 /// The subcommands of `stonecrop admin table`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TableAction {
-    /// Show each placement group with its epoch, its disks and the state of its slots.
+    /// Show each placement group (a set of disks that stores stripes) with its epoch and the state of each disk's slot.
     Show,
 }
 

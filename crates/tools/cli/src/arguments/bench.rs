@@ -17,32 +17,39 @@ pub(crate) struct BenchArguments {
     #[command(flatten)]
     pub(crate) signing: Signing,
 
-    /// Use this bucket.
+    /// Run the benchmark in this bucket. Only the operation `create-bucket` creates it.
     #[arg(long, value_name = "NAME", default_value = "stonecrop-bench")]
     pub(crate) bucket: String,
 
-    /// Start the key of each benchmark object with this prefix.
+    /// Name the benchmark objects TEXT/00000000, TEXT/00000001 and so on.
+    ///
+    /// `put` and `multipart` overwrite existing objects with these keys, and `delete` deletes them.
     #[arg(long, value_name = "TEXT", default_value = "load")]
     pub(crate) prefix: String,
 
-    /// Set the size of each object, in bytes.
+    /// Set the size of each object that `put` or `multipart` writes, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 4096)]
     pub(crate) size: usize,
 
-    /// Set the size of each part of a multipart upload, in bytes.
+    /// Set the size of each part that the operation `multipart` uploads, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 16 * 1024 * 1024)]
     pub(crate) part_size: usize,
 
-    /// Set the total number of operations.
+    /// Run this many benchmark operations in total, over all connections.
+    ///
+    /// For `get` and `head`, at least this many objects must exist. With --seconds, this is the number of objects that
+    /// `get`, `head` and `delete` use, and the other operations ignore it.
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(crate) count: u64,
 
-    /// Run for this many seconds, 1 to 86400. `get` and `head` then read the `--count` objects repeatedly, and `put`
-    /// keeps writing new objects.
+    /// Run the benchmark for this many seconds, 1 to 86400, instead of for a number of operations.
+    ///
+    /// `get` and `head` read the first --count objects repeatedly. `put` and `multipart` keep writing new objects.
+    /// `delete` ends early after --count objects.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) seconds: Option<u64>,
 
-    /// Set the number of concurrent connections.
+    /// Set the number of concurrent connections of the benchmark, 1 to 10000.
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub(crate) concurrency: usize,
 
@@ -54,17 +61,17 @@ pub(crate) struct BenchArguments {
 /// The operation that a benchmark measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum BenchOperation {
-    /// Create the bucket.
+    /// Create the benchmark's bucket, with one request.
     CreateBucket,
-    /// Write objects.
+    /// Write objects with one PUT request each.
     Put,
     /// Read whole objects.
     Get,
     /// Read object metadata with HEAD requests.
     Head,
-    /// List the objects, 1000 keys per operation.
+    /// List the objects under the prefix repeatedly, up to 1000 keys per operation.
     List,
-    /// Delete objects.
+    /// Delete the first --count benchmark objects, with one request each.
     Delete,
     /// Write objects as multipart uploads.
     Multipart,

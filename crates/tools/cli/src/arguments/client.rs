@@ -11,21 +11,26 @@ pub struct ClientCommand(pub(crate) Command);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Benchmark any S3 endpoint, and print its throughput and latency.
+    /// Benchmark one operation on any S3 endpoint, and print its throughput and latency.
+    ///
+    /// Run `create-bucket` first, and `put` before the operations that need objects. The objects remain until `delete`
+    /// is run. The first failed request ends the benchmark.
     Bench(Box<BenchArguments>),
     #[command(flatten)]
     Shell(Box<ShellCommand>),
-    /// Manage the remote sites to which buckets are replicated.
+    /// Manage sites: the other Stonecrop clusters or S3 services to which buckets are replicated.
     #[command(subcommand)]
     Site(Box<SiteCommand>),
-    /// Replicate a bucket to a site, or manage its replication.
+    /// Replicate a bucket to a site (another cluster or S3 service), or manage its replication.
     Replicate(Box<ReplicateArguments>),
-    /// Print a digest of all versions in a bucket, to compare it with a replica or a restored backup.
+    /// Print a hash of all versions in a bucket, to compare the bucket with a replica or a restored backup.
     Digest(Box<With<DigestArguments>>),
     /// Back up buckets and identities to a directory or any S3 service, and restore them.
     #[command(subcommand)]
     Backup(Box<BackupCommand>),
     /// Start garbage collection now, to free the space that only deleted snapshots used.
+    ///
+    /// The command waits up to 20 seconds for the scan, which then continues in the background.
     Reclaim(Box<ReclaimArguments>),
 }
 

@@ -7,13 +7,13 @@ use clap::{Args, Subcommand};
 /// The subcommands that manage the identities of the caller's account.
 #[derive(Debug, Subcommand)]
 pub(crate) enum IdentityCommand {
-    /// Manage users.
+    /// Manage the IAM users of the caller's account.
     #[command(subcommand)]
     User(UserAction),
-    /// Manage groups and their members.
+    /// Manage the IAM groups of the caller's account, and their members.
     #[command(subcommand)]
     Group(GroupAction),
-    /// Manage policies, and attach them to users and groups.
+    /// Manage the IAM policies of the caller's account, and attach them to users and groups.
     #[command(subcommand)]
     Policy(PolicyAction),
     /// Manage the access keys of users.
@@ -24,19 +24,21 @@ pub(crate) enum IdentityCommand {
 /// The subcommands of `stonecrop admin user`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserAction {
-    /// Create a user. The user has no permissions until a policy grants them.
+    /// Create a user, without access keys. The user has no permissions until a policy grants them.
     Create {
         /// User name.
         name: String,
     },
-    /// List all users.
+    /// List the users of the caller's account.
     List,
     /// Show the groups, policies and access keys of a user.
     Show {
         /// User name.
         name: String,
     },
-    /// Remove a user with their access keys, inline policies and group memberships.
+    /// Remove a user permanently, with their access keys, inline policies and group memberships.
+    ///
+    /// Attached policies are detached and kept.
     Remove {
         /// User name.
         name: String,
@@ -46,12 +48,12 @@ pub(crate) enum UserAction {
 /// The subcommands of `stonecrop admin group`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupAction {
-    /// Create a group.
+    /// Create a group of users. The policies of a group apply to all its members.
     Create {
         /// Group name.
         name: String,
     },
-    /// List all groups.
+    /// List the groups of the caller's account.
     List,
     /// Show the members and policies of a group.
     Show {
@@ -72,7 +74,7 @@ pub(crate) enum GroupAction {
         /// User name.
         user: String,
     },
-    /// Remove a group that has no members.
+    /// Remove a group that has no members, with its inline policies. Attached policies are detached and kept.
     Remove {
         /// Group name.
         name: String,
@@ -82,23 +84,25 @@ pub(crate) enum GroupAction {
 /// The subcommands of `stonecrop admin policy`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PolicyAction {
-    /// Create a policy.
+    /// Create an IAM policy from a JSON file. The policy has no effect until it is attached.
     Create {
         /// Policy name.
         name: String,
         /// File that contains the policy document, in JSON.
         file: PathBuf,
     },
-    /// Replace the document of a policy. The four previous documents are kept as versions.
+    /// Replace the document of a policy, for all identities to which it is attached.
+    ///
+    /// The four previous documents are kept as versions, and older versions are deleted.
     Update {
         /// Policy name.
         name: String,
         /// File that contains the new policy document, in JSON.
         file: PathBuf,
     },
-    /// List all policies, including the built-in policies.
+    /// List the policies of the caller's account, and the built-in policies.
     List,
-    /// Print the document of a policy.
+    /// Print the JSON document of a policy, in the version that is in effect.
     Show {
         /// Policy name.
         name: String,
@@ -119,7 +123,7 @@ pub(crate) enum PolicyAction {
         #[command(flatten)]
         holder: Holder,
     },
-    /// Remove a policy that is not attached to any identity.
+    /// Remove a policy with all its versions. The policy must not be attached to any user, group or role.
     Remove {
         /// Policy name.
         name: String,
@@ -129,7 +133,9 @@ pub(crate) enum PolicyAction {
 /// The subcommands of `stonecrop admin key`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccessKeyAction {
-    /// Create an access key and print it. The secret key is shown only once.
+    /// Create an access key for a user, and print it. The secret key is shown only once.
+    ///
+    /// A user can have up to 20 access keys.
     Create {
         /// User name.
         user: String,

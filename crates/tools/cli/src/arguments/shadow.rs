@@ -6,22 +6,32 @@ use super::{Wait, read_size};
 
 #[derive(Debug, Args)]
 pub(crate) struct ShadowArguments {
-    /// Name of the bucket in this store that serves the migration source's objects.
+    /// Name of the bucket in this store into which the objects are migrated.
     pub(crate) name: String,
-    /// Action on an existing shadow bucket [default: status].
+    /// Action on the bucket's existing shadow (lazy migration) [default: status].
     #[arg(conflicts_with = "from")]
     pub(crate) action: Option<ShadowAction>,
-    /// Start a shadow of this source bucket, given as a URL or as ALIAS/BUCKET.
+    /// Start a lazy migration (a shadow) from this source bucket, given as a URL or as ALIAS/BUCKET.
     ///
-    /// The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY. The bucket
-    /// in this store must be empty, and is created if it does not exist. On an existing shadow, the flag changes the
-    /// URL and the credentials.
+    /// The bucket in this store serves the source's objects at once, and copies them on request and in the background.
+    /// It must be empty, and is created if it does not exist. Versioning and object lock are enabled if the source has
+    /// them. If no source bucket is named, it has the same name as the bucket in this store.
+    ///
+    /// The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY, or else
+    /// from an alias with that URL. Without either, requests are anonymous.
+    ///
+    /// On an existing shadow, the flag changes the source's address and credentials, but not its bucket name. It also
+    /// resumes the background copy and removes the rate limit, unless --paused and --rate are repeated.
     #[arg(long, value_name = "URL")]
     pub(crate) from: Option<String>,
-    /// Start the shadow bucket without its background copy. Use this while clients still write to the migration source.
+    /// Start the migration with its background copy paused. Use this while clients still write to the source.
+    ///
+    /// Objects that clients request are still copied. The migration cannot complete until the action `resume` is run.
     #[arg(long, requires = "from", conflicts_with = "wait")]
     pub(crate) paused: bool,
-    /// Limit the background copy to this many bytes per second, such as 100MiB. 0 means no limit.
+    /// Limit the migration's background copy to this many bytes per second, such as 100MiB. 0 means no limit.
+    ///
+    /// The flag also changes the limit of a running migration. Copies that clients' requests cause are not limited.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     pub(crate) rate: Option<u64>,
     #[command(flatten)]
@@ -31,12 +41,14 @@ pub(crate) struct ShadowArguments {
 /// An action on an existing shadow bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ShadowAction {
-    /// Show the progress of the migration. The exit code is 0 if the shadow has ended and nothing is missing.
+    /// Show the progress of the migration. The exit code is 0 only if it is complete and no key has a conflicting write
+    /// in the source.
     Status,
     /// Pause the background copy from the migration source. Objects that clients request are still copied.
     Pause,
     /// Resume the background copy from the migration source.
     Resume,
-    /// End the shadow now. Objects that are not yet copied remain only in the migration source.
+    /// End the migration now, permanently. Copied objects are kept. The others are no longer served, and remain only in
+    /// the source.
     Abandon,
 }

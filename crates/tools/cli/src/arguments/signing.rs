@@ -20,6 +20,9 @@ pub(crate) struct Signing {
     region: String,
 
     /// Sign requests with this access key.
+    ///
+    /// Unless both keys are given, admin commands use the root credentials of a server on this machine, if they are
+    /// readable.
     #[arg(long, value_name = "KEY", env = "AWS_ACCESS_KEY_ID", hide_env_values = true)]
     #[arg(global = true, help_heading = CONNECTION)]
     access_key: Option<String>,

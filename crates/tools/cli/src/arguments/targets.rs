@@ -5,11 +5,11 @@ use clap::Subcommand;
 /// The subcommands of `stonecrop admin notify`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum NotifyAction {
-    /// List the notification targets with their ARNs and queued events.
+    /// List the targets of bucket event notifications, with their ARNs and numbers of queued events.
     ///
     /// The exit code is 1 if a target does not accept events.
     Status,
-    /// Connect to a notification target and send a test event.
+    /// Connect from the queried node to a notification target, and send a test event.
     ///
     /// A database receives no test event. The exit code is 1 if the test fails.
     Test {
@@ -20,8 +20,9 @@ pub(crate) enum NotifyAction {
     Discard {
         /// Notification target, as NAME or NAME:KIND, such as `orders:kafka`.
         name: String,
-        /// Discard this many events. Use 1 for an event that the target rejects, or the count from `status` to empty
-        /// the queue.
+        /// Discard up to this many of the notification target's oldest queued events.
+        ///
+        /// Use 1 for an event that the target rejects, or the count from `notify status` to empty the queue.
         #[arg(long, value_name = "N")]
         count: usize,
     },
