@@ -386,8 +386,7 @@ pub(crate) enum BucketAction {
 
         /// Limit the size of the bucket, in bytes or with a unit, such as 10GiB.
         ///
-        /// All object versions and unfinished uploads are counted. Without --objects, the object limit is removed.
-        /// removed.
+        /// All object versions count, but unfinished uploads do not. Without --objects, the object limit is removed.
         #[arg(long, value_name = "SIZE", value_parser = read_size)]
         bytes: Option<u64>,
 
