@@ -46,11 +46,13 @@ const SYNONYMS: [(&str, &str); 7] = [
 #[command(max_term_width = 100)]
 enum Mc {
     /// Wait until a server accepts reads and writes.
+    ///
+    /// The health check is repeated every second, and the command never times out.
     Ready(With<Ready>),
     /// Show or set anonymous access to a bucket.
     #[command(subcommand)]
     Anonymous(Anonymous),
-    /// Configure versioning for a bucket.
+    /// Enable versioning for a bucket.
     #[command(subcommand)]
     Version(Version),
     #[command(flatten)]
@@ -61,21 +63,21 @@ enum Mc {
 
 #[derive(Debug, Args)]
 struct Ready {
-    /// Select the server by its alias. `local` is port 9000 of this machine.
+    /// Select the server by its alias. `local` is port 9000 of this machine, unless an alias has that name.
     alias: String,
-    /// Wait only until the server accepts reads.
+    /// Wait only until all objects can be read, even if writes still fail.
     #[arg(long)]
     cluster_read: bool,
-    /// Wait until this node can be stopped safely.
+    /// Wait until the cluster could still read and write all objects without the node that answers.
     #[arg(long, conflicts_with = "cluster_read")]
     maintenance: bool,
 }
 
 #[derive(Debug, Subcommand)]
 enum Anonymous {
-    /// Set the permissions of anonymous users.
+    /// Set the permissions of anonymous users for a bucket or a key prefix.
     Set(With<Grant>),
-    /// Show the permissions of anonymous users.
+    /// Show the permissions of anonymous users for a whole bucket.
     Get(With<Target>),
 }
 
@@ -87,10 +89,13 @@ enum Version {
 
 #[derive(Debug, Args)]
 struct Grant {
-    /// Grant `download` (list and read), `upload` (write and delete), `public` (both) or `none`.
+    /// Grant anonymous users `download` (list and read), `upload` (write and delete), `public` (both) or `none`.
+    ///
+    /// `none` also removes the anonymous grants that other tools have added to the bucket policy. For a whole bucket,
+    /// it disables public ACLs.
     #[arg(hide_possible_values = true)]
     permission: Openness,
-    /// Specify the bucket as ALIAS/BUCKET, optionally with a prefix.
+    /// Specify the bucket as ALIAS/BUCKET, or as ALIAS/BUCKET/PREFIX for all keys that start with PREFIX.
     place: String,
 }
 

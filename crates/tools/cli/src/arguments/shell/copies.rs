@@ -8,12 +8,17 @@ use super::span::read_span;
 
 #[derive(Debug, Args)]
 pub(crate) struct CopyArguments {
-    /// One or more sources, followed by the target. Each is s3://BUCKET/KEY, ALIAS/BUCKET/KEY or a local path. The
-    /// target is a folder if it ends with a slash, or if there are several sources.
+    /// One or more sources, followed by the target. Each is s3://BUCKET/KEY, ALIAS/BUCKET/KEY or a local path.
+    ///
+    /// The target is a folder if it ends with a slash, if it is a bucket or an existing local directory, or if there
+    /// are several sources.
     #[arg(value_names = ["SOURCE", "TARGET"], num_args = 2.., required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Include all contents of folders. The contents of a single source folder are placed directly below the target.
+    /// Copy or move folders with all their contents.
+    ///
+    /// The contents of a single source folder are placed directly below the target. Several source folders keep their
+    /// names. When the program runs as `mc`, a folder keeps its name unless it is written with a trailing slash.
     #[arg(long, short)]
     pub(crate) recursive: bool,
 
@@ -21,7 +26,7 @@ pub(crate) struct CopyArguments {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Print each file.
+    /// Print the name of each file that is transferred.
     #[arg(long, short)]
     pub(crate) verbose: bool,
 
@@ -32,12 +37,17 @@ pub(crate) struct CopyArguments {
 /// The patterns that select files within a folder.
 #[derive(Debug, Args)]
 pub(crate) struct FilterArguments {
-    /// Skip files that match this pattern. Repeatable. `*` matches any text and `?` one character. A pattern without a
-    /// slash matches the last component of a name. `NAME/` skips everything below that folder.
+    /// Skip files that match this pattern, so that they are neither copied nor deleted. Repeatable.
+    ///
+    /// `*` matches any text, including slashes, and `?` one character. A pattern with a slash matches the path below
+    /// the given folder. A pattern without one matches the last component of a name, but the whole path in `mc mirror`.
+    /// `NAME/` skips everything below the top-level subfolder NAME.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
 
-    /// Process only files that match this pattern, which has the same wildcards as in --exclude. Repeatable.
+    /// Copy or delete only files that match this pattern. Repeatable.
+    ///
+    /// The wildcards are the same as in --exclude, which takes precedence.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) include: Vec<String>,
 }
@@ -48,6 +58,9 @@ pub(crate) struct SyncArguments {
     pub(crate) folders: FolderArguments,
 
     /// Delete files that exist only in the target.
+    ///
+    /// Nothing is deleted if the source has no files, if part of it cannot be read, or if a copy fails. Files that
+    /// --include or --exclude leave out are kept.
     #[arg(long, group = "deletes")]
     pub(crate) delete: bool,
 }
@@ -58,14 +71,21 @@ pub(crate) struct MirrorArguments {
     pub(crate) folders: FolderArguments,
 
     /// Delete files that exist only in the target.
+    ///
+    /// Nothing is deleted if the source has no files, if part of it cannot be read, or if a copy fails. Files that
+    /// --include or --exclude leave out are kept.
     #[arg(long, group = "deletes")]
     pub(crate) remove: bool,
 
     /// Replace files in the target that differ from the source.
+    ///
+    /// Without this flag, each such file is kept and reported as an error.
     #[arg(long)]
     pub(crate) overwrite: bool,
 
-    /// Keep running until stopped, and copy new and changed files.
+    /// Keep running until stopped, and rescan the source and the target for files to copy.
+    ///
+    /// Changed files are replaced only with --overwrite.
     #[arg(long, short)]
     pub(crate) watch: bool,
 
@@ -85,14 +105,20 @@ pub(crate) struct FolderArguments {
     pub(crate) target: String,
 
     /// Compare files of equal size by checksum instead of modification time.
+    ///
+    /// A file without comparable checksums on both sides counts as changed.
     #[arg(long)]
     pub(crate) checksum: bool,
 
-    /// Delete from the target even if the source has no files.
+    /// Allow deletions from the target even if the source has no files, which empties the target.
+    ///
+    /// This is otherwise refused, because a mistyped prefix or an unmounted disk also looks empty.
     #[arg(long, requires = "deletes")]
     pub(crate) allow_empty_source: bool,
 
-    /// Fail without deleting anything if more than this many files would be deleted.
+    /// Fail without deleting anything if more than this many files would be deleted from the target.
+    ///
+    /// New and changed files are still copied.
     #[arg(long, value_name = "COUNT", requires = "deletes")]
     pub(crate) max_delete: Option<u64>,
 
@@ -100,7 +126,7 @@ pub(crate) struct FolderArguments {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Print each file.
+    /// Print the name of each file that is transferred.
     #[arg(long, short)]
     pub(crate) verbose: bool,
 

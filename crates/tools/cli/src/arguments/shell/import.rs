@@ -12,16 +12,22 @@ use crate::commands::import::ImportOptions;
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArguments {
-    /// Migration source, as a URL or an alias. The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and
-    /// STONECROP_SOURCE_SECRET_KEY.
+    /// S3 service to import from, as a URL or an alias, optionally followed by /BUCKET.
+    ///
+    /// The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY, or else
+    /// from an alias with that URL. Without either, requests are anonymous.
     #[arg(value_name = "URL")]
     pub(crate) from: String,
-    /// Import only this bucket. Repeatable. Identities are then imported only with --iam [default: all buckets, and the
-    /// identities if the source is MinIO].
+    /// Import only this bucket. Repeatable [default: all buckets].
+    ///
+    /// Identities (users, groups, policies and access keys) are then imported only with --iam. An import of all buckets
+    /// from MinIO includes them.
     #[arg(long, value_name = "NAME")]
     bucket: Vec<String>,
-    /// Keep running until stopped, and copy new objects. Run a final import without this flag to copy policies and
-    /// lifecycle rules.
+    /// Keep running until stopped, and copy new buckets and objects from the source.
+    ///
+    /// Identities are imported only at the start. Run a final import without this flag to copy bucket policies,
+    /// lifecycle rules, quotas and most other bucket settings.
     #[arg(long, conflicts_with_all = ["verify", "dry_run", "no_objects"])]
     follow: bool,
     /// Wait this long between two passes of --follow. The units are d, h, m and s.
@@ -33,27 +39,34 @@ pub(crate) struct ImportArguments {
     /// Print the differences between the migration source and the target, without changing anything.
     #[arg(long)]
     dry_run: bool,
-    /// Delete versions that exist only in the target, and replace objects and settings that differ.
+    /// Permanently delete versions that exist only in the target, and replace objects and settings that differ.
+    ///
+    /// This includes objects that clients have written to the target since an earlier import. Buckets and identities
+    /// that exist only in the target are kept, and so are identities that differ.
     #[arg(long)]
     exact: bool,
-    /// Allow --exact to delete all versions of a bucket that is empty in the source.
+    /// Allow --exact to delete all versions in a target bucket whose source bucket is empty.
     #[arg(long, requires = "exact")]
     allow_empty_source: bool,
-    /// Import only buckets, their settings and identities. Use this with shadow buckets, which copy only objects.
+    /// Import only buckets, their settings and identities, without objects.
+    ///
+    /// Use this with shadow buckets, which serve the objects of a migration source while they copy them, but copy no
+    /// settings.
     #[arg(long)]
     no_objects: bool,
     /// Limit reads from the source to this many bytes per second, such as 100MiB. 0 means no limit.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     rate: Option<u64>,
-    /// Read identities from this output file of `mc admin cluster iam export` [default: request them from MinIO].
+    /// Read users, groups, policies and access keys from this output file of `mc admin cluster iam export` [default:
+    /// request them from MinIO, if all buckets are imported].
     #[arg(long, value_name = "FILE")]
     iam: Option<PathBuf>,
     /// Read bucket settings from this output file of `mc admin cluster bucket export` [default: request them from the
     /// source].
     #[arg(long, value_name = "FILE")]
     bucket_metadata: Option<PathBuf>,
-    /// Use this admin address of the target for identities and quotas [default: that of the server on this machine, if
-    /// it is the target].
+    /// Use this admin address of the target for identities and quotas [default: `http://127.0.0.1:9001` if the target
+    /// is `http://127.0.0.1:9000`, otherwise none].
     #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL")]
     admin_endpoint: Option<String>,
 }

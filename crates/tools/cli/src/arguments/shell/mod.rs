@@ -30,39 +30,66 @@ pub(crate) enum ShellCommand {
     /// List buckets or objects.
     Ls(With<ListArguments>),
     /// Copy files and objects: upload, download, or transfer between services.
+    ///
+    /// Existing files and objects in the target are overwritten without a prompt. The source and the target cannot both
+    /// be local.
     Cp(With<CopyArguments>),
     /// Move files and objects: copy them, then delete the originals.
+    ///
+    /// Existing files and objects in the target are overwritten without a prompt. An original is kept if it changes
+    /// during the move, or if it is behind a symbolic link to a directory.
     Mv(With<CopyArguments>),
     /// Delete objects.
+    ///
+    /// The command does not prompt. In a versioned bucket, it adds delete markers and keeps the data, unless --versions
+    /// is given.
     Rm(With<RemoveArguments>),
     /// Copy new and changed files from one folder to another.
+    ///
+    /// A file in the target is overwritten if its size differs or if the source is newer. The source and the target
+    /// cannot both be local. If both are whole services, all buckets are copied, and missing buckets are created.
     Sync(With<SyncArguments>),
-    /// Synchronize a folder like `mc mirror`. Files that differ are replaced only with --overwrite.
+    /// Copy new files from one folder to another, like `mc mirror`.
+    ///
+    /// Files that differ are replaced only with --overwrite. The source and the target cannot both be local. If both
+    /// are whole services, all buckets are copied, and missing buckets are created.
     Mirror(With<MirrorArguments>),
     /// Import buckets, versions, settings and users from MinIO or any S3 service.
     ///
-    /// The exit code is 1 if differences remain.
+    /// The target is the service of `s3://` paths (see --endpoint). Users are imported only from MinIO. Each run
+    /// compares both stores and copies what is missing, so it can be repeated. A newer source object replaces the
+    /// current object in the target. The exit code is 1 if differences remain.
     Import(With<ImportArguments>),
     /// Write objects to standard output.
     Cat(With<CatArguments>),
     /// Upload a file or standard input as an object.
+    ///
+    /// An existing object is overwritten without a prompt.
     Put(With<PutArguments>),
     /// Write the first lines of objects to standard output.
     Head(With<HeadArguments>),
-    /// Show the metadata of objects and buckets.
+    /// Show the metadata of objects, or the versioning state of buckets.
     Stat(With<StatArguments>),
-    /// Find objects by name, age and size.
-    Find(With<FindArguments>),
-    /// Show the space usage of buckets and folders.
-    Du(With<UsageArguments>),
-    /// Compare two folders.
+    /// Find objects or local files by name, age and size.
     ///
-    /// The output marks a file with `<` if it is only in the first folder, with `>` if it is only in the second, and
-    /// with `!` if it differs. The exit code is 1 if there are differences.
+    /// A result must meet all given conditions.
+    Find(With<FindArguments>),
+    /// Show the total size and number of objects in buckets and folders.
+    ///
+    /// Only current versions count. Older versions, snapshots, incomplete uploads and parity are not included.
+    Du(With<UsageArguments>),
+    /// Compare two folders by file names and sizes.
+    ///
+    /// Files of equal size count as equal, unless --checksum is given. The output marks a file with `<` if it is only
+    /// in the first folder, with `>` if it is only in the second, and with `!` if it differs. The exit code is 1 if
+    /// there are differences. A snapshot name without `s3://`, such as BUCKET--at-NAME, implies --changes.
     Diff(With<DiffArguments>),
     /// Create buckets.
     Mb(With<MakeBucketArguments>),
-    /// Delete buckets.
+    /// Delete buckets or snapshots.
+    ///
+    /// A bucket must be empty, unless --force or --with-objects is given. A snapshot, named BUCKET--at-NAME, is deleted
+    /// even if it contains objects.
     Rb(With<RemoveBucketArguments>),
     /// Print presigned URLs, which allow anyone to download or upload an object until they expire.
     Share(With<ShareArguments>),
@@ -71,10 +98,13 @@ pub(crate) enum ShellCommand {
     /// List object versions and delete markers.
     Versions(With<VersionsArguments>),
     /// List the locations that still hold a key's data: versions, snapshots, forks and known copies.
+    ///
+    /// A fork is a writable copy of a bucket. Replicas and backups are mentioned, but their contents are not searched.
     Locate(With<LocateArguments>),
     /// Revert the last change to objects in a versioned bucket.
     ///
-    /// The previous version is restored as a new version.
+    /// An overwrite is reverted by copying the previous version to a new version, a deletion by removing its delete
+    /// marker, and a creation by adding a delete marker. No data is lost. Versioning must be enabled, not suspended.
     Undo(With<UndoArguments>),
     /// Manage aliases, which are short names for S3 services and their credentials.
     Alias(With<AliasArguments>),
@@ -132,17 +162,20 @@ pub struct ServiceArguments {
     #[arg(long, value_name = "URL")]
     pub(crate) endpoint: Option<String>,
 
-    /// Sign requests for this region [default: $AWS_REGION, $AWS_DEFAULT_REGION, the profile's region, or us-east-1, in
-    /// this order].
+    /// Sign requests to `s3://` paths for this region [default: $AWS_REGION, $AWS_DEFAULT_REGION, the profile's region,
+    /// or us-east-1, in this order].
     #[arg(long, value_name = "NAME")]
     pub(crate) region: Option<String>,
 
-    /// Use this profile of ~/.aws/credentials and ~/.aws/config. The flag takes precedence over credentials in
-    /// environment variables [default: $AWS_PROFILE].
+    /// Use this profile of ~/.aws/credentials and ~/.aws/config for `s3://` paths. The flag takes precedence over
+    /// credentials in environment variables [default: $AWS_PROFILE, $AWS_DEFAULT_PROFILE, or the profile `default`, in
+    /// this order].
     #[arg(long, value_name = "NAME")]
     pub(crate) profile: Option<String>,
 
-    /// Send anonymous requests, for public buckets.
+    /// Send anonymous requests to `s3://` paths, for public buckets.
+    ///
+    /// Paths with an alias still use its credentials. With `alias set`, the flag creates an alias without credentials.
     #[arg(long)]
     pub(crate) no_sign_request: bool,
 
@@ -151,7 +184,7 @@ pub struct ServiceArguments {
     #[arg(long, value_name = "FILE", env = "AWS_CA_BUNDLE")]
     pub(crate) ca_bundle: Option<OsString>,
 
-    /// Accept any certificate. An attacker who intercepts the connection can then read and change the data.
+    /// Accept any TLS certificate. An attacker who intercepts the connection can then read and change the data.
     #[arg(long)]
     pub(crate) insecure: bool,
 

@@ -47,11 +47,15 @@ pub(crate) struct RemoveArguments {
     #[arg(long, short)]
     pub(crate) recursive: bool,
 
-    /// Delete all versions permanently. Without this flag, a versioned bucket keeps them.
+    /// Delete all versions of the objects permanently. Without this flag, a versioned bucket keeps them.
+    ///
+    /// Snapshots, forks, replicas and backups can still hold the data. `stonecrop locate` lists such places.
     #[arg(long)]
     pub(crate) versions: bool,
 
-    /// Allow a whole bucket to be emptied.
+    /// Allow a recursive deletion of objects from a whole bucket. The bucket itself is kept.
+    ///
+    /// When the program runs as `mc`, every use of --recursive or --versions requires this flag.
     #[arg(long)]
     pub(crate) force: bool,
 
@@ -59,7 +63,7 @@ pub(crate) struct RemoveArguments {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Print each object.
+    /// Print the name of each deleted object.
     #[arg(long, short)]
     pub(crate) verbose: bool,
 
@@ -81,6 +85,8 @@ pub(crate) struct CatArguments {
 #[derive(Debug, Args)]
 pub(crate) struct PutArguments {
     /// Source file, followed by the target object. If the file is `-` or omitted, standard input is read.
+    ///
+    /// A file keeps its name if the target is a bucket or ends with a slash.
     #[arg(value_name = "FILE|TARGET", num_args = 1..=2, required = true)]
     pub(crate) places: Vec<String>,
 }
@@ -113,20 +119,22 @@ pub(crate) struct StatArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct FindArguments {
-    /// Bucket or folder to search.
+    /// Bucket, folder or local directory to search, including all its subfolders.
     #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
-    /// Match names against this pattern. Repeatable. `*` matches any text and `?` one character. A pattern without a
-    /// slash matches the last component of a name.
+    /// Match object names against this pattern. Repeatable: one pattern must match.
+    ///
+    /// `*` matches any text, including slashes, and `?` one character. A pattern with a slash matches the path below
+    /// the searched folder. A pattern without one matches the last component of a name.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) name: Vec<String>,
 
-    /// Match objects that are older than this, such as 7d. The units are d, h, m and s.
+    /// Match objects that were last modified longer ago than this, such as 7d. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", alias = "older-than", value_parser = read_span)]
     pub(crate) older: Option<Duration>,
 
-    /// Match objects that are newer than this, such as 12h. The units are d, h, m and s.
+    /// Match objects that were last modified within this time, such as 12h. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", alias = "newer-than", value_parser = read_span)]
     pub(crate) newer: Option<Duration>,
 
@@ -141,7 +149,7 @@ pub(crate) struct FindArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct UsageArguments {
-    /// Buckets or folders.
+    /// Buckets, folders or local directories whose sizes are summed.
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
@@ -149,7 +157,9 @@ pub(crate) struct UsageArguments {
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub(crate) depth: usize,
 
-    /// Count only the objects that were written to a fork after its creation.
+    /// Count only the current objects that were written to a fork (a writable copy of a bucket) after its creation.
+    ///
+    /// This requires the snapshot `forked`, which is taken when the fork is created.
     #[arg(long = "own")]
     pub(crate) is_own: bool,
 }
@@ -162,16 +172,22 @@ pub(crate) struct DiffArguments {
     /// Second folder, bucket or snapshot to compare.
     pub(crate) second: String,
 
-    /// Compare files of equal size by checksum.
+    /// Compare files of equal size by content.
+    ///
+    /// Objects are downloaded unless their stored checksums prove them equal.
     #[arg(long)]
     pub(crate) checksum: bool,
 
-    /// Request the added, replaced and deleted keys between a bucket and its snapshots or forks from the server. The
+    /// Request the added, replaced and deleted keys between a bucket and its snapshots or forks from the server.
+    ///
+    /// A fork is a writable copy of a bucket. Both paths must name the same folder in the same Stonecrop service. The
     /// result is exact, and the run time depends only on the number of changes.
     #[arg(long, conflicts_with = "checksum")]
     pub(crate) changes: bool,
 
-    /// Compare as with --changes, and show a deleted key and an added key with the same content as a rename.
+    /// Compare as with --changes, and show a deleted key and an added key with the same size and ETag as a rename.
+    ///
+    /// Empty objects are not paired. Keys are paired only within a batch of about 100,000 changes.
     #[arg(long, conflicts_with = "checksum")]
     pub(crate) renames: bool,
 
@@ -191,11 +207,13 @@ pub(crate) struct MakeBucketArguments {
     #[arg(long)]
     pub(crate) with_versioning: bool,
 
-    /// Enable object lock, which also enables versioning.
+    /// Enable object lock, which lets retention periods and legal holds protect versions. This also enables versioning.
     #[arg(long)]
     pub(crate) with_lock: bool,
 
-    /// Do nothing if the bucket already exists.
+    /// Succeed if the bucket already exists.
+    ///
+    /// For an existing bucket, --with-versioning still applies, but --with-lock is ignored.
     #[arg(long, short = 'p')]
     pub(crate) ignore_existing: bool,
 }
@@ -206,11 +224,16 @@ pub(crate) struct RemoveBucketArguments {
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Delete all objects and versions in the buckets first.
+    /// Permanently delete all objects and versions in the buckets first, without a prompt.
+    ///
+    /// Nothing is deleted from a bucket in which object lock protects a version.
     #[arg(long)]
     pub(crate) force: bool,
 
-    /// Delete each bucket with all its contents in one step on the server. Stonecrop only.
+    /// Permanently delete each bucket with all its contents in one step on the server. Stonecrop only.
+    ///
+    /// The command asks for confirmation. It fails for a bucket with object lock. No event notifications are sent for
+    /// the objects.
     #[arg(long, conflicts_with = "force")]
     pub(crate) with_objects: bool,
 
@@ -219,6 +242,8 @@ pub(crate) struct RemoveBucketArguments {
     pub(crate) dry_run: bool,
 
     /// Do not prompt for confirmation before deleting a snapshot, or a bucket with --with-objects.
+    ///
+    /// Without a terminal, --with-objects requires this flag, but a snapshot is deleted even without it.
     #[arg(long, short)]
     pub(crate) yes: bool,
 }
@@ -234,6 +259,8 @@ pub(crate) struct ShareArguments {
     pub(crate) expire: Duration,
 
     /// Create a URL for uploading the object with PUT, instead of for downloading it.
+    ///
+    /// The URL can be used repeatedly until it expires, and each upload overwrites the object.
     #[arg(long)]
     pub(crate) upload: bool,
 }
@@ -244,7 +271,10 @@ pub(crate) struct PublicArguments {
     #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
-    /// New access level for anonymous requests. If omitted, the current level is shown.
+    /// New access level for anonymous requests. If omitted, the anonymous access to the whole bucket is shown.
+    ///
+    /// The level applies to all keys that start with the prefix, so end a folder with a slash. It replaces the level
+    /// that was set for the same prefix. Only `none` removes other anonymous grants from the bucket policy.
     #[arg(value_name = "LEVEL")]
     pub(crate) openness: Option<Openness>,
 }
@@ -252,14 +282,14 @@ pub(crate) struct PublicArguments {
 /// An access level for anonymous requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Openness {
-    /// Allow no anonymous access.
+    /// Remove anonymous access, or fail if some remains. For a whole bucket, this also disables public ACLs.
     #[value(alias = "private")]
     None,
     /// Allow reading objects, but not listing them.
     Download,
-    /// Allow writing and overwriting objects.
+    /// Allow writing and overwriting objects, but not reading or deleting them.
     Upload,
-    /// Allow listing, reading and writing objects.
+    /// Allow listing, reading, writing and overwriting objects, but not deleting them.
     Public,
 }
 
@@ -269,11 +299,15 @@ pub(crate) struct UndoArguments {
     #[arg(value_name = "PATH")]
     pub(crate) place: String,
 
-    /// Revert this many changes of each object.
+    /// Revert this many changes of each object. Each version and each delete marker is one change.
+    ///
+    /// An object that has no version before these changes is deleted with a delete marker.
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) last: usize,
 
-    /// Revert all objects below the folder.
+    /// Revert the last change of every object below the folder, however old that change is.
+    ///
+    /// Every object that has only one version is deleted with a delete marker. Preview the result with --dry-run.
     #[arg(long, short)]
     pub(crate) recursive: bool,
 
@@ -290,9 +324,12 @@ pub(crate) struct AliasArguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AliasAction {
-    /// Create or replace an alias. The service must accept the credentials.
+    /// Create or replace an alias, a short name for an S3 service. The service must accept the credentials.
+    ///
+    /// The URL, the keys and --region are stored unencrypted in Stonecrop's alias file. --insecure and --ca-bundle are
+    /// not stored.
     Set {
-        /// Alias name, consisting of letters, digits, `-` and `_`.
+        /// Alias name: a letter, followed by letters, digits, `-` and `_`.
         name: String,
 
         /// URL of the S3 service.
@@ -307,10 +344,12 @@ pub(crate) enum AliasAction {
     /// List all aliases, and the files or environment variables that define them.
     #[command(alias = "ls")]
     List,
-    /// Remove an alias.
+    /// Remove an alias and its credentials from Stonecrop's alias file.
+    ///
+    /// Aliases from the configuration of `mc` or from environment variables cannot be removed with this command.
     #[command(alias = "rm")]
     Remove {
-        /// Alias name.
+        /// Name of the alias to remove.
         name: String,
     },
 }
