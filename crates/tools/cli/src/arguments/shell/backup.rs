@@ -10,19 +10,33 @@ use super::span::read_span;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
-    /// Create a backup repository. The key file is created if it does not exist.
+    /// Create a backup repository in an empty directory or S3 folder.
+    ///
+    /// The file with its encryption key is created if it does not exist. Nothing can be restored without that file, so
+    /// keep a copy elsewhere.
     Init(Repository),
-    /// Create a restore point. Only changed data is read.
+    /// Back up buckets into a repository, as a new restore point (the state that one backup run saves).
+    ///
+    /// Only changed data is read, unless --full is given. All object versions are saved. Snapshots, incomplete
+    /// multipart uploads and objects with customer-provided keys (SSE-C) are not.
     Run(In<RunArguments>),
-    /// List the restore points.
+    /// List the restore points of a backup repository. Each is the state that one backup run has saved.
     List(Repository),
-    /// List the restore points that hold the data of a key. The cluster is not needed.
+    /// List the backups (restore points) that hold the data of a key or a folder. The cluster is not needed.
     Locate(In<LocateArguments>),
-    /// Check that all restore points can be restored. The cluster is not needed.
+    /// Check all backups (restore points) in a repository for damaged metadata and missing or truncated files.
+    ///
+    /// Corrupt object data is detected only with --read. The cluster is not needed.
     Verify(In<VerifyArguments>),
-    /// Delete the restore points that no retention rule keeps, and the data that only they reference.
+    /// Delete the backups (restore points) that no retention rule keeps, and the data that only they reference.
+    ///
+    /// The command does not prompt for confirmation. It deletes nothing if a point that would remain is damaged. In a
+    /// versioned bucket, the deleted files remain as noncurrent versions.
     Prune(In<PruneArguments>),
-    /// Restore some buckets or a whole restore point. Existing objects are never replaced.
+    /// Restore some or all buckets from a backup repository. Only missing or empty buckets are filled.
+    ///
+    /// A bucket that has objects is not rolled back, and its deleted objects do not return. Only its unreadable
+    /// versions are repaired from the backup. Use --into to restore such a bucket under another name.
     Restore(In<RestoreArguments>),
 }
 
@@ -63,74 +77,101 @@ pub(crate) struct RunArguments {
     #[arg(long, conflicts_with = "buckets")]
     pub(crate) all: bool,
 
-    /// Also back up access keys. Use this with --all.
+    /// Also back up access keys, including their secret keys. Requires --all.
+    ///
+    /// Without this flag, restored users have no access keys. The root key is never saved.
     #[arg(long, conflicts_with = "buckets")]
     pub(crate) with_secrets: bool,
 
-    /// Read all data again, and share no data with earlier restore points.
+    /// Make a full backup: read all data again, and share no data with earlier backups in the repository.
     #[arg(long, conflicts_with = "every")]
     pub(crate) full: bool,
 
-    /// Back up even if the cluster has none of the buckets of the previous restore point and lacks their data. Use this
-    /// once after deleting them on purpose.
+    /// Back up even if the cluster has none of the buckets of the previous backup and lacks their data. Use this once
+    /// after deleting them on purpose.
+    ///
+    /// Without this flag, such a run is refused, so that an empty replacement cluster does not become the newest
+    /// backup. A bucket that was created again under the same name counts as a different bucket.
     #[arg(long, conflicts_with = "every")]
     pub(crate) allow_missing: bool,
 
-    /// Keep running, and start a backup at this interval, such as 1h. The units are d, h, m and s.
+    /// Keep running, and start a backup now and then at this interval, such as 1h. The units are d, h, m and s.
+    ///
+    /// A failed backup is reported, and does not end the command.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) every: Option<Duration>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct LocateArguments {
-    /// Key to search for, as BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
+    /// Object key to search for in the backups, as BUCKET/KEY, or BUCKET/FOLDER/ for all keys in a folder.
     #[arg(value_name = "BUCKET/KEY")]
     pub(crate) key: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArguments {
-    /// Also read and decrypt this percentage of the object data, such as 5% or 100%.
+    /// Also read and decrypt a random sample of this percentage of the backed-up object data, such as 5% or 100%.
     #[arg(long, value_name = "PERCENT", value_parser = read_percent, default_value = "0%")]
     pub(crate) read: u8,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PruneArguments {
-    /// Retention rules: hourly:N, daily:N, weekly:N, monthly:N or every:PERIOD:SPAN. The newest restore point is always
-    /// kept.
+    /// Retention rules for the backups (restore points): hourly:N, daily:N, weekly:N, monthly:N or every:PERIOD:SPAN.
+    ///
+    /// A rule keeps the first point of each of the last N periods that have a point, in UTC. every:PERIOD:SPAN, such as
+    /// every:6h:7d, does the same with N = SPAN / PERIOD. Points that no rule keeps are deleted.
+    ///
+    /// The rules apply separately to each series: the points that were created with the same bucket names, or with
+    /// --all. The newest point and the newest complete point of each series are always kept.
     #[arg(value_name = "RULE", required = true)]
     pub(crate) rules: Vec<String>,
 
-    /// Show what would be deleted, without deleting it.
+    /// Count the backups (restore points) and the bytes that would be deleted, without deleting them.
     #[arg(long)]
     pub(crate) dry_run: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArguments {
-    /// Buckets to restore [default: all buckets and the identities].
+    /// Buckets to restore from the backup [default: all its buckets, and its accounts, users and policies if it has
+    /// any].
     #[arg(value_name = "BUCKET", value_parser = read_bucket)]
     pub(crate) buckets: Vec<String>,
 
-    /// Use the restore point with this number, or the newest point up to this date or time in UTC [default: the
-    /// newest].
+    /// Restore the backup (restore point) with this number, or the newest one up to this date or time in UTC [default:
+    /// the newest point that contains the named buckets].
+    ///
+    /// Only points that contain all named buckets are considered. Without bucket names, a point of `backup run --all`
+    /// is preferred to newer points of single buckets. A date, such as 2026-12-18, includes that whole day. `backup
+    /// list` shows the numbers.
     #[arg(long, value_name = "POINT")]
     pub(crate) at: Option<String>,
 
-    /// Restore the versions of a single bucket into this bucket, without settings and ACLs.
+    /// Restore the object versions of one backed-up bucket into this bucket, without settings and ACLs.
+    ///
+    /// Exactly one bucket must be named. The target is created if it is missing, and is filled only if it is empty. Its
+    /// own lifecycle rules are then disabled.
     #[arg(long, value_name = "BUCKET", value_parser = read_bucket)]
     pub(crate) into: Option<String>,
 
-    /// Leave lifecycle rules enabled, although they may expire the restored objects.
+    /// Leave the lifecycle rules of restored buckets enabled, although they may expire the restored objects.
+    ///
+    /// Without this flag, the rules are restored as disabled.
     #[arg(long, conflicts_with = "into")]
     pub(crate) keep_lifecycle: bool,
 
-    /// Restore identities even if the cluster is in use. Removed users are recreated with their access keys.
+    /// Restore the backup's identities (accounts, users, groups, roles and policies) even if this recreates removed
+    /// ones, with any access keys that were saved.
+    ///
+    /// Without this flag or --without-identities, a restore of all buckets is refused if the cluster's identities have
+    /// ever changed and the backup has one that the cluster lacks. Existing identities are never replaced: if one
+    /// differs from the backup, no identity is restored.
     #[arg(long, conflicts_with_all = ["buckets", "without_identities"])]
     pub(crate) with_identities: bool,
 
-    /// Restore all buckets, but no identities.
+    /// Restore only buckets from the backup, and no identities (accounts, users, groups, roles, policies and keys).
     #[arg(long)]
     pub(crate) without_identities: bool,
 }

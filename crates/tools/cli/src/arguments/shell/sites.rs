@@ -11,58 +11,83 @@ use crate::arguments::read_size;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SiteCommand {
-    /// Add a Stonecrop cluster or any S3 service as a site, or replace the site with this name.
-    Add(With<AddArguments>),
-    /// List the sites.
+    /// Add a site: another Stonecrop cluster or any S3 service, to which buckets can be replicated.
     ///
-    /// The exit code is 1 if a site does not respond, or lacks the identities that are replicated to it.
+    /// The site must respond. An existing site with this name is replaced, and options that are not repeated return to
+    /// their defaults.
+    Add(With<AddArguments>),
+    /// List the sites, which are the clusters and S3 services to which buckets can be replicated.
+    ///
+    /// The command contacts each site, and sends it the identities (users, policies and keys) if they are replicated to
+    /// it. The exit code is 1 if a site does not respond, or lacks those identities.
     List(ServiceArguments),
-    /// Remove a site. The data at the site is kept.
+    /// Remove a site (a replication destination) from this cluster's configuration. The data at the site is kept.
+    ///
+    /// The command fails while a bucket is replicated to the site. Access keys that were replicated to the site stay
+    /// valid there.
     Remove(With<SiteName>),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArguments {
-    /// Site name: up to 40 characters from `a-z`, `0-9` and `-`.
+    /// Name for the site (the replication destination): up to 40 characters from `a-z`, `0-9` and `-`.
     pub(crate) name: String,
 
-    /// S3 URL of the site, or an alias. An alias also supplies the credentials and the region.
+    /// S3 endpoint of the replication destination, as http(s)://HOST:PORT or as a name from `stonecrop alias`.
+    ///
+    /// An alias also supplies its region, and its credentials unless they are temporary or --access-key is given.
     pub(crate) url: String,
 
-    /// Use this access key for the site. The command prompts for the secret key or reads it from standard input.
+    /// Sign replication requests to the remote site with this access key [default: the alias's key, or a prompt].
+    ///
+    /// The command prompts for the secret key or reads it from standard input.
     #[arg(long, value_name = "KEY")]
     pub(crate) access_key: Option<String>,
 
-    /// Sign requests to the site for this region.
+    /// Sign replication requests to the remote site for this region. The region of an alias takes precedence.
     #[arg(long, value_name = "NAME", default_value = "us-east-1")]
     pub(crate) site_region: String,
 
-    /// Limit the bandwidth, such as 200MiB/s, or limit it between two times in UTC, such as 22:00-06:00=2GiB/s.
-    /// Repeatable.
+    /// Limit the bandwidth of all replication with the remote site, such as 200MiB/s, or limit it between two times in
+    /// UTC, such as 22:00-06:00=2GiB/s. Repeatable.
+    ///
+    /// All buckets and both directions share the limit. A limit with times overrides one without. The minimum is
+    /// 64KiB/s. Without this flag, the bandwidth is unlimited.
     #[arg(long, value_name = "RATE", value_parser = read_limit)]
     pub(crate) limit: Vec<Limit>,
 
-    /// Wait this long between two replication rounds. The units are d, h, m and s.
+    /// Wait this long, from 1s to 1d, between two replication rounds. A round sends a bucket's changes to the remote
+    /// site. The units are d, h, m and s.
     #[arg(long, value_name = "TIME", value_parser = read_span, default_value = "10s")]
     pub(crate) every: Duration,
 
-    /// Keep the snapshot from which replication resumes for at most this long while the site is unreachable. The units
-    /// are d, h, m and s.
+    /// Keep the snapshot from which replication resumes for at most this long, from 1h to 3650d, while the remote site
+    /// is unreachable. The units are d, h, m and s.
+    ///
+    /// The snapshot retains the space of deleted and overwritten objects. After it expires, the buckets are compared in
+    /// full. In two-way replication, objects that only one side has deleted then come back.
     #[arg(long, value_name = "TIME", value_parser = read_span, default_value = "30d")]
     pub(crate) hold: Duration,
 
-    /// Also replicate accounts, users, groups, roles, policies and access keys. Requires the site's root credentials.
+    /// Also replicate accounts, users, groups, roles, policies, OpenID providers and access keys, and their deletions,
+    /// to the remote site.
+    ///
+    /// The site must be a Stonecrop cluster. This requires its root credentials, and https unless it is on this
+    /// machine.
     #[arg(long, conflicts_with = "plain")]
     pub(crate) identities: bool,
 
-    /// Treat a Stonecrop site as a generic S3 service. Its buckets receive only current objects, and stay writable.
+    /// Treat a remote Stonecrop cluster as a generic S3 service. Its buckets receive only current objects, without
+    /// older versions or bucket settings, and stay writable.
+    ///
+    /// Other S3 services are detected without this flag. Two-way replication is not possible with such a site.
     #[arg(long)]
     pub(crate) plain: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SiteName {
-    /// Site name.
+    /// Name of the site (the replication destination) to remove.
     pub(crate) name: String,
 }
 
@@ -72,37 +97,50 @@ pub(crate) struct ReplicateArguments {
     #[command(subcommand)]
     pub(crate) command: Option<ReplicateCommand>,
 
-    /// Bucket name.
+    /// Bucket on this cluster to replicate.
     #[arg(required = true)]
     pub(crate) bucket: Option<String>,
 
-    /// Site name.
+    /// Name of the site that receives the bucket: a cluster or S3 service that was added with `site add`.
     #[arg(required = true)]
     pub(crate) site: Option<String>,
 
-    /// Replicate to this bucket at the site. A missing bucket is created [default: the name of the source bucket].
+    /// Replicate to this bucket at the remote site. A missing bucket is created [default: the name of the source
+    /// bucket].
+    ///
+    /// A different name requires the root credentials.
     #[arg(long, value_name = "BUCKET")]
     pub(crate) to: Option<String>,
 
-    /// Do not replicate deletions and delete markers.
+    /// Do not replicate deletions and delete markers, so that deleted objects remain at the remote site.
     #[arg(long)]
     pub(crate) keep_deleted: bool,
 
-    /// Replace the objects and settings of an existing bucket at the site. A Stonecrop site keeps the replaced objects
-    /// in a snapshot for 7 days.
+    /// Replace the objects and settings of an existing bucket at the remote site with those of the source bucket.
+    ///
+    /// Versions that the source lacks are deleted, unless --keep-deleted is given. The remote bucket's lifecycle rules
+    /// are disabled. A Stonecrop site keeps the previous objects in a snapshot for 7 days. A generic S3 service, or a
+    /// site added with --plain, has no such snapshot. Requires the root credentials.
     #[arg(long)]
     pub(crate) overwrite: bool,
 
-    /// Replicate in both directions, and keep the bucket at the site writable. Each side also receives the other side's
-    /// existing objects.
+    /// Replicate writes and deletions in both directions, and keep the bucket at the remote site writable.
+    ///
+    /// Each side also receives the other side's existing objects. Bucket settings are not replicated. Requires a
+    /// Stonecrop site, the root credentials, and either versioning or --last-writer-wins. Run the command at one site
+    /// only.
     #[arg(long, conflicts_with_all = ["keep_deleted", "overwrite"])]
     pub(crate) two_way: bool,
 
-    /// Allow --two-way without versioning. If both sites write a key concurrently, the older write is discarded.
+    /// Allow two-way replication without versioning. If both sites write a key concurrently, the older write is
+    /// discarded.
+    ///
+    /// The discarded write stays in a snapshot for up to 7 days, and `replicate conflicts` lists it. In a versioned
+    /// bucket, the flag applies to objects that were written before versioning was enabled.
     #[arg(long, requires = "two_way")]
     pub(crate) last_writer_wins: bool,
 
-    /// Do not prompt for confirmation.
+    /// Do not prompt for confirmation before --overwrite replaces the bucket at the remote site.
     #[arg(long, short)]
     pub(crate) yes: bool,
 
@@ -114,47 +152,57 @@ pub(crate) struct ReplicateArguments {
 pub(crate) enum ReplicateCommand {
     /// Query the source and its targets for a bucket's replication status.
     ///
-    /// The exit code is 0 if every target is up to date.
+    /// Run the command against the cluster on which the replication was started. The exit code is 0 if the bucket has
+    /// at least one target and every target is up to date.
     Status(With<StatusArguments>),
-    /// List the writes that lost a conflict with a write at the other site, and where they are kept.
-    Conflicts(With<BucketName>),
-    /// Stop replicating a bucket to a site. The data at the site is kept.
-    Stop(With<StopArguments>),
-    /// Promote a replica or a two-way replicated bucket to an ordinary bucket, and fence the other site.
+    /// List the writes that lost a conflict in two-way replication, and the snapshots that keep them.
     ///
-    /// Run the command against the site that has the bucket. A replica receives the policy, lifecycle rules and other
-    /// settings of its source. The command lists the differences.
+    /// Up to 100 conflicts of the last 7 days are listed. Run the command against the cluster on which the replication
+    /// was started.
+    Conflicts(With<BucketName>),
+    /// Stop replicating a bucket to a remote site, or in both directions. The data at the site is kept.
+    ///
+    /// A one-way replica on a Stonecrop cluster stays read-only until `replicate promote` is run there.
+    Stop(With<StopArguments>),
+    /// Make a read-only replica or a two-way replicated bucket an ordinary writable bucket, for a failover.
+    ///
+    /// Run the command against the cluster that has the bucket. The bucket then rejects replication from the other
+    /// site, so it lacks the changes that have not arrived yet. A replica receives the policy, lifecycle rules and
+    /// other settings of its source. The command lists the differences.
+    ///
+    /// The command also makes a bucket writable that `backup restore` has left incomplete.
     Promote(With<PromoteArguments>),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct StatusArguments {
-    /// Bucket name.
+    /// Source bucket whose replication status is shown.
     pub(crate) bucket: String,
 
-    /// Wait at most this long, such as 5m, until every replication target is up to date. The units are d, h, m and s.
+    /// Wait at most this long, such as 5m, until no replication target is behind or failing. The units are d, h, m and
+    /// s.
     #[arg(long, value_name = "TIME", value_parser = read_span)]
     pub(crate) wait: Option<Duration>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct BucketName {
-    /// Bucket name.
+    /// Two-way replicated bucket whose conflicts are listed.
     pub(crate) bucket: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct StopArguments {
-    /// Bucket name.
+    /// Source bucket whose replication is stopped.
     pub(crate) bucket: String,
 
-    /// Site name.
+    /// Name of the site (the replication destination) that no longer receives the bucket's changes.
     pub(crate) site: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PromoteArguments {
-    /// Name of the replica or two-way replicated bucket to promote.
+    /// Name of the replica or two-way replicated bucket that becomes an ordinary writable bucket.
     pub(crate) bucket: String,
 
     /// Do not prompt for confirmation.
@@ -164,7 +212,7 @@ pub(crate) struct PromoteArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct DigestArguments {
-    /// Bucket name, or a snapshot as BUCKET--at-NAME.
+    /// Bucket whose object versions are hashed, or a snapshot of it as BUCKET--at-NAME.
     pub(crate) bucket: String,
 }
 
