@@ -20,7 +20,7 @@ pub struct LifecycleState {
     pub index: LifecycleIndex,
 }
 
-/// An entry of the lifecycle index.
+/// An entry of the lifecycle index: a version or an upload, and the time at which it expires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DueEntry {
     /// The due time.
