@@ -46,7 +46,7 @@ impl Shell {
     ///
     /// # Errors
     ///
-    /// Fails if a name is invalid or a request fails.
+    /// Fails if a name is invalid, a request fails, or an existing bucket lacks the requested object lock.
     pub(crate) async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
         for target in self.whole_buckets(targets)? {
             let mut headers = HeaderMap::new();
@@ -58,6 +58,9 @@ impl Shell {
             let is_there = target.service.has_bucket(&target.bucket).await.unwrap_or(false);
             if is_there && !options.may_exist {
                 return Err(Error::BucketExists { name: target.shown() });
+            }
+            if is_there && options.with_lock {
+                require_lock(&target).await?;
             }
             if !is_there {
                 target.service.create_bucket(&target.bucket, headers).await.map_err(target.error())?;
@@ -205,6 +208,16 @@ async fn remove_if_empty(bucket: &Remote) -> Result<bool> {
 async fn has_versions(bucket: &Remote) -> Result<bool> {
     let page = bucket.service.list_versions(&bucket.bucket, Scope { prefix: "", is_folded: false }, None).await;
     Ok(!page.map_err(bucket.error())?.objects.is_empty())
+}
+
+/// Fails unless the existing bucket has object lock. `mb` does not enable it there, because that cannot be undone.
+async fn require_lock(bucket: &Remote) -> Result<()> {
+    let (_, has_lock) = bucket.service.versioning_and_lock(&bucket.bucket).await.map_err(bucket.error())?;
+    if has_lock {
+        return Ok(());
+    }
+    let message = "the bucket already exists without object lock: --with-lock enables it only for a new bucket";
+    Err(Error::Refused { place: bucket.shown(), message: message.to_owned() })
 }
 
 async fn enable_versions(target: &Remote) -> Result<()> {

@@ -213,7 +213,7 @@ pub(crate) struct MakeBucketArguments {
 
     /// Succeed if the bucket already exists.
     ///
-    /// For an existing bucket, --with-versioning still applies, but --with-lock is ignored.
+    /// For an existing bucket, --with-versioning still applies, and --with-lock fails unless it has object lock.
     #[arg(long, short = 'p')]
     pub(crate) ignore_existing: bool,
 }
