@@ -1,5 +1,6 @@
 """A flag that is accepted takes effect. A flag that cannot take effect is refused."""
 
+import json
 
 import pytest
 
@@ -21,3 +22,23 @@ def test_mb_with_lock_fails_for_an_existing_bucket_without_object_lock(operator)
     operator("mb", "-p", "s3://unlocked")
     for _ in range(2):
         operator("mb", "-p", "--with-lock", "s3://locked")
+
+
+def test_new_credentials_keep_the_pause_and_the_rate_of_a_shadow(operator, old, old_bucket):
+    def pace(*flags):
+        shadow = json.loads(operator("admin", "bucket", "shadow", old_bucket, "--json", "--from", old.endpoint, *flags))
+        return shadow["state"], shadow["rate"]
+
+    assert pace("--paused", "--rate", "1MiB") == ("paused", 1 << 20)
+    assert pace() == ("paused", 1 << 20)
+    assert pace("--rate", "0") == ("paused", None)
+
+
+@pytest.mark.parametrize("action", ["status", "abandon"])
+def test_a_rate_is_refused_with_a_shadow_action_that_sets_none(operator, old, old_bucket, action):
+    words = ["admin", "bucket", "shadow", old_bucket, "--json"]
+    operator(*words, "--from", old.endpoint, "--paused")
+    operator(*words, "--rate", "1MiB")
+    operator(*words, action, "--rate", "2MiB", code=2, said="--rate cannot be used with")
+    shadow = json.loads(operator(*words, "status", code=1))
+    assert (shadow["state"], shadow["rate"]) == ("paused", 1 << 20)

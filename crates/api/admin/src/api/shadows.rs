@@ -49,7 +49,12 @@ pub(crate) async fn begin_shadow(
     Path(name): Path<String>,
     Sent(new): Sent<NewShadow>,
 ) -> ApiResult<Shadow> {
-    state.migration_sources.begin(&state.store, &name, source(new)?).await.map_err(|error| match error {
+    let present = match state.store.buckets().find(&name).await {
+        Err(store::Error::NoSuchBucket) => None,
+        found => state.store.shadows().source(&found?).await?,
+    };
+    let source = source(new, &present.unwrap_or_default())?;
+    state.migration_sources.begin(&state.store, &name, source).await.map_err(|error| match error {
         shadow::Error::Store(store::Error::BucketNotEmpty) => conflict("a shadow requires an empty bucket"),
         shadow::Error::OtherSource { .. } => conflict(&error.to_string()),
         shadow::Error::Store(store::Error::MigrationSource(_)) | shadow::Error::BucketName { .. } => {
@@ -94,7 +99,9 @@ pub(crate) async fn abandon_shadow(State(state): State<AdminState>, Path(name): 
     shadow_status(State(state), Path(name)).await
 }
 
-fn source(NewShadow { from, region, access_key, secret_key, pace }: NewShadow) -> Result<Source, Refused> {
+/// Builds the migration source of a request. The fields of `pace` that the request omits are taken from `present`.
+fn source(new: NewShadow, present: &Source) -> Result<Source, Refused> {
+    let NewShadow { from, region, access_key, secret_key, pace } = new;
     // The error message does not repeat the URL of the migration source, which may contain a secret.
     let parts =
         from.trim_end_matches('/').rsplit_once('/').filter(|(start, _)| start.contains("://") && !from.contains('@'));
@@ -105,7 +112,8 @@ fn source(NewShadow { from, region, access_key, secret_key, pace }: NewShadow) -
     }
     let (endpoint, bucket) = (endpoint.to_owned(), bucket.to_owned());
     let (region, credentials) = (region.unwrap_or_else(|| "us-east-1".to_owned()), access_key.zip(secret_key));
-    Ok(paced(Source { endpoint, bucket, region, credentials, ..Source::default() }, pace))
+    let (is_paused, rate) = (present.is_paused, present.rate);
+    Ok(paced(Source { endpoint, bucket, region, credentials, is_paused, rate, ..Source::default() }, pace))
 }
 
 fn paced(source: Source, ShadowPace { paused, rate }: ShadowPace) -> Source {

@@ -54,12 +54,19 @@ fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow:
     let pace = |paused| ShadowPace { paused, rate: wanted.rate };
     Ok(match (&wanted.from, wanted.action) {
         (Some(from), _) => {
-            Request::new(Method::PUT, path).with(&new_shadow(hooks, &wanted.name, from, pace(Some(wanted.paused)))?)
+            let new = new_shadow(hooks, &wanted.name, from, pace(wanted.paused.then_some(true)))?;
+            Request::new(Method::PUT, path).with(&new)
+        }
+        (None, Some(ShadowAction::Status | ShadowAction::Abandon)) if wanted.rate.is_some() => {
+            return Err(UsageError(
+                "--rate cannot be used with `status` or `abandon`: omit the action to set the limit",
+            )
+            .into());
         }
         (None, Some(ShadowAction::Abandon)) => Request::new(Method::DELETE, path),
         (None, Some(ShadowAction::Pause)) => Request::post(path).with(&pace(Some(true))),
         (None, Some(ShadowAction::Resume)) => Request::post(path).with(&pace(Some(false))),
-        (None, _) if wanted.rate.is_some() => Request::post(path).with(&pace(None)),
+        (None, None) if wanted.rate.is_some() => Request::post(path).with(&pace(None)),
         (None, Some(ShadowAction::Status) | None) => Request::get(path),
     })
 }

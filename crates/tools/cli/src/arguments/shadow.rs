@@ -20,8 +20,8 @@ pub(crate) struct ShadowArguments {
     /// The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY, or else
     /// from an alias with that URL. Without either, requests are anonymous.
     ///
-    /// On an existing shadow, the flag changes the source's address and credentials, but not its bucket name. It also
-    /// resumes the background copy and removes the rate limit, unless --paused and --rate are repeated.
+    /// On an existing shadow, the flag changes the source's address and credentials, but not its bucket name. A paused
+    /// background copy stays paused, and the rate limit is kept unless --rate is given.
     #[arg(long, value_name = "URL")]
     pub(crate) from: Option<String>,
     /// Start the migration with its background copy paused. Use this while clients still write to the source.
@@ -32,6 +32,7 @@ pub(crate) struct ShadowArguments {
     /// Limit the migration's background copy to this many bytes per second, such as 100MiB. 0 means no limit.
     ///
     /// The flag also changes the limit of a running migration. Copies that clients' requests cause are not limited.
+    /// It cannot be used with the actions `status` and `abandon`.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     pub(crate) rate: Option<u64>,
     #[command(flatten)]
