@@ -5,6 +5,7 @@ import json
 import pytest
 
 from migration import environment
+from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.commands import Commands
 
 
@@ -42,3 +43,13 @@ def test_a_rate_is_refused_with_a_shadow_action_that_sets_none(operator, old, ol
     operator(*words, action, "--rate", "2MiB", code=2, said="--rate cannot be used with")
     shadow = json.loads(operator(*words, "status", code=1))
     assert (shadow["state"], shadow["rate"]) == ("paused", 1 << 20)
+
+
+def test_no_sign_request_applies_to_an_alias_unless_an_s3_path_is_given(operator, new):
+    operator("alias", "set", "own", new.endpoint, ACCESS_KEY, SECRET_KEY)
+    operator("mb", "own/open", "own/closed")
+    operator("public", "own/open", "download")
+    operator("put", "own/open/key", standard_input=b"text")
+    operator("cp", "--no-sign-request", "s3://open/key", "own/closed/key")
+    assert operator("cat", "--no-sign-request", "own/open/key") == "text"
+    operator("cat", "--no-sign-request", "own/closed/key", code=1, said="denied")

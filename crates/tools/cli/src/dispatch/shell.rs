@@ -89,6 +89,8 @@ pub(crate) fn open(hooks: &ServerHooks, service: &ServiceArguments) -> Shell {
         service.clone();
     let ca_bundle = ca_bundle.map(PathBuf::from);
     let kept = kept_keys(hooks, &env, &variables);
+    // In `cp --no-sign-request s3://public/key ALIAS/bucket`, the flag is meant for the `s3://` path only.
+    let has_s3_path = std::env::args_os().any(|word| word.as_encoded_bytes().starts_with(b"s3://"));
     let client_config = ClientConfig {
         variables,
         endpoint,
@@ -99,6 +101,7 @@ pub(crate) fn open(hooks: &ServerHooks, service: &ServiceArguments) -> Shell {
         is_mc: super::mc::is_called(&Vec::from_iter(std::env::args_os().take(1))),
         has_opaque_etags: opaque_etags,
         is_anonymous: no_sign_request,
+        has_anonymous_aliases: no_sign_request && !has_s3_path,
         kept,
     };
     Shell::new(&env, client_config, Output::new(if json { Form::Json } else { Form::Text }))

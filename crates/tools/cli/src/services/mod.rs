@@ -49,8 +49,10 @@ pub(crate) struct ClientConfig {
     pub(crate) is_mc: bool,
     /// Whether ETags are never treated as MD5 digests of the content.
     pub(crate) has_opaque_etags: bool,
-    /// Whether requests are sent without credentials.
+    /// Whether requests to `s3://` paths are sent without credentials.
     pub(crate) is_anonymous: bool,
+    /// Whether requests to paths with an alias are sent without the alias's credentials.
+    pub(crate) has_anonymous_aliases: bool,
     /// The stored credentials of the local server, if this user can read them.
     pub(crate) kept: Option<Keys>,
 }
@@ -123,11 +125,13 @@ impl Services {
     /// Fails if an alias file is invalid.
     pub(crate) fn named(&self, name: &str) -> Result<Option<Service>> {
         // Paths such as `/photos` and `./photos` cannot be aliases, so no file has to be read.
-        if is_alias(name) {
-            self.open(name, || Ok(self.aliases()?.remove(name).map(|(alias, _)| alias)))
-        } else {
-            Ok(None)
+        if !is_alias(name) {
+            return Ok(None);
         }
+        self.open(name, || {
+            let Some((alias, _)) = self.aliases()?.remove(name) else { return Ok(None) };
+            Ok(Some(if self.client_config.has_anonymous_aliases { Alias { keys: None, ..alias } } else { alias }))
+        })
     }
 
     /// Returns all aliases, each with the place that defines it. Environment variables take precedence over Stonecrop's

@@ -173,9 +173,10 @@ pub struct ServiceArguments {
     #[arg(long, value_name = "NAME")]
     pub(crate) profile: Option<String>,
 
-    /// Send anonymous requests to `s3://` paths, for public buckets.
+    /// Send anonymous requests, for public buckets.
     ///
-    /// Paths with an alias still use its credentials. With `alias set`, the flag creates an alias without credentials.
+    /// If the command has both `s3://` paths and paths with an alias, only the `s3://` paths are anonymous. With `alias
+    /// set`, the flag creates an alias without credentials.
     #[arg(long)]
     pub(crate) no_sign_request: bool,
 
