@@ -53,3 +53,10 @@ def test_no_sign_request_applies_to_an_alias_unless_an_s3_path_is_given(operator
     operator("cp", "--no-sign-request", "s3://open/key", "own/closed/key")
     assert operator("cat", "--no-sign-request", "own/open/key") == "text"
     operator("cat", "--no-sign-request", "own/closed/key", code=1, said="denied")
+
+
+def test_site_region_takes_precedence_over_the_region_of_an_alias(operator, make_server):
+    site = make_server().start()
+    operator("alias", "--region", "eu-west-1", "set", "far", site.endpoint, ACCESS_KEY, SECRET_KEY)
+    for flags, region in [([], "eu-west-1"), (["--site-region", "us-east-1"], "us-east-1")]:
+        assert operator.json("site", "add", "far", "far", *flags)[0]["options"]["region"] == region

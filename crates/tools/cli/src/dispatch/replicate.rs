@@ -9,20 +9,23 @@ use crate::commands::sites::ReplicateOptions;
 use crate::dispatch::shell::{consent, just, with_shell};
 use crate::exit;
 use crate::hooks::ServerHooks;
+use crate::services::REGION;
 
 pub(crate) fn site(hooks: &ServerHooks, command: SiteCommand) -> anyhow::Result<ExitCode> {
     match command {
         SiteCommand::Add(With { own, service }) => {
             let options = SiteOptions {
                 url: own.url,
-                region: own.site_region,
+                region: REGION.to_owned(),
                 plain: own.plain,
                 identities: own.identities,
                 every_seconds: own.every.as_secs(),
                 hold_seconds: own.hold.as_secs(),
                 limits: own.limit,
             };
-            just(hooks, &service, async |shell| shell.replication().add_site(own.name, options, own.access_key).await)
+            just(hooks, &service, async |shell| {
+                shell.replication().add_site(own.name, options, own.access_key, own.site_region).await
+            })
         }
         SiteCommand::List(service) => just(hooks, &service, async |shell| shell.replication().list_sites().await),
         SiteCommand::Remove(With { own, service }) => {

@@ -25,7 +25,8 @@ pub(crate) use source::MigrationSource;
 /// The default address of the local server.
 const OWN_SERVER: &str = "http://127.0.0.1:9000";
 
-const REGION: &str = "us-east-1";
+/// The default signing region.
+pub(crate) const REGION: &str = "us-east-1";
 
 /// The maximum size of a configuration file, in bytes.
 const FILE_SIZE_MAX: u64 = 4 << 20;

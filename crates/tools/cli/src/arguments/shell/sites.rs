@@ -35,7 +35,8 @@ pub(crate) struct AddArguments {
 
     /// S3 endpoint of the replication destination, as http(s)://HOST:PORT or as a name from `stonecrop alias`.
     ///
-    /// An alias also supplies its region, and its credentials unless they are temporary or --access-key is given.
+    /// An alias also supplies its region unless --site-region is given, and its credentials unless they are temporary
+    /// or --access-key is given.
     pub(crate) url: String,
 
     /// Sign replication requests to the remote site with this access key [default: the alias's key, or a prompt].
@@ -44,9 +45,9 @@ pub(crate) struct AddArguments {
     #[arg(long, value_name = "KEY")]
     pub(crate) access_key: Option<String>,
 
-    /// Sign replication requests to the remote site for this region. The region of an alias takes precedence.
-    #[arg(long, value_name = "NAME", default_value = "us-east-1")]
-    pub(crate) site_region: String,
+    /// Sign replication requests to the remote site for this region [default: the alias's region, or us-east-1].
+    #[arg(long, value_name = "NAME")]
+    pub(crate) site_region: Option<String>,
 
     /// Limit the bandwidth of all replication with the remote site, such as 200MiB/s, or limit it between two times in
     /// UTC, such as 22:00-06:00=2GiB/s. Repeatable.

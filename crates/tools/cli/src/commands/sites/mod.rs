@@ -57,12 +57,13 @@ impl Shell {
 
 impl Replication<'_> {
     /// Adds a replication site. Its address may be an alias. Missing credentials are read from the terminal or standard
-    /// input.
+    /// input. `region` takes precedence over the alias's region, which takes precedence over that of `options`.
     pub(crate) async fn add_site(
         &self,
         name: String,
         mut options: SiteOptions,
         access_key: Option<String>,
+        region: Option<String>,
     ) -> Result<()> {
         let mut keys = None;
         if !options.url.contains("://") {
@@ -71,6 +72,7 @@ impl Replication<'_> {
             (options.url, options.region) = (alias.url, alias.region.unwrap_or(options.region));
             keys = alias.keys.filter(|keys| access_key.is_none() && keys.session_token.is_none());
         }
+        options.region = region.unwrap_or(options.region);
         let read = |what| {
             alias::prompt(what).map_err(|_| Error::Usage("expected the credentials of the site on standard input"))
         };
