@@ -1,11 +1,13 @@
 """A flag that is accepted takes effect. A flag that cannot take effect is refused."""
 
 import json
+import os
 
 import pytest
 
+from cluster import join_token
 from migration import environment
-from stonecrop import ACCESS_KEY, SECRET_KEY
+from stonecrop import ACCESS_KEY, SECRET_KEY, free_port, wait_until
 from support.commands import Commands
 
 
@@ -60,3 +62,20 @@ def test_site_region_takes_precedence_over_the_region_of_an_alias(operator, make
     operator("alias", "--region", "eu-west-1", "set", "far", site.endpoint, ACCESS_KEY, SECRET_KEY)
     for flags, region in [([], "eu-west-1"), (["--site-region", "us-east-1"], "us-east-1")]:
         assert operator.json("site", "add", "far", "far", *flags)[0]["options"]["region"] == region
+
+
+def test_trace_also_keeps_the_discovered_nodes(make_server, tmp_path):
+    address = f"127.0.0.1:{free_port()}"
+    first = make_server(flags=["--node-address", address, "--init"]).start()
+    second = make_server(flags=["--node-address", f"127.0.0.2:{free_port()}", "--join", address, "--token", join_token(first.output_path)])
+    # A node is discovered if it has the admin port of the first node, on the host of its node address.
+    words = second.command()
+    words[words.index("--admin-address") + 1] = f"127.0.0.2:{first.admin_port}"
+    second.command = lambda: words
+    client, url = second.start().client(), f"http://127.0.0.1:{first.admin_port}"
+    with Commands(tmp_path, first.endpoint).start("admin", "trace", "--json", "--also", url, STONECROP_ADMIN_URL=url) as trace:
+        os.set_blocking(trace.stdout.fileno(), False)
+        try:
+            wait_until(lambda: client.list_buckets() and b"ListBuckets" in (trace.stdout.read() or b""), 5, "a request of the second node")
+        finally:
+            trace.kill()

@@ -47,8 +47,8 @@ pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &T
     bail!("all traced nodes have stopped responding")
 }
 
-/// Returns the nodes to trace, each with its starting position. They are the node of `first` and those given with
-/// `--also`. Without `--also`, all other nodes that respond at their guessed admin address are added.
+/// Returns the nodes to trace, each with its starting position. They are the node of `first`, those given with
+/// `--also`, and all other nodes that respond at their guessed admin address.
 async fn begin(
     first: Session,
     arguments: &AdminArguments,
@@ -57,13 +57,14 @@ async fn begin(
     let seen: Overview = read(&first.request(Request::get("cluster")).await?)?;
     let begun: Trace = read(&first.request(Request::get("trace")).await?)?;
     let (mut followed, mut silent) = (Vec::new(), Vec::new());
+    let mut known = BTreeSet::from([begun.node]);
     for url in &wanted.also {
         let session = first.beside(url, arguments)?;
-        let begun = read(&session.request(Request::get("trace")).await?)?;
+        let begun: Trace = read(&session.request(Request::get("trace")).await?)?;
+        known.insert(begun.node);
         followed.push((session, begun));
     }
-    let others = seen.nodes.iter().filter(|node| node.id != begun.node && wanted.also.is_empty());
-    for node in others {
+    for node in seen.nodes.iter().filter(|node| !known.contains(&node.id)) {
         let Some(url) = likely_url(&arguments.endpoint, &node.address) else { continue };
         let session = first.beside(&url, arguments)?;
         let result = tokio::select! {

@@ -81,9 +81,9 @@ pub(crate) struct TraceArguments {
     #[arg(long, value_name = "TIME", value_parser = read_time)]
     pub(crate) slower: Option<Duration>,
 
-    /// Trace the nodes at these comma-separated admin addresses, in addition to the node at --endpoint.
+    /// Also trace the nodes at these comma-separated admin addresses.
     ///
-    /// No other nodes are then traced. By default, all nodes that use the admin port of --endpoint are traced.
+    /// Nodes that use the admin port of --endpoint are always traced. The flag is needed only for the others.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     pub(crate) also: Vec<String>,
 }
