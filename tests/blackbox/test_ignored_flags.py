@@ -79,3 +79,10 @@ def test_trace_also_keeps_the_discovered_nodes(make_server, tmp_path):
             wait_until(lambda: client.list_buckets() and b"ListBuckets" in (trace.stdout.read() or b""), 5, "a request of the second node")
         finally:
             trace.kill()
+
+
+def test_join_without_a_node_address_is_refused(make_server):
+    server = make_server(flags=["--join", f"127.0.0.1:{free_port()}"]).spawn()
+    wait_until(lambda: server.process.poll() is not None or server.health("ready") == 200)
+    assert server.process.poll() == 2, "a standalone store has started"
+    assert "add --node-address HOST:PORT" in server.log()

@@ -36,7 +36,7 @@ pub(super) struct NodeSettings {
     ///
     /// A new node also needs a join token or the cluster secret. With a token, one address is enough. An existing
     /// member uses the addresses to find the other members after all addresses have changed. Repeat the flag, or
-    /// separate several addresses with commas.
+    /// separate several addresses with commas. Requires --node-address or --cluster-secret.
     #[arg(long, value_name = "HOST:PORT", env = "STONECROP_JOIN", value_delimiter = ',')]
     join: Option<Vec<String>>,
 
@@ -111,7 +111,10 @@ impl NodeSettings {
             (address, ..) => address,
         };
         let Some(address) = address else {
-            let is_alone = !self.init && self.join.zip(token).is_none() && rack.is_empty();
+            // An empty `STONECROP_JOIN` or `join = []` names no cluster.
+            let is_alone = !self.init
+                && self.join.as_ref().is_none_or(|seeds| seeds.iter().all(String::is_empty))
+                && rack.is_empty();
             let message = "--init, --join and --rack apply only to a cluster node: add --node-address HOST:PORT";
             return if is_alone { Ok(None) } else { Err(Error::Together(message)) };
         };
