@@ -85,6 +85,8 @@ pub struct Limits {
     pub pauses_max: usize,
     /// The time that a shutdown waits for requests in progress.
     pub shutdown_timeout: Duration,
+    /// The time that a connection accepted just before a shutdown has to send its first request.
+    pub first_request_timeout: Duration,
     /// The memory budget for the buffered XML bodies of all requests, in bytes.
     pub xml_bytes_max: usize,
     /// The memory budget for all S3 Select queries, in bytes.
@@ -101,6 +103,7 @@ impl Default for Limits {
             body_timeout: Duration::from_secs(30),
             pauses_max: 2048,
             shutdown_timeout: Duration::from_secs(30),
+            first_request_timeout: Duration::from_secs(1),
             xml_bytes_max: 64 * 1024 * 1024,
             query_bytes_max: 128 * 1024 * 1024,
             bucket_log_bytes_max: 32 * 1024 * 1024,

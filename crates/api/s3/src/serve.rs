@@ -22,7 +22,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
@@ -164,6 +164,19 @@ impl Server {
         }
     }
 
+    /// Returns when a connection must close after its current request. `requested` is notified by each request.
+    ///
+    /// Clients do not expect a new connection to close, so its first request is awaited. The server that runs during
+    /// startup shuts down while the node keeps serving, and may have just accepted a connection.
+    async fn until_closing(&self, requested: &Notify) {
+        self.shutdown.cancelled().await;
+        tokio::select! {
+            biased;
+            () = requested.notified() => {}
+            () = self.env.clock.sleep(self.limits.first_request_timeout) => {}
+        }
+    }
+
     /// Serves the requests of one connection until it closes.
     async fn run(&self, stream: TcpStream, remote: SocketAddr) {
         // `TCP_NODELAY` sends small responses immediately. Keepalive frees the connections of vanished clients.
@@ -181,7 +194,10 @@ impl Server {
         let (peer, certificate) = (Peer { address: remote, tls }, tls::client_certificate(&io));
         let (router, unread) = (self.router.clone(), Arc::new(AtomicBool::new(false)));
         let noted = unread.clone();
+        let requested = Arc::new(Notify::new());
+        let on_request = requested.clone();
         let service = tower::service_fn(move |mut request: Request<Incoming>| {
+            on_request.notify_one();
             request.extensions_mut().insert(peer);
             if let Some(certificate) = &certificate {
                 request.extensions_mut().insert(certificate.clone());
@@ -207,7 +223,7 @@ impl Server {
             .max_header_size(HEADER_SECTION_SIZE_HARD_MAX)
             .max_headers(HEADERS_MAX)
             .serve_connection(TokioIo::new(io), TowerToHyperService::new(service));
-        let mut shutting_down = pin!(self.shutdown.cancelled().fuse());
+        let mut shutting_down = pin!(self.until_closing(&requested).fuse());
         let ended = std::future::poll_fn(|context| {
             if shutting_down.as_mut().poll(context).is_ready() {
                 Pin::new(&mut connection).graceful_shutdown();

@@ -255,6 +255,23 @@ async fn shutting_down_waits_for_requests_and_not_for_idle_connections() {
 }
 
 #[tokio::test]
+async fn a_connection_accepted_before_a_shutdown_gets_its_first_response() {
+    const REQUEST: &[u8] = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n";
+    let limits = Limits { first_request_timeout: Duration::from_secs(3600), ..Limits::default() };
+    let server = Server::start(&Env::real(), counting(), limits).await;
+    let mut new = server.connect().await;
+    // Connections are accepted in order, so a response on `used` shows that `new` has been accepted too.
+    let mut used = server.connect().await;
+    used.write_all(REQUEST).await.unwrap();
+    used.read_u8().await.unwrap();
+    server.shutdown.cancel();
+    read_to_end(&mut used).await;
+    new.write_all(REQUEST).await.unwrap();
+    assert!(read_to_end(&mut new).await.starts_with("HTTP/1.1 200"));
+    server.task.join().await.unwrap();
+}
+
+#[tokio::test]
 async fn a_server_that_shuts_down_leaves_queued_connections_to_its_successor() {
     let (env, shutdown) = (Env::real(), CancellationToken::new());
     shutdown.cancel();
