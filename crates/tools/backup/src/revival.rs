@@ -16,7 +16,7 @@ use crate::error::{Error, Result};
 use crate::point::Point;
 use crate::repository::Repository;
 
-/// The names of the identity documents in the text of [`Cluster::Identities`], without their contents.
+/// The names of the IAM records, such as users and keys, in the JSON response to [`Cluster::Identities`].
 #[derive(Deserialize)]
 struct Names {
     /// The change stamp of the cluster's identities. It is zero until the first change of an identity.
