@@ -135,9 +135,10 @@ impl From<store::Error> for Error {
                 Self::with_message(ErrorCode::BucketNotEmpty, message)
             }
             Store::IsSnapshot => Self::with_message(ErrorCode::MethodNotAllowed, "Snapshots are read-only."),
-            Store::SnapshotLocked => {
-                Self::with_message(ErrorCode::AccessDenied, "The snapshot is locked. The lock cannot be shortened.")
-            }
+            Store::SnapshotLocked => Self::with_message(
+                ErrorCode::AccessDenied,
+                "A snapshot cannot be deleted while it is locked, and its lock cannot be shortened.",
+            ),
             Store::NoSuchSnapshot => {
                 Self::with_message(ErrorCode::NoSuchBucket, "The specified snapshot does not exist.")
             }

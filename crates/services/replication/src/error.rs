@@ -16,7 +16,7 @@ pub enum Error {
         name: String,
     },
     /// The site is in use, because a bucket is replicated to it. That replication must be stopped first.
-    #[error("the bucket {bucket} is replicated to this site")]
+    #[error("the bucket {bucket} is replicated to this site: run `stonecrop replicate stop {bucket} SITE` first")]
     InUse {
         /// One of the buckets that use the site.
         bucket: String,

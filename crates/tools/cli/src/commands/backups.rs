@@ -281,7 +281,7 @@ impl Backups<'_> {
         let filled = points.iter().rfind(|point| !point.buckets.is_empty()).map(|point| point.number);
         let newest = points.into_iter().max_by_key(|point| buckets.is_empty() && point.selection.is_empty());
         let message = match (newest, filled) {
-            (None, _) => "no such restore point: run `stonecrop backup list` to list the restore points".to_owned(),
+            (None, _) => "no such restore point: `stonecrop backup list` shows the points and their buckets".to_owned(),
             // Refuse a restore point without buckets if another has some: it may be a backup of an empty replacement
             // cluster.
             (Some(point), Some(filled)) if point.buckets.is_empty() => {

@@ -182,7 +182,7 @@ impl Replication<'_> {
             json!({ "status": "success", "bucket": bucket.bucket, "settings": settings, "warnings": warnings });
         self.0.output.report(&result, || {
             let lines = differences.iter().map(|difference| format!("\n  {}", difference_line(difference, "applied")));
-            format!("{} is now an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
+            format!("{} is an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
         })
     }
 
