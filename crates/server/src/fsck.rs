@@ -22,7 +22,7 @@ struct Checked {
     report: FsckReport,
     #[serde(flatten)]
     keys: KeyReport,
-    /// The disks that were not given to `stonecrop fsck` and are not at their last known path.
+    /// The disks that were not given to `stonecrop fsck` or could not be opened.
     missing_disks: Vec<MissingDisk>,
     #[serde(skip)]
     disk_count: usize,

@@ -43,8 +43,8 @@ pub enum Error {
     },
     /// No available disk has the metadata. The missing disks must be brought back.
     #[error(
-        "no available storage directory contains the cluster's metadata ({present} found): reattach the missing disks \
-         ({missing:?})"
+        "none of the available storage directories ({present}) contains the cluster's metadata: reattach the missing \
+         disks, and specify all storage directories (specified but unavailable: {missing:?})"
     )]
     MetadataMissing {
         /// The number of this cluster's directories that were found.
