@@ -1,6 +1,8 @@
 """Starting, stopping, and what is said meanwhile."""
 
 import json
+import pathlib
+import signal
 import subprocess
 
 import pytest
@@ -101,3 +103,12 @@ def test_a_download_that_arrived_is_logged_as_complete(make_server):
     server.stop()
     [event] = [line for line in server.log().splitlines() if '"operation":"GetObject"' in line]
     assert '"complete":true' in event
+
+
+def test_a_signal_ends_a_start_as_soon_as_it_has_a_handler(make_server):
+    server = make_server().spawn()
+    status = pathlib.Path(f"/proc/{server.process.pid}/status")
+    # The interval between the handler and the code that waits for it is too short for `wait_until`.
+    while not int(status.read_text().split("SigCgt:")[1].split()[0], 16) >> (signal.SIGTERM - 1) & 1:
+        assert server.process.poll() is None, server.log()
+    server.stop()

@@ -67,7 +67,6 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     for UnknownVariable { name, similar } in &config.unknown_variables {
         tracing::warn!(variable = name.as_str(), similar = similar.as_deref(), "unknown environment variable ignored");
     }
-    exit::end_on_second_interrupt()?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let files = CountedFiles::new(env.files.clone());
@@ -82,6 +81,8 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     ManuallyDrop::new(runtime).block_on(async {
         // The handlers outlive a restart, so that a signal during it is not lost.
         let mut signals = Signals::install()?;
+        // This handler also catches the first signal, which would be lost if `signals` did not exist yet.
+        exit::end_on_second_interrupt()?;
         while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
             tracing::warn!("the disks accept metadata writes again: restarting from the stored state");
         }
