@@ -94,7 +94,7 @@ WRONG = [
     (["disk", "add", "two", "/etc"], WRONG_USE, "invalid value"),
     (["disk", "drain", ""], REFUSED, "no disk, or more than one"),
     (["disk", "remove", "zz"], REFUSED, "no disk, or more than one"),
-    (["disk", "remove", "DISK"], REFUSED, "drain it, and wait"),
+    (["disk", "remove", "DISK"], REFUSED, "still holds data: drain it, and wait"),
     (["node", "drain", "9"], REFUSED, "node 9 does not exist"),
     (["node", "remove", "0"], REFUSED, "node 0 does not exist"),
     (["heal", "pause"], WRONG_USE, "unrecognized subcommand"),

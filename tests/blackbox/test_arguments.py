@@ -41,7 +41,7 @@ TABLE = [
     (("server", "--erasure", "0+0", "d"), {}, WRONG_USE, ["--erasure", 'got "0+0"']),
     (("server", "--erasure", "200+100", "d"), {}, WRONG_USE, ["at most 256 in total", 'got "200+100"']),
     (("server", "--address", "127.0.0.1:0", "--admin-address", "off", "--erasure", "4+2", "a", "b", "c"), {}, REFUSED,
-     ["erasure profile 4+2 needs 6 storage directories, but got 3: specify more, or choose another profile"]),
+     ["erasure code 4+2 needs 6 storage directories, but got 3: specify more, or choose another erasure code"]),
     (("server", "--address", "localhost", "d"), {}, WRONG_USE, ["--address takes an IP address and a port such as 127.0.0.1:9000"]),
     (("server", "--admin-address", "on", "d"), {}, WRONG_USE, ["--admin-address", "or `off`"]),
     (("server", "--region", "a b", "d"), {}, WRONG_USE, ["--region takes 1 to 64 letters, digits and dashes"]),

@@ -67,7 +67,8 @@ def lose_objects(server, disks):
 def test_lost_objects_are_called_lost_until_they_are_restored(make_server):
     server = make_server(disks=3, flags=["--erasure", "1+0"]).start()
     s3 = fill(server)
-    assert text(server, "heal", "lost") == ""
+    listed = admin(server.admin_port, "heal", "lost")
+    assert (listed.returncode, listed.stdout, listed.stderr) == (0, b"", b"No lost objects were found.\n"), listed
     keys = lose_objects(server, [2])
     names = {f"photos/{key}" for key in keys}
     said = text(server, "info")

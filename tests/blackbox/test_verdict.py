@@ -85,7 +85,7 @@ def test_a_store_with_fewer_disks_than_a_write_needs_says_so(make_server):
     flags = ["--node-address", f"127.0.0.1:{free_port()}", "--init", "--erasure", "2+2"]
     server = make_server(disks=2, flags=flags).spawn()
     wait_until(lambda: "serves S3" in server.output(), 30, "the start")
-    assert f"2 disks, 2+2. WRITES FAIL: only 2 disks are configured, but the erasure profile needs 4; {TOO_FEW}" in server.output()
+    assert f"2 disks, 2+2. WRITES FAIL: only 2 disks are configured, but the erasure code needs 4; {TOO_FEW}" in server.output()
     for prefix in HEALTH_PREFIXES:
         assert wait_until(lambda: health(server.endpoint, "ready", prefix) == (503, TOO_FEW), 10, "the reason")
     s3 = server.client()

@@ -223,7 +223,7 @@ impl AcmeCertificate {
         let write = move || {
             for directory in &directories {
                 if let Err(error) = replace_file(files.as_ref(), directory, name, text.as_bytes()) {
-                    tracing::warn!(%error, ?directory, "cannot store {name}");
+                    tracing::warn!(%error, directory = %directory.display(), "cannot store {name}");
                 }
             }
         };

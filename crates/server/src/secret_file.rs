@@ -67,12 +67,15 @@ impl<T> SecretFile<T> {
             Ok(Some(_)) | Err(_) if self.preserves_other_values => {
                 let renamed = directory.join(format!("{}.replaced-{:016x}", self.file_name, env.random_u128() >> 64));
                 env.files.rename(&path, &renamed).map_err(io_error)?;
-                tracing::warn!(?renamed, "the file did not hold this store's {}, and was renamed", self.what);
+                tracing::warn!(
+                    renamed = %renamed.display(),
+                    "the file did not hold this store's {}, and was renamed", self.what
+                );
             }
             _ => {}
         }
         replace_file(env.files.as_ref(), directory, self.file_name, content.as_bytes()).map_err(io_error)?;
-        tracing::info!(?path, "wrote a copy of the {}", self.what);
+        tracing::info!(path = %path.display(), "wrote a copy of the {}", self.what);
         Ok(())
     }
 }

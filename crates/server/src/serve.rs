@@ -53,7 +53,10 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     logging::start(config.log.log_format, config.log.filter())?;
     let MinioVariables { read, unknown, certificates, .. } = &config.minio;
     if let Some(directory) = certificates {
-        tracing::info!(?directory, "using MinIO's certificates for TLS; `--certs-dir off` serves plain HTTP");
+        tracing::info!(
+            directory = %directory.display(),
+            "using MinIO's certificates for TLS; `--certs-dir off` serves plain HTTP"
+        );
     }
     if !read.is_empty() {
         tracing::info!(

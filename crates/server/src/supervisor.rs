@@ -39,6 +39,6 @@ pub(crate) fn write_url(path: &Path, url: &str) {
         file.write_all(format!("{url}\n").as_bytes())
     });
     if let Err(error) = written {
-        tracing::warn!(?path, %error, "cannot write the file given by --url-file");
+        tracing::warn!(path = %path.display(), %error, "cannot write the file given by --url-file");
     }
 }

@@ -14,7 +14,7 @@ imagePullSecrets: []
 mode: distributed
 # Number of pods. It can be increased at any time. Before decreasing it, run `stonecrop admin node remove`.
 replicas: 4
-# Volumes per pod, and the erasure profile as k+m (if empty, derived from the number of volumes). Neither can be changed
+# Volumes per pod, and the erasure code as k+m (if empty, derived from the number of volumes). Neither can be changed
 # after installation.
 drivesPerNode: 1
 erasure: ""

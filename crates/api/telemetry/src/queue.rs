@@ -48,7 +48,9 @@ impl Queue {
                     batches.extend(found);
                     folders.push_back(directory.join(FOLDER));
                 }
-                Err(error) => tracing::warn!(?directory, %error, "cannot store the audit queue on this disk"),
+                Err(error) => {
+                    tracing::warn!(directory = %directory.display(), %error, "cannot store the audit queue on this disk")
+                }
             }
         }
         batches.sort_by_key(|batch| batch.number);
@@ -103,7 +105,7 @@ impl Queue {
             let batch = self.batches.front()?;
             match read(self.files.as_ref(), batch) {
                 Ok(lines) => return Some(lines),
-                Err(error) => tracing::error!(path = ?batch.path, %error, "cannot read queued audit events"),
+                Err(error) => tracing::error!(path = %batch.path.display(), %error, "cannot read queued audit events"),
             }
             self.batches.pop_front();
         }
@@ -114,7 +116,7 @@ impl Queue {
         if let Some(Batch { path, .. }) = self.batches.pop_front()
             && let Err(error) = self.files.remove(&path)
         {
-            tracing::warn!(?path, %error, "cannot delete delivered audit events");
+            tracing::warn!(path = %path.display(), %error, "cannot delete delivered audit events");
         }
     }
 }
@@ -146,7 +148,7 @@ fn read(files: &dyn Files, batch: &Batch) -> io::Result<Vec<Vec<u8>>> {
     let lines = bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::to_vec);
     let (intact, torn): (Vec<_>, Vec<_>) = lines.partition(is_intact);
     if !torn.is_empty() {
-        tracing::warn!(path = ?batch.path, count = torn.len(), "corrupt audit events were dropped");
+        tracing::warn!(path = %batch.path.display(), count = torn.len(), "corrupt audit events were dropped");
         crate::audit::count("dropped", torn.len());
     }
     Ok(intact)

@@ -11,7 +11,7 @@ use crate::work::{Progress, Unreadable};
 pub struct Overview {
     /// The cluster id, in hexadecimal.
     pub cluster: String,
-    /// The erasure coding profile, as data and parity shards, such as `4+2`.
+    /// The erasure code, as data and parity shards, such as `4+2`.
     pub profile: String,
     /// The health status and the remaining fault tolerance. Not reported by release 0.1.
     pub verdict: Option<Verdict>,
@@ -191,7 +191,7 @@ words! {
 pub struct Table {
     /// The version of the placement table.
     pub version: u32,
-    /// The erasure coding profile, as data and parity shards, such as `4+2`.
+    /// The erasure code, as data and parity shards, such as `4+2`.
     pub profile: String,
     /// The placement groups, ordered by number.
     pub groups: Vec<Group>,

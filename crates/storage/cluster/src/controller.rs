@@ -169,7 +169,9 @@ impl Controller {
         if voters.is_empty() || voters == current {
             return Ok(());
         }
-        tracing::info!(?voters, before = ?current, "changing the set of voters");
+        let numbers =
+            |nodes: &BTreeSet<NodeId>| nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(" ");
+        tracing::info!(voters = numbers(&voters), before = numbers(&current), "changing the set of voters");
         self.consensus.set_voters(voters).await
     }
 

@@ -60,8 +60,8 @@ pub enum Error {
     },
     /// The erasure coding profile needs more directories than were given.
     #[error(
-        "erasure profile {profile} needs {} storage directories, but got {disks}: specify more, or choose another \
-         profile",
+        "erasure code {profile} needs {} storage directories, but got {disks}: specify more, or choose another \
+         erasure code",
         profile.shards()
     )]
     TooFewDisks {
@@ -80,8 +80,8 @@ pub enum Error {
     },
     /// The requested erasure coding profile differs from the one that was fixed when the cluster was created.
     #[error(
-        "the cluster's erasure profile is {existing} and cannot be changed to {wanted}: start without specifying a \
-         different profile"
+        "the cluster's erasure code is {existing} and cannot be changed to {wanted}: start without specifying a \
+         different erasure code"
     )]
     ProfileChanged {
         /// The cluster's profile.
@@ -196,7 +196,7 @@ pub enum Error {
     },
     /// The command would leave fewer working disks than a stripe has shards.
     #[error(
-        "erasure profile {profile} needs {} working disks, but only {left} would remain: add disks first",
+        "erasure code {profile} needs {} working disks, but only {left} would remain: add disks first",
         profile.shards()
     )]
     TooFewLeft {
@@ -220,10 +220,7 @@ pub enum Error {
         shortfall: String,
     },
     /// The disk still holds slots. Drain it, and wait until it is empty.
-    #[error(
-        "disk {disk} is still in use (assigned slots: {slots}): drain it, and wait until `admin info` shows it as \
-         empty"
-    )]
+    #[error("disk {disk} still holds data: drain it, and wait until `admin info` shows it as empty")]
     DiskInUse {
         /// The disk.
         disk: placement::DiskId,

@@ -358,8 +358,8 @@ impl Recoverer<'_> {
 
     fn find(&mut self, header: Option<Header>, position: Position, damage: Damage) {
         let identity = header.map(|header| header.identity);
-        tracing::warn!(extent = position.extent, offset = position.offset, ?damage, ?identity, "corruption found");
         let Position { extent, offset } = position;
+        tracing::warn!(extent, offset, ?damage, identity = identity.map(tracing::field::display), "corruption found");
         self.report.findings.push(Finding { identity, extent, offset, damage });
     }
 

@@ -68,6 +68,18 @@ pub struct Finding {
     pub damage: Damage,
 }
 
+impl std::fmt::Display for Finding {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let damage = match self.damage {
+            Damage::Corrupt => "corrupt data",
+            Damage::Unreadable => "unreadable data",
+            Damage::ExtentMissing => "missing file",
+        };
+        write!(formatter, "{damage} at offset {} of extent {}", self.offset, self.extent)?;
+        self.identity.map_or(Ok(()), |identity| write!(formatter, ", shard {identity}"))
+    }
+}
+
 /// The report of the recovery that runs when a disk is opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {

@@ -120,6 +120,12 @@ impl Error {
     }
 }
 
+/// Formats the chain of causes of `error` for the log. Returns `None` if it has no cause.
+pub(crate) fn causes(error: &dyn std::error::Error) -> Option<String> {
+    let cause = error.source()?;
+    Some(causes(cause).map_or_else(|| cause.to_string(), |rest| format!("{cause}: {rest}")))
+}
+
 impl From<Error> for meta::Error {
     /// Converts a metadata engine error to the error that readers of views and proposers of commands receive.
     fn from(error: Error) -> Self {

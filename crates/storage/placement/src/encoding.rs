@@ -44,7 +44,7 @@ impl Table {
     pub fn decode(bytes: &[u8]) -> Result<Self> {
         let mut reader = Reader { bytes };
         reader.version()?;
-        let profile = Profile::new(reader.u8()?, reader.u8()?).ok_or(damaged("invalid erasure profile"))?;
+        let profile = Profile::new(reader.u8()?, reader.u8()?).ok_or(damaged("invalid erasure code"))?;
         let version = Epoch(reader.u32()?);
         let split_count = reader.u8()?;
         let splits = (0..split_count).map(|_| reader.u32().map(Epoch)).collect::<Result<Vec<_>>>()?;

@@ -10,7 +10,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 #[expect(missing_docs, reason = "the field names and messages are self-explanatory")]
 pub enum Error {
     /// The redundancy profile is invalid. The message shows the expected form.
-    #[error("{text:?} is not a valid erasure profile: expected k+m, such as 4+2 (1 <= k, k+m <= 256)")]
+    #[error("{text:?} is not a valid erasure code: expected k+m, such as 4+2 (1 <= k, k+m <= 256)")]
     Profile { text: String },
     /// The plan was made for another table version. Plan again on the current table.
     #[error("plan is based on table version {}, but the table is at version {}", based_on.0, version.0)]

@@ -55,8 +55,8 @@ const HEALTH: &[Metric] = &[
         Gauge,
         "stonecrop_warnings",
         &[],
-        "Number of warnings in the health status: failing replication, failing notification targets and overdue \
-         backups.",
+        "Number of warnings in the health status: failing replication, failing notification targets, missing keys, a \
+         differing root secret and overdue backups.",
     ),
     (Gauge, "stonecrop_ready", &[], "1 if the node is ready for clients, otherwise 0."),
     (Gauge, "stonecrop_writable", &[], "1 if objects over 16 KiB can be written, otherwise 0."),

@@ -26,7 +26,7 @@ pub(crate) fn open_known(env: &Env, path: &Path, config: &DiskConfig) -> disk::R
     let (disk, recovery) = Disk::open(env, path, config)?;
     let id = DiskId(disk.identity().disk_id);
     for finding in &recovery.findings {
-        tracing::warn!(disk = %id, ?finding, "corruption found while opening the disk");
+        tracing::warn!(disk = %id, %finding, "corruption found while opening the disk");
     }
     Ok(Arc::new(disk))
 }

@@ -228,10 +228,16 @@ async fn agree(
             let is_silent = |met: &Vec<Option<Met>>| met.is_empty() || met.contains(&None);
             let silent = discovery.listed.iter().zip(&met).filter(|(_, met)| is_silent(met));
             let silent: Vec<&str> = silent.map(|(name, _)| name.as_str()).collect();
-            tracing::warn!(
-                silent = silent.join(" "),
-                "waiting for all machines: the cluster is created when all have responded"
-            );
+            if silent.is_empty() {
+                tracing::info!(
+                    "all machines have responded: waiting until they agree on the machine that creates the cluster"
+                );
+            } else {
+                tracing::warn!(
+                    silent = silent.join(" "),
+                    "waiting for all machines: the cluster is created when all have responded"
+                );
+            }
         }
         before = met;
         env.clock.sleep(INTERVAL).await;

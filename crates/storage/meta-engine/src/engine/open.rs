@@ -15,7 +15,7 @@ use super::effects::EffectsHash;
 use super::layers::{Layers, Marks};
 use super::worker::{Fill, Start};
 use super::{Durable, MetaConfig};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, causes};
 use crate::log::{LogConfig, LogId, MetaLog};
 use crate::mirror::{Mirror, Mirrors};
 use crate::packs::MirroredPacks;
@@ -139,7 +139,7 @@ fn choose(
         match opened {
             Ok(base) => return Ok(Chosen { record: Some((*record).clone()), base }),
             Err(error) => {
-                tracing::error!(number = record.number, %error, source = ?error, "cannot use a root record");
+                tracing::error!(number = record.number, %error, source = causes(&error), "cannot use a root record");
             }
         }
     }
@@ -226,6 +226,6 @@ fn discard_garbage(base: &Base, records: &[&RootRecord]) {
     let lists = records.iter().map(|record| &record.packs);
     let needed: BTreeMap<PackId, _> = lists.flatten().map(|(id, pack)| (*id, *pack)).collect();
     if let Err(error) = base.ground().packs.discard_unlisted(&sealed_packs(&needed)) {
-        tracing::warn!(%error, source = ?error, "cannot remove metadata packs");
+        tracing::warn!(%error, source = causes(&error), "cannot remove metadata packs");
     }
 }

@@ -16,7 +16,7 @@ use super::fold::fold;
 use super::layers::Marks;
 use super::snapshot_fetch::FetchedSnapshot;
 use super::snapshot_install::Installed;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, causes};
 use crate::mirror::{Mirror, change_each};
 use crate::roots::{PackList, RootRecord};
 
@@ -108,7 +108,7 @@ impl Worker {
     async fn flush_and_notify(&mut self, done: Option<oneshot::Sender<Result<()>>>) {
         let result = self.flush().await;
         if let Err(error) = &result {
-            tracing::error!(%error, source = ?error, "cannot flush the metadata");
+            tracing::error!(%error, source = causes(&error), "cannot flush the metadata");
             self.core.note_failure();
         }
         if let Some(done) = done {
@@ -185,7 +185,7 @@ impl Worker {
         }
         let listed: Vec<SealedPack> = needed.into_iter().map(|(id, length)| SealedPack { id, length }).collect();
         if let Err(error) = current.base.ground().packs.discard_unlisted(&listed) {
-            tracing::warn!(%error, source = ?error, "cannot remove metadata packs");
+            tracing::warn!(%error, source = causes(&error), "cannot remove metadata packs");
         }
     }
 
@@ -206,7 +206,7 @@ impl Worker {
     /// Runs one step of garbage collection, if a collection is in progress or due.
     async fn collect_some(&mut self) {
         if let Err(error) = self.collect().await.and_then(|()| self.let_go_of_previous()) {
-            tracing::error!(%error, source = ?error, "garbage collection of metadata packs failed");
+            tracing::error!(%error, source = causes(&error), "garbage collection of metadata packs failed");
             self.collector.abandon();
         }
     }

@@ -8,7 +8,7 @@ use env::{File, OpenMode};
 use super::index::Place;
 use super::record::{RECORD_HEADER_SIZE, Records};
 use super::scan::SegmentName;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, causes};
 use crate::mirror::Mirror;
 
 /// Reads entries' payloads from whichever mirror has them intact.
@@ -31,7 +31,7 @@ impl Reader {
                 Ok(payload) => return Ok(payload),
                 Err(error) => {
                     tracing::warn!(
-                        %error, source = ?error,
+                        %error, source = causes(&error),
                         "cannot read a copy of a log entry: trying the next mirror"
                     );
                     failure = error;

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use env::{File, Files, OpenMode};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, causes};
 
 /// Marker file of a mirror that missed writes. A node must not start from such mirrors alone.
 const RETIRED_FILE: &str = "retired";
@@ -139,7 +139,7 @@ impl Mirror {
     pub(crate) fn retire(&self, error: &Error) {
         if self.in_service.swap(false, Ordering::AcqRel) {
             tracing::error!(
-                directory = %self.directory.display(), %error, source = ?error,
+                directory = %self.directory.display(), %error, source = causes(&error),
                 "metadata mirror taken out of service"
             );
         }

@@ -7,7 +7,7 @@ use env::Env;
 use parking_lot::RwLock;
 
 use super::{Mirror, identity};
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, causes};
 
 /// The mirrors of one node's metadata.
 pub(crate) struct Mirrors {
@@ -132,7 +132,7 @@ fn inspect(env: &Env, candidates: &[PathBuf]) -> Result<Found> {
                 found.vacant.push(mirror);
             }
             Err(error @ Error::Io { .. }) => {
-                tracing::warn!(%error, source = ?error, "cannot check for a metadata mirror");
+                tracing::warn!(%error, source = causes(&error), "cannot check for a metadata mirror");
                 found.unreadable = Some(error);
             }
             Err(error) => return Err(error),

@@ -218,7 +218,7 @@ impl Scrubber {
     }
 
     async fn report_finding(&self, disk: &Arc<Disk>, finding: Finding) -> Result<()> {
-        tracing::warn!(disk = ?disk.path(), ?finding, "scrub found corrupt data");
+        tracing::warn!(disk = %disk.path().display(), %finding, "scrub found corrupt data");
         metrics::counter!("stonecrop_scrub_findings_total").increment(1);
         // Corruption that cannot be attributed to a shard is not reported. The shard audit finds any shards that it
         // destroyed.

@@ -42,7 +42,11 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
     if let Some(verdict) = unexamined {
         eprintln!("{}\n{INCOMPLETE}", verdict.sentence);
     }
-    Ok(exit::of_check(count == 0 && status.unreadable.is_none() && unexamined.is_none()))
+    let is_clean = count == 0 && status.unreadable.is_none() && unexamined.is_none();
+    if is_clean {
+        eprintln!("No lost objects were found.");
+    }
+    Ok(exit::of_check(is_clean))
 }
 
 fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {

@@ -31,7 +31,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
         writeln!(out, "{}: {warning}", Tone::Fair.paint("warning"))?;
     }
     let leader = seen.leader.map_or("no leader".to_owned(), |node| format!("leader: node {node}"));
-    writeln!(out, "cluster {}, erasure coding {}; {leader}", seen.cluster, seen.profile)?;
+    writeln!(out, "cluster {}, erasure code {}; {leader}", seen.cluster, seen.profile)?;
     if let Some(Capacity { used, available }) = seen.capacity {
         writeln!(out, "objects have {} of data; {} of capacity is available", bytes(used), bytes(available))?;
     }

@@ -126,7 +126,8 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
         writeln!(out, "too few disks are available to store all shards: add disks")?;
     }
     if !status.complete {
-        if !is_lost || status.seconds_left != Some(0) {
+        let has_work = !status.queue.is_empty() || 0 < rebuilding + vacant;
+        if has_work && (!is_lost || status.seconds_left != Some(0)) {
             writeln!(out, "time left: {}", time_left(status.seconds_left))?;
         }
         let (lost, unknown) = (status.lost_shards, status.unknown_shards);

@@ -21,7 +21,8 @@ pub(crate) struct ShadowArguments {
     /// from an alias with that URL. Without either, requests are anonymous.
     ///
     /// On an existing shadow, the flag changes the source's address and credentials, but not its bucket name. A paused
-    /// background copy stays paused, and the rate limit is kept unless --rate is given.
+    /// background copy stays paused, and the rate limit is kept unless --rate is given. A server of an older release
+    /// resumes the copy and removes the rate limit, so repeat --paused and --rate there.
     #[arg(long, value_name = "URL")]
     pub(crate) from: Option<String>,
     /// Start the migration with its background copy paused. Use this while clients still write to the source.

@@ -40,8 +40,8 @@ pub(crate) fn tally(tally: Tally) -> String {
 
 /// Formats a rate, such as `at 9.0 MiB/s`.
 pub(crate) fn pace(rate: Option<u64>) -> String {
-    let idle = || "no progress in the last 30 s".to_owned();
-    rate.map_or_else(idle, |rate| format!("at {}/s", bytes(rate)))
+    // The server reports no rate both for work that has stalled and for work that has just begun.
+    rate.map_or("rate unknown".to_owned(), |rate| format!("at {}/s", bytes(rate)))
 }
 
 /// Formats the estimated remaining time, such as `about 3 min 2 s`.

@@ -85,13 +85,18 @@ impl Evidence {
 
     /// Returns the available voters. No voter counts as available while the cluster cannot commit.
     fn live_voters(&self) -> Voters {
+        if self.can_commit { self.running_voters() } else { Voters { count: self.voters.len(), live: Vec::new() } }
+    }
+
+    /// Returns the voters that are up, whether or not they have a leader.
+    fn running_voters(&self) -> Voters {
         let disks = self.live_disks();
         let voter = |node: &NodeId| {
             let devices = disks.values().filter(|disk| disk.node == *node).map(|disk| disk.device);
             let mirrors = fewest_with(devices.collect(), self.mirror_count);
             LiveVoter { rack: self.rack(*node), mirrors }
         };
-        let live = self.voters.iter().filter(|node| self.can_commit && !self.is_down(**node)).map(voter);
+        let live = self.voters.iter().filter(|node| !self.is_down(**node)).map(voter);
         // A voter without a working disk does not count as available, because its process exits.
         Voters { count: self.voters.len(), live: live.filter(|voter| 0 < voter.mirrors).collect() }
     }
@@ -107,7 +112,7 @@ impl Evidence {
         let vacant = slots().filter(|slot| matches!(slot, Slot::Vacant)).count();
         let rebuilt = slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count();
         if known < shards {
-            missing.push(format!("only {} configured, but the erasure profile needs {shards}", are(known, "disk")));
+            missing.push(format!("only {} configured, but the erasure code needs {shards}", are(known, "disk")));
         } else if 0 < vacant {
             missing.push("some shards have no disk assigned".to_owned());
         }
@@ -161,13 +166,16 @@ impl Evidence {
         if tolerance.reads.is_some() && tolerance.writes.is_some() {
             return None;
         }
-        let voters = self.live_voters();
+        let voters = self.running_voters();
         let (live, majority) = (voters.live.len(), voters.count / 2 + 1);
         if live < majority {
             let voters = count(voters.count, "voter");
             return Some(format!(
                 "no requests can be served: no quorum ({live} of {voters} available, {majority} required)"
             ));
+        }
+        if !self.can_commit {
+            return Some("no requests can be served: no quorum (no leader is available)".to_owned());
         }
         if tolerance.reads.is_none() && !self.is_incomplete() {
             return Some("some objects cannot be read".to_owned());

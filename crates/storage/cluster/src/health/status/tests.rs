@@ -84,6 +84,19 @@ fn a_disk_without_a_slot_does_not_count_for_writes() {
 }
 
 #[test]
+fn without_a_quorum_the_voters_that_are_up_are_counted() {
+    let shortfall = |down| {
+        let evidence = Scene { down, ..Scene::new((8, 4), 16, 4) }.evidence();
+        Evidence { can_commit: false, ..evidence }.shortfall().unwrap()
+    };
+    assert_eq!(
+        shortfall(vec![(2, 5), (3, 5)]),
+        "no requests can be served: no quorum (1 of 3 voters available, 2 required)"
+    );
+    assert_eq!(shortfall(vec![(2, 5)]), "no requests can be served: no quorum (no leader is available)");
+}
+
+#[test]
 fn the_health_status_says_what_is_missing_and_what_may_fail_next() {
     let large = || Scene::new((8, 4), 16, 4);
     let small = || Scene::new((2, 2), 4, 4);
@@ -113,12 +126,12 @@ fn the_health_status_says_what_is_missing_and_what_may_fail_next() {
         ),
         (
             Scene::new((2, 2), 2, 2),
-            "WRITES FAIL: only 2 disks are configured, but the erasure profile needs 4; objects over 16 KiB cannot be \
+            "WRITES FAIL: only 2 disks are configured, but the erasure code needs 4; objects over 16 KiB cannot be \
              written: 2 disks accept new data, but the write quorum is 3. Does not tolerate the loss of another disk.",
         ),
         (
             Scene::new((8, 4), 4, 4),
-            "WRITES FAIL: only 4 disks are configured, but the erasure profile needs 12; objects over 16 KiB cannot be \
+            "WRITES FAIL: only 4 disks are configured, but the erasure code needs 12; objects over 16 KiB cannot be \
              written: 4 disks accept new data, but the write quorum is 10.",
         ),
         (
