@@ -22,7 +22,7 @@ pub enum Error {
         bucket: String,
     },
     /// Replicating would destroy data at the target. The operator must decide which side is authoritative.
-    #[error("{0}. Nothing is sent. To replace the target's contents, run `stonecrop replicate BUCKET SITE --overwrite`")]
+    #[error("{0}. Nothing is sent. To replace the target, run `stonecrop replicate BUCKET SITE --overwrite`")]
     Occupied(&'static str),
     /// The replica failed verification after all changes were sent. No action is needed: the next round does a full
     /// comparison.
