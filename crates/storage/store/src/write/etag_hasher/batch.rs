@@ -15,7 +15,7 @@ pub(super) const LANES_MAX: usize = 16;
 /// Total throughput of `md5-many` on one core of an Intel Xeon (Sapphire Rapids), in GB/s: 0.76 with 1 stream, 3.7 with
 /// 8 and 8.2 with 16. Other widths have no kernel: 1.0 with 4 streams, 0.3 with 7 and 3.0 with 15. With padding, N
 /// streams run at N/8 or N/16 of the full width's speed: 0.9 with 2 streams and 1.7 with 4
-/// (`docs/reference/performance.md`).
+/// (`docs/internals/component-benchmarks.md`).
 pub(super) const LANES_STEP: usize = 8;
 
 /// Bytes of each SIMD lane that are hashed before the MD5 worker checks for new streams. A stream that joins a running
