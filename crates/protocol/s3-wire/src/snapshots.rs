@@ -181,7 +181,7 @@ pub struct KeyUsage {
     pub key: String,
     /// The name of the bucket or fork, or the full name of the snapshot.
     pub bucket: String,
-    /// What uses the encryption key: `bucket`, `fork` or `snapshot`.
+    /// The kind of bucket that uses the encryption key: `bucket`, `fork` or `snapshot`.
     pub kind: String,
     /// The number of versions and incomplete uploads that need the encryption key.
     pub versions: u64,

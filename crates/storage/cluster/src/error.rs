@@ -113,7 +113,7 @@ pub enum Error {
     /// The state machine refused a command that only this crate proposes. This indicates a bug.
     #[error("internal update of the {what} was rejected: {refusal}")]
     Refused {
-        /// What the refused command was to change, for the error message.
+        /// The record that the refused command would have changed, for the error message.
         what: &'static str,
         /// The reason why the metadata state machine refused the command.
         refusal: meta::Refusal,

@@ -37,7 +37,7 @@ enum Scope {
     All,
 }
 
-/// What a replication pass does with versions that differ: deliver them, or record their merge bases.
+/// The action of a replication pass on versions that differ: deliver them, or record their merge bases.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Task {
     Deliver,
