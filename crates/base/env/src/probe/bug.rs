@@ -115,11 +115,63 @@ pub enum Bug {
     OldSiteTrusted,
     /// Injected bug: the replication status does not check whether the other site has changed.
     SiteUnasked,
+    /// Injected bug: a layout switch writes the new manifest into the record that references the write.
+    SwitchEditsRecords,
+    /// Injected bug: a lifecycle transition changes the storage class that digests cover.
+    TransitionIsHashed,
+    /// Injected bug: a new layout is adopted although only a write quorum of its shards is in their slots.
+    SwitchAtQuorum,
+    /// Injected bug: a layout switch ignores the fences of placement groups and the intent epoch.
+    SwitchUnfenced,
+    /// Injected bug: the rewriter does not read a new layout back before the switch.
+    NoReadBack,
+    /// Injected bug: a new layout takes its pool's shard size, although it is no multiple of the old one.
+    ShardSizeNotKept,
+    /// Injected bug: the rewriter deletes a new layout when the outcome of its switch is unknown.
+    UnknownOutcomeDiscards,
+    /// Injected bug: the garbage collection scan takes later layouts for unreferenced writes.
+    LayoutsWalkedAsWrites,
+    /// Injected bug: later layouts count as retired, so repair and rebuild skip them.
+    LayoutsLookRetired,
+    /// Injected bug: the sweep of a tier deletes the objects of uploads that can still be committed.
+    SweepIgnoresEpoch,
+    /// Injected bug: reads use the manifest in the object's record, and never look up the forward.
+    ReaderTrustsRecord,
+    /// Injected bug: a download does not look up the forward again after a failed read.
+    ReaderResolvesOnce,
+    /// Injected bug: a download that changes its layout keeps the stripe number and offsets of the old one.
+    PortionKept,
+    /// Injected bug: the health status ignores closed pools.
+    HealthByNewProfile,
+    /// Injected bug: a pool is dropped after a pass that began before it was sealed.
+    PassBeforeSeal,
+    /// Injected bug: a change of its placement table lets a sealed pool accept commits again.
+    TableChangeUnseals,
+    /// Injected bug: replaced layouts are deleted without waiting for nodes that do not respond.
+    SilentNodeIgnored,
+    /// Injected bug: a lifecycle transition changes the class of a shared write.
+    TransitionIgnoresCopies,
+    /// Injected bug: a fork accepts lifecycle rules with transitions.
+    TransitionInFork,
+    /// Injected bug: a copy shares writes regardless of storage classes and transition rules.
+    CopySharesAnyClass,
+    /// Injected bug: a write loses its storage class when its reference moves to another record.
+    MoveNameForgetsClass,
+    /// Injected bug: a layout switch does not check that the old layout is still the present one.
+    SwitchWithoutCompare,
+    /// Injected bug: retiring a rewritten write leaves its present layout in place.
+    RetireOverlooksForward,
+    /// Injected bug: the garbage collection scan omits rewritten writes.
+    WalkOverlooksForwards,
+    /// Injected bug: a pool is dropped although its deletion list is not empty.
+    DropBeforeDeletions,
+    /// Injected bug: a layout leaves the deletion list although its tier has not confirmed the deletion.
+    TierDeleteForgotten,
 }
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 54] = [
+    pub const ALL: [Self; 80] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -174,6 +226,32 @@ impl Bug {
         Self::FailuresForgotten,
         Self::OldSiteTrusted,
         Self::SiteUnasked,
+        Self::SwitchEditsRecords,
+        Self::TransitionIsHashed,
+        Self::SwitchAtQuorum,
+        Self::SwitchUnfenced,
+        Self::NoReadBack,
+        Self::ShardSizeNotKept,
+        Self::UnknownOutcomeDiscards,
+        Self::LayoutsWalkedAsWrites,
+        Self::LayoutsLookRetired,
+        Self::SweepIgnoresEpoch,
+        Self::ReaderTrustsRecord,
+        Self::ReaderResolvesOnce,
+        Self::PortionKept,
+        Self::HealthByNewProfile,
+        Self::PassBeforeSeal,
+        Self::TableChangeUnseals,
+        Self::SilentNodeIgnored,
+        Self::TransitionIgnoresCopies,
+        Self::TransitionInFork,
+        Self::CopySharesAnyClass,
+        Self::MoveNameForgetsClass,
+        Self::SwitchWithoutCompare,
+        Self::RetireOverlooksForward,
+        Self::WalkOverlooksForwards,
+        Self::DropBeforeDeletions,
+        Self::TierDeleteForgotten,
     ];
 
     /// Returns whether this bug has been injected with [`Bug::inject`].
