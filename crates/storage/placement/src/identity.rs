@@ -12,9 +12,41 @@ pub struct DiskId(pub u128);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
-/// The ID of a placement group, which is its row in the [`Table`](crate::Table).
+/// The ID of a pool: one placement [`Table`](crate::Table) with one profile, or one tier. An ID is never used again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct PoolId(pub u16);
+
+impl PoolId {
+    /// The pool that a cluster creates at its first start.
+    pub const FIRST: Self = Self(0);
+}
+
+impl fmt::Display for PoolId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "pool {}", self.0)
+    }
+}
+
+/// The ID of a placement group. The upper 16 bits are its pool, and the lower 16 bits its row in the pool's table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId(pub u32);
+
+impl GroupId {
+    /// Returns the ID of the group in row `index` of the table of `pool`.
+    pub const fn new(pool: PoolId, index: u16) -> Self {
+        Self((pool.0 as u32) << 16 | index as u32)
+    }
+
+    /// Returns the pool that the group belongs to.
+    pub const fn pool(self) -> PoolId {
+        PoolId((self.0 >> 16) as u16)
+    }
+
+    /// Returns the group's row in the table of its pool.
+    pub const fn index(self) -> u16 {
+        (self.0 & 0xFFFF) as u16
+    }
+}
 
 /// Version of the placement table; a group's epoch is the version of the table at the group's last change.
 ///

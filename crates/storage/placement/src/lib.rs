@@ -30,7 +30,7 @@ pub use choose::WritableGroups;
 pub use error::{Error, Result};
 pub use fault_tolerance::{FaultTolerance, LiveDisk, LiveVoter, Losses, Voters};
 pub use fleet::{DiskSpec, DiskState, RackId};
-pub use identity::{DiskId, Epoch, GroupId, NodeId, StripeId};
+pub use identity::{DiskId, Epoch, GroupId, NodeId, PoolId, StripeId};
 pub use planner::{plan, plan_early_replacement};
 pub use profile::Profile;
 pub use table::{Group, Move, Plan, Slot, Table};
