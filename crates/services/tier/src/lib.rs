@@ -1,0 +1,1 @@
+//! S3 access to tiers: remote buckets that hold the data of a storage class.
