@@ -90,6 +90,10 @@ impl Files for CountedFiles {
         self.inner.directory_id(path)
     }
 
+    fn is_rotational(&self, path: &Path) -> Option<bool> {
+        self.inner.is_rotational(path)
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         self.inner.canonical(path)
     }

@@ -6,6 +6,7 @@
 mod counted;
 mod direct;
 mod real;
+mod rotational;
 mod sim;
 mod system_files;
 
@@ -146,6 +147,10 @@ pub trait Files: Send + Sync + 'static {
     ///
     /// As `stat(2)`.
     fn directory_id(&self, path: &Path) -> io::Result<DirectoryId>;
+
+    /// Returns whether the device that holds directory `path` has rotating platters. Returns `None` if the kernel does
+    /// not report it, as for network and memory file systems.
+    fn is_rotational(&self, path: &Path) -> Option<bool>;
 
     /// Returns the absolute form of `path`, with symbolic links resolved.
     ///

@@ -10,7 +10,7 @@ use rustix::fs::{Advice, AtFlags, FallocateFlags, FlockOperation, StatxFlags};
 
 use super::direct::DirectFile;
 use super::system_files::is_system_file;
-use super::{DirectoryId, File, FileLock, Files, OpenMode, Space};
+use super::{DirectoryId, File, FileLock, Files, OpenMode, Space, rotational};
 use crate::buffer::Buffers;
 
 /// The most buffers one `pwritev(2)` takes (Linux `IOV_MAX`).
@@ -50,20 +50,42 @@ impl RealFiles {
 
 /// Returns the device of the whole file system if `path` is on btrfs. Each subvolume has its own device number, but all
 /// of them fail together. The mount table has the number of the whole file system.
-#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
 fn file_system(path: &Path) -> Option<u64> {
     if rustix::fs::statfs(path).ok()?.f_type != BTRFS {
         return None;
     }
-    let found = rustix::fs::statx(rustix::fs::CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
-    mounted_device(&fs::read_to_string("/proc/self/mountinfo").ok()?, found.stx_mnt_id)
+    let (mounts, id) = mount_of(path)?;
+    mounted_device(&mounts, id)
 }
 
-/// Returns the device of mount `id` from `mounts`, which has the format of `proc_pid_mountinfo(5)`.
+/// Returns the number of the block device from which the file system that holds `path` was mounted.
+#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
+fn source_device(path: &Path) -> Option<u64> {
+    let (mounts, id) = mount_of(path)?;
+    Some(fs::metadata(mounted_source(&mounts, id)?).ok()?.rdev())
+}
+
+/// Returns the mount table, and the ID of the mount that holds `path`.
+#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
+fn mount_of(path: &Path) -> Option<(String, u64)> {
+    let found = rustix::fs::statx(rustix::fs::CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
+    Some((fs::read_to_string("/proc/self/mountinfo").ok()?, found.stx_mnt_id))
+}
+
+/// Returns the fields of mount `id` in `mounts`, which has the format of `proc_pid_mountinfo(5)`.
+fn mount_fields(mounts: &str, id: u64) -> Option<Vec<&str>> {
+    mounts.lines().map(|line| line.split(' ').collect::<Vec<_>>()).find(|fields| fields[0].parse() == Ok(id))
+}
+
+/// Returns the device file from which mount `id` in `mounts` was mounted. It is the second field after the separator.
+fn mounted_source(mounts: &str, id: u64) -> Option<&str> {
+    let source = mount_fields(mounts, id)?.into_iter().skip_while(|field| *field != "-").nth(2)?;
+    source.starts_with("/dev/").then_some(source)
+}
+
+/// Returns the device of mount `id` in `mounts`.
 fn mounted_device(mounts: &str, id: u64) -> Option<u64> {
-    let fields = mounts.lines().map(|line| line.split(' ').collect::<Vec<_>>());
-    let mount = fields.into_iter().find(|fields| fields[0].parse() == Ok(id))?;
-    let (major, minor) = mount.get(2)?.split_once(':')?;
+    let (major, minor) = mount_fields(mounts, id)?.get(2).copied()?.split_once(':')?;
     Some(rustix::fs::makedev(major.parse().ok()?, minor.parse().ok()?))
 }
 
@@ -147,6 +169,12 @@ impl Files for RealFiles {
         let parent = fs::metadata(path.join(".."))?;
         let is_mount_point = own.dev() != parent.dev() || own.ino() == parent.ino();
         Ok(DirectoryId { device: file_system(path).unwrap_or(own.dev()), is_mount_point })
+    }
+
+    fn is_rotational(&self, path: &Path) -> Option<bool> {
+        let device = fs::metadata(path).ok()?.dev();
+        // A file system that can span devices, such as btrfs, has a device number that belongs to no block device.
+        rotational::of_device(device).or_else(|| rotational::of_device(source_device(path)?))
     }
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
@@ -233,5 +261,12 @@ mod tests {
         assert_eq!(mounted_device(mounts, 29), mounted_device(mounts, 41));
         assert_eq!(mounted_device(mounts, 52), Some(rustix::fs::makedev(8, 17)));
         assert_eq!(mounted_device(mounts, 5), None);
+    }
+
+    #[test]
+    fn only_device_files_count_as_the_source_of_a_mount() {
+        let mounts = "29 1 0:26 /root / rw shared:1 master:2 - btrfs /dev/sda2 rw\n\
+                      30 29 0:27 / /mnt rw - nfs4 server:/export rw\n";
+        assert_eq!([29, 30, 31].map(|id| mounted_source(mounts, id)), [Some("/dev/sda2"), None, None]);
     }
 }

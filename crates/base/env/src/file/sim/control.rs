@@ -107,6 +107,16 @@ impl SimFiles {
         self.shared.state.lock().faults.set_capacity(prefix, bytes);
     }
 
+    /// Makes the device at the path `prefix` report that it is a hard disk.
+    pub fn set_rotational(&self, prefix: &Path) {
+        self.shared.state.lock().rotational.insert(prefix.to_path_buf(), true);
+    }
+
+    /// Makes the device at the path `prefix` report that it is an SSD.
+    pub fn set_solid_state(&self, prefix: &Path) {
+        self.shared.state.lock().rotational.insert(prefix.to_path_buf(), false);
+    }
+
     /// Makes `prefix` a file system that cannot preallocate, like ramfs, 9p and old versions of NFS.
     pub fn reserve_nothing(&self, prefix: &Path) {
         self.shared.state.lock().faults.reserve_nothing(prefix);

@@ -17,6 +17,7 @@ mod rng;
 pub use control::Flip;
 pub use faults::Failure;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -53,6 +54,8 @@ struct State {
     faults: Faults,
     rng: Rng,
     start: u64,
+    /// The `rotational` flag of the device at each path. Other devices have no flag.
+    rotational: BTreeMap<PathBuf, bool>,
 }
 
 /// An open simulated file. The lock order is the file system's state first, then a file's contents.
@@ -79,7 +82,13 @@ enum Call {
 impl SimFiles {
     /// Creates an empty file system. `seed` decides which bytes failed writes and syncs leave behind.
     pub fn new(seed: u64) -> Self {
-        let state = State { names: Names::new(), faults: Faults::default(), rng: Rng::new(seed), start: 0 };
+        let state = State {
+            names: Names::new(),
+            faults: Faults::default(),
+            rng: Rng::new(seed),
+            start: 0,
+            rotational: BTreeMap::new(),
+        };
         Self { shared: Arc::new(Shared { state: Mutex::new(state), released: Condvar::new() }), start: 0 }
     }
 
@@ -177,6 +186,11 @@ impl Files for SimFiles {
 
     fn directory_id(&self, path: &Path) -> io::Result<DirectoryId> {
         self.enter(path, Call::Look)?.names.directory_id(path)
+    }
+
+    fn is_rotational(&self, path: &Path) -> Option<bool> {
+        let state = self.shared.state.lock();
+        path.ancestors().find_map(|prefix| state.rotational.get(prefix).copied())
     }
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
