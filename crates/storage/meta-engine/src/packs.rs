@@ -105,8 +105,13 @@ impl MirroredPacks {
             files.rename(&temporary, &path)?;
             files.sync_directory(&target.pack_directory())
         })?;
-        self.open.lock().clear();
+        self.close_files();
         Ok(())
+    }
+
+    /// Closes the pack files that are open for reading, because some of them were replaced or removed.
+    pub(crate) fn close_files(&self) {
+        self.open.lock().clear();
     }
 
     fn reader(&self, mirror: &Mirror, id: PackId) -> io::Result<Arc<dyn File>> {

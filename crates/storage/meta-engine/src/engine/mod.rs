@@ -35,6 +35,8 @@ mod effects;
 mod fold;
 mod layers;
 mod layers_diff;
+mod mirrored;
+mod mirrors;
 mod open;
 mod peer_restore;
 #[cfg(test)]
@@ -49,11 +51,11 @@ mod tests;
 mod transfer_tests;
 mod worker;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{CoveragePoint, Env, UnixMillis, Worker};
+use env::{Env, UnixMillis, Worker};
 use meta::level::{self, FeatureLevel};
 use meta::{Command, Edits, LogStamp, Outcome, View, apply};
 use parking_lot::Mutex;
@@ -70,7 +72,6 @@ pub use self::snapshot_source::{PageRequest, SnapshotHeader};
 use self::worker::Job;
 use crate::error::{Error, Result};
 use crate::log::{LogId, MetaLog};
-use crate::mirror::Mirror;
 
 /// Capacity of the job queue of the metadata engine's background worker.
 const JOBS_MAX: usize = 64;
@@ -89,6 +90,9 @@ pub struct MetaConfig {
     pub highest_level: FeatureLevel,
     /// The number of metadata mirrors: how many of the candidate directories hold a copy.
     pub mirror_count: usize,
+    /// The number of existing mirrors that are kept at startup, if it exceeds `mirror_count`. The caller then decides
+    /// which of them to release, with [`MetaEngine::release_mirror`].
+    pub mirrors_kept: usize,
     /// Lower bound of the active overlay's memory limit, in bytes. A frozen overlay may use as much again.
     pub overlay_bytes_min: usize,
     /// Upper bound of the active overlay's memory limit, in bytes. Between its lower and upper bound, the limit is a
@@ -122,6 +126,7 @@ impl Default for MetaConfig {
             may_restore_from_peer: false,
             highest_level: level::HIGHEST,
             mirror_count: 3,
+            mirrors_kept: 0,
             overlay_bytes_min: 32 << 20,
             overlay_bytes_max: 96 << 20,
             replay_commands_max: 40_000,
@@ -373,52 +378,6 @@ impl MetaEngine {
         let current = self.core.current();
         let EffectsHash(hash) = current.marks.effects;
         (current.marks.applied, hash)
-    }
-
-    /// Returns the health of each mirror. A node with several disks is degraded if fewer than two mirrors are in
-    /// service and complete.
-    pub fn mirrors(&self) -> Vec<MirrorHealth> {
-        let health = |mirror: &Arc<Mirror>| MirrorHealth {
-            directory: mirror.directory().to_path_buf(),
-            in_service: mirror.in_service(),
-            complete: mirror.has_packs(),
-        };
-        self.core.mirrors.all().iter().map(health).collect()
-    }
-
-    /// Returns whether any mirror, even a retired one, is writable now, so that a restart would find a working mirror.
-    /// Blocks.
-    pub fn could_start(&self) -> bool {
-        self.core.mirrors.all().iter().any(|mirror| mirror.takes_files())
-    }
-
-    /// Takes the mirror in `directory`, if any, out of service because its disk has failed or was removed. Writes to
-    /// open files do not always detect this.
-    pub fn retire_mirror(&self, directory: &Path) {
-        self.core.mirrors.retire_at(directory);
-    }
-
-    /// Empties `directory`, makes it a mirror, and waits until it is complete. It replaces the previous mirror in that
-    /// directory, or otherwise one that is out of service.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Unavailable`] if no other mirror is in service and complete. Nothing is emptied in that case, because a
-    /// retired mirror may be the last copy. [`Error::Io`] if the directory cannot be written.
-    pub async fn replace_mirror(&self, directory: &Path) -> Result<()> {
-        let others = self.core.mirrors.in_service();
-        if !others.iter().any(|other| other.directory() != directory && other.has_packs()) {
-            return Err(Error::Unavailable);
-        }
-        self.core.mirrors.retire_at(directory);
-        let (env, directory) = (self.env.clone(), directory.to_path_buf());
-        let mirror = self.env.blocking(move || Mirror::vacant(&env, directory)).await?;
-        self.core.log.join(&mirror).await?;
-        CoveragePoint::MirrorReplaced.note();
-        self.core.mirrors.replace(mirror.clone());
-        let (sender, receiver) = oneshot::channel();
-        self.jobs.send(Job::Fill(mirror, sender)).await.map_err(|_| Error::Unavailable)?;
-        receiver.await.unwrap_or(Err(Error::Unavailable))
     }
 
     /// Scrubs the next pack: verifies the hashes in all its copies, and repairs damage from an intact copy. Returns

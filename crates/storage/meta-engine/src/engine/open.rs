@@ -74,7 +74,7 @@ fn open_state(
         previous: previous.map(|record| (*record).clone()),
         fills: missing_packs(found.iter(), &chosen, &storage),
     };
-    settle_mirrors(&mirrors, &start, config.mirror_count);
+    settle_mirrors(&mirrors, &start, config.mirror_count.max(config.mirrors_kept));
     discard_garbage(&chosen.base, &records);
     let applied = |record: &Option<RootRecord>| record.as_ref().and_then(|record| record.applied);
     let durable = Durable { newest: applied(&start.newest), purgeable: applied(&start.previous) };

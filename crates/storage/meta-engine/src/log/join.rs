@@ -1,5 +1,6 @@
-//! Copies the log to a replacement mirror.
+//! Changes the set of mirrors of the log: copies the log to a new mirror, and continues without retired ones.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use super::MetaLog;
@@ -41,6 +42,19 @@ impl MetaLog {
             finished.announce();
         }
         joined
+    }
+
+    /// Continues the log without the mirrors that are out of service. On return, every earlier record is durable on as
+    /// many of the remaining mirrors as an acknowledgement requires.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] when no mirror works.
+    pub(crate) async fn leave_retired(&self) -> Result<()> {
+        let finished = self.shared.state.lock().stream.remove_retired(Path::new(""));
+        finished.announce();
+        // A new segment starts with a record. Its acknowledgement covers all earlier records of the same mirrors.
+        self.change_and_wait(|state| state.begin_segment(0)).await
     }
 
     /// Adds `mirror` to the log's stream of writes at the start of a new segment. Returns its member id, the older

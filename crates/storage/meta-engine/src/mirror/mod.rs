@@ -145,6 +145,11 @@ impl Mirror {
         }
     }
 
+    /// Takes the mirror out of service although it works, because it is no longer needed.
+    pub(crate) fn withdraw(&self) {
+        self.in_service.store(false, Ordering::Release);
+    }
+
     /// Returns whether the mirror has all packs of the newest root record.
     pub(crate) fn has_packs(&self) -> bool {
         self.has_packs.load(Ordering::Acquire)
@@ -320,7 +325,7 @@ impl Mirror {
     }
 
     /// Removes the mirror's identity file and empties the directory.
-    fn release(&self) -> Result<()> {
+    pub(crate) fn release(&self) -> Result<()> {
         // Remove the identity file first, because a partly emptied mirror would appear damaged.
         self.remove(&self.directory.join(identity::FILE))?;
         self.sync_directory(&self.directory)?;

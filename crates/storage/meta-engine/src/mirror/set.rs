@@ -97,6 +97,11 @@ impl Mirrors {
         }
     }
 
+    /// Removes `mirror` from the set.
+    pub(crate) fn remove(&self, mirror: &Arc<Mirror>) {
+        self.members.write().retain(|member| !Arc::ptr_eq(member, mirror));
+    }
+
     /// Empties and removes the mirrors in service after the first `count`. The remaining mirrors must be complete.
     pub(crate) fn release_beyond(&self, count: usize) {
         let mut members = self.members.write();

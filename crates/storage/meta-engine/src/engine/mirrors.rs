@@ -1,0 +1,92 @@
+//! Adds, retires and releases mirrors while the engine runs.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use env::CoveragePoint;
+use tokio::sync::oneshot;
+
+use super::worker::Job;
+use super::{MetaEngine, MirrorHealth};
+use crate::error::{Error, Result};
+use crate::mirror::Mirror;
+
+/// The number of complete mirrors that must remain after one is released. It keeps every entry on two disks.
+const REMAINING_MIN: usize = 2;
+
+impl MetaEngine {
+    /// Returns the health of each mirror. A node with several disks is degraded if fewer than two mirrors are in
+    /// service and complete.
+    pub fn mirrors(&self) -> Vec<MirrorHealth> {
+        let health = |mirror: &Arc<Mirror>| MirrorHealth {
+            directory: mirror.directory().to_path_buf(),
+            in_service: mirror.in_service(),
+            complete: mirror.has_packs(),
+        };
+        self.core.mirrors.all().iter().map(health).collect()
+    }
+
+    /// Returns whether any mirror, even a retired one, is writable now, so that a restart would find a working mirror.
+    /// Blocks.
+    pub fn could_start(&self) -> bool {
+        self.core.mirrors.all().iter().any(|mirror| mirror.takes_files())
+    }
+
+    /// Takes the mirror in `directory`, if any, out of service because its disk has failed or was removed. Writes to
+    /// open files do not always detect this.
+    pub fn retire_mirror(&self, directory: &Path) {
+        self.core.mirrors.retire_at(directory);
+    }
+
+    /// Empties `directory`, makes it a mirror, and waits until it is complete. It replaces the previous mirror in that
+    /// directory, or otherwise one that is out of service.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] if no other mirror is in service and complete. Nothing is emptied in that case, because a
+    /// retired mirror may be the last copy. [`Error::Io`] if the directory cannot be written.
+    pub async fn replace_mirror(&self, directory: &Path) -> Result<()> {
+        let others = self.core.mirrors.in_service();
+        if !others.iter().any(|other| other.directory() != directory && other.has_packs()) {
+            return Err(Error::Unavailable);
+        }
+        self.core.mirrors.retire_at(directory);
+        let (env, directory) = (self.env.clone(), directory.to_path_buf());
+        let mirror = self.env.blocking(move || Mirror::vacant(&env, directory)).await?;
+        self.core.log.join(&mirror).await?;
+        CoveragePoint::MirrorReplaced.note();
+        self.core.mirrors.replace(mirror.clone());
+        let (sender, receiver) = oneshot::channel();
+        self.jobs.send(Job::Fill(mirror, sender)).await.map_err(|_| Error::Unavailable)?;
+        receiver.await.unwrap_or(Err(Error::Unavailable))
+    }
+
+    /// Stops using the working mirror in `directory`, if any, and empties the directory.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] unless the mirror is complete and two other mirrors are in service and complete. Nothing
+    /// is emptied in that case. [`Error::Io`] if the directory cannot be emptied; the mirror is out of service then.
+    pub async fn release_mirror(&self, directory: &Path) -> Result<()> {
+        let mirrors = &self.core.mirrors;
+        let Some(mirror) = mirrors.in_service().into_iter().find(|mirror| mirror.directory() == directory) else {
+            return Ok(());
+        };
+        let has_enough_others = || {
+            let others = mirrors.in_service().into_iter().filter(|other| other.directory() != directory);
+            REMAINING_MIN <= others.filter(|other| other.has_packs()).count()
+        };
+        if !mirror.has_packs() || !has_enough_others() {
+            return Err(Error::Unavailable);
+        }
+        mirror.withdraw();
+        self.core.log.leave_retired().await?;
+        // Another mirror may have failed meanwhile. The withdrawn one then remains as a retired copy.
+        if !has_enough_others() {
+            return Err(Error::Unavailable);
+        }
+        mirrors.remove(&mirror);
+        self.core.storage.close_files();
+        self.env.blocking(move || mirror.release()).await
+    }
+}
