@@ -7,7 +7,11 @@ use disk::Maintenance;
 use meta_engine::MetaConfig;
 use placement::Profile;
 
+use crate::error::{Error, Result};
 use crate::security::ClusterSecret;
+
+/// Maximum number of shards of a profile that is derived from its parity. MinIO's erasure sets have the same limit.
+const DERIVED_SHARDS_MAX: u8 = 16;
 
 /// The purpose for which the node is started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,9 +83,11 @@ pub struct ClusterConfig {
     pub purpose: Purpose,
     /// The multi-node settings. `None` for a standalone node.
     pub node: Option<NodeConfig>,
-    /// The erasure coding profile of a new cluster. `None` chooses it by the number of disks. Later starts may repeat
-    /// the profile, but not change it.
+    /// The erasure coding profile of a new cluster. `None` chooses it by the number of disks. Later starts may name
+    /// any profile that the class STANDARD has or had.
     pub profile: Option<Profile>,
+    /// The number of parity shards of a new cluster without `profile`. Later starts ignore it.
+    pub parity: Option<u8>,
     /// A callback that asks the operator whether new storage directories may be added to a store without parity. It may
     /// block.
     pub confirm_disks_without_parity: Option<fn() -> bool>,
@@ -115,6 +121,7 @@ impl ClusterConfig {
             purpose: Purpose::Serve,
             node: None,
             profile: None,
+            parity: None,
             confirm_disks_without_parity: None,
             extent_size_max: 256 << 20,
             disk_files_max: 256,
@@ -126,6 +133,43 @@ impl ClusterConfig {
             probe_interval: Duration::from_secs(2),
             log_reread_period: Duration::from_secs(3600),
             absence_max: Duration::from_secs(15 * 60),
+        }
+    }
+
+    /// Returns the erasure coding profile of a new cluster that has `disks` disks on `nodes` nodes.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::TooFewDisks`] if the requested parity leaves no disk for a data shard.
+    pub(crate) fn first_profile(&self, disks: usize, nodes: usize) -> Result<Profile> {
+        match (self.profile, self.parity) {
+            (Some(profile), _) => Ok(profile),
+            (None, None) => Ok(Profile::default_for(disks, nodes)),
+            (None, Some(parity)) => profile_with_parity(parity, disks).ok_or_else(|| {
+                let profile = Profile::new(1, parity).expect("1+255 is a valid profile");
+                Error::TooFewDisks { profile, disks }
+            }),
+        }
+    }
+}
+
+/// Returns the profile with `parity` parity shards that spans all `disks`, but at most 16 of them. Returns `None` if
+/// that leaves no data shard.
+pub fn profile_with_parity(parity: u8, disks: usize) -> Option<Profile> {
+    let shards = u8::try_from(disks).unwrap_or(u8::MAX).min(DERIVED_SHARDS_MAX);
+    Profile::new(shards.checked_sub(parity)?, parity)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_parity_spans_the_disks_up_to_sixteen() {
+        let cases = [(2, 6, Some("4+2")), (4, 300, Some("12+4")), (0, 1, Some("1+0")), (4, 4, None), (16, 99, None)];
+        for (parity, disks, expected) in cases {
+            let profile = profile_with_parity(parity, disks).map(|profile| profile.to_string());
+            assert_eq!(profile.as_deref(), expected, "parity {parity} on {disks} disks");
         }
     }
 }

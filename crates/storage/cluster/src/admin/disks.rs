@@ -1,16 +1,16 @@
-//! Operator commands for one disk: drain, undrain, offline, online and remove.
+//! Operator commands for one disk: drain, undrain, offline, online, remove and label.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use meta::Consensus;
+use meta::{Consensus, level};
 use placement::{DiskId, NodeId};
 
 use super::refusal::Taken;
 use crate::cluster::Cluster;
 use crate::disks::monitor::with_timeout;
 use crate::disks::substitutes::{Use, find_use};
-use crate::disks::{Entry, Roster, roster_name};
+use crate::disks::{Entry, Roster, check_disk_kind, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
@@ -41,6 +41,13 @@ impl DiskCommand {
     }
 }
 
+/// A change to the entry of one disk in its node's roster.
+#[derive(Clone, Copy)]
+enum Change<'a> {
+    Command(DiskCommand),
+    Label(&'a str),
+}
+
 impl Cluster {
     /// Returns the node and the ID of the disk whose ID starts with `digits`.
     pub(crate) async fn find_disk(&self, digits: &str) -> Result<(NodeId, DiskId)> {
@@ -58,6 +65,26 @@ impl Cluster {
     /// [`Error::NotDrained`], [`Error::SubstitutesLeft`] or [`Error::LastDisk`] if the command would lose data;
     /// [`Error::DiskChanged`]; [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
+        self.change_disk(disk, Change::Command(command)).await
+    }
+
+    /// Sets the kind of the disk whose hexadecimal ID starts with `disk`, and returns the full ID.
+    ///
+    /// The new kind is durable on return. The shards of pools that require the former kind move in the background.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoSuchDisk`]; [`Error::InvalidDiskKind`]; [`Error::TooFewLeft`] or [`Error::NoRoom`] if a storage
+    /// class needs the disk with its former kind; [`Error::DiskChanged`]; [`Error::Meta`].
+    pub async fn label_disk(&self, disk: &str, kind: &str) -> Result<String> {
+        level::require(self.consensus.read().await?.view.as_ref(), level::CLASSES)?;
+        check_disk_kind(kind)?;
+        let id = self.change_disk(disk, Change::Label(kind)).await?;
+        self.publish_changes().await?;
+        Ok(id)
+    }
+
+    async fn change_disk(&self, disk: &str, change: Change<'_>) -> Result<String> {
         let (node, id) = self.find_disk(disk).await?;
         let (consensus, name): (Arc<dyn Consensus>, _) = (self.consensus.clone(), roster_name(node));
         for attempt in 0..ATTEMPTS_MAX {
@@ -66,12 +93,20 @@ impl Cluster {
             let (version, before) = documents::read_versioned::<Roster>(view.as_ref(), &name)?;
             let mut roster = before.clone();
             let entry = roster.disks.get_mut(&id).filter(|_| fleet.rosters.contains_key(&node));
-            command.change(entry.ok_or(Error::DiskChanged { disk: id })?);
+            let entry = entry.ok_or(Error::DiskChanged { disk: id })?;
+            match change {
+                Change::Command(command) => command.change(entry),
+                Change::Label(kind) => entry.kind = Some(kind.to_owned()),
+            }
             // The roster may already have the change: an earlier attempt may have been committed although its proposal
             // appeared to fail.
             let is_done = roster == before;
-            if attempt == 0 || !is_done {
-                self.refuse_command(&fleet, node, id, command).await?;
+            match change {
+                Change::Command(command) if attempt == 0 || !is_done => {
+                    self.refuse_command(&fleet, node, id, command).await?;
+                }
+                Change::Label(kind) if !is_done => self.refuse_label(&fleet, id, Some(kind)).await?,
+                Change::Command(_) | Change::Label(_) => {}
             }
             // The compare-and-swap on the roster's version also detects a change that was undone during the safety
             // checks.

@@ -1,5 +1,6 @@
 //! Operator queries and commands. A command that would lose data is refused with the reason.
 
+mod class;
 mod disks;
 mod nodes;
 mod overview;
@@ -7,6 +8,7 @@ mod refusal;
 mod safety;
 mod table;
 
+pub use class::{FileSystemSpace, PlannedPool};
 pub use disks::DiskCommand;
 pub use nodes::NodeCommand;
 pub use overview::{DiskOverview, NodeOverview, Overview};

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use meta::Consensus;
+use meta::{Consensus, level};
 use placement::{DiskId, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::cluster::Cluster;
 use crate::disks::monitor::{Monitor, with_timeout};
-use crate::disks::{Found, Site, look, resolve};
+use crate::disks::{Found, Site, check_disk_kind, look, resolve};
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
@@ -24,6 +24,7 @@ const QUEUE_LENGTH: usize = 16;
 /// A request to add a directory, with the channel for its result.
 pub(crate) struct Addition {
     path: PathBuf,
+    kind: Option<String>,
     outcome: oneshot::Sender<Outcome>,
 }
 
@@ -39,6 +40,13 @@ struct Request {
     path: PathBuf,
 }
 
+/// The request head of the RPC [`Method::AddDiskOfKind`]. The response is an [`Outcome`].
+#[derive(Serialize, Deserialize)]
+struct KindRequest {
+    path: PathBuf,
+    kind: String,
+}
+
 impl Additions {
     /// Creates the queue of requests to add a directory. The receiver is for the disk monitor.
     pub(crate) fn queue() -> (Self, mpsc::Receiver<Addition>) {
@@ -46,10 +54,10 @@ impl Additions {
         (Self(sender), receiver)
     }
 
-    async fn add(&self, path: PathBuf) -> Outcome {
+    async fn add(&self, path: PathBuf, kind: Option<String>) -> Outcome {
         let (outcome, decided) = oneshot::channel();
         let stopping = |_| "the node is stopping".to_owned();
-        self.0.send(Addition { path, outcome }).await.map_err(|_| "the node is stopping".to_owned())?;
+        self.0.send(Addition { path, kind, outcome }).await.map_err(|_| "the node is stopping".to_owned())?;
         decided.await.map_err(stopping)?
     }
 }
@@ -57,8 +65,11 @@ impl Additions {
 impl Handler for Additions {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
         Box::pin(async move {
-            let Request { path } = call.parse()?;
-            Some(Response::new(&self.add(path).await))
+            let (path, kind) = match call.method {
+                Method::AddDiskOfKind => call.parse().map(|KindRequest { path, kind }| (path, Some(kind)))?,
+                _ => call.parse().map(|Request { path }| (path, None))?,
+            };
+            Some(Response::new(&self.add(path, kind).await))
         })
     }
 }
@@ -66,13 +77,14 @@ impl Handler for Additions {
 impl Monitor {
     /// Adds a directory and sends the result to the requester.
     pub(crate) async fn handle_addition(&mut self, addition: Addition) {
-        let Addition { path, outcome } = addition;
-        let added = self.add(path).await.map_err(|error| reason(&error));
+        let Addition { path, kind, outcome } = addition;
+        let added = self.add(path, kind).await.map_err(|error| reason(&error));
         // Sending the result fails if the requester has timed out. An added disk stays added.
         drop(outcome.send(added));
     }
 
-    async fn add(&mut self, path: PathBuf) -> Result<DiskId> {
+    async fn add(&mut self, path: PathBuf, kind: Option<String>) -> Result<DiskId> {
+        kind.as_deref().map_or(Ok(()), check_disk_kind)?;
         if !path.is_absolute() {
             return Err(Error::RelativePath { path });
         }
@@ -85,7 +97,7 @@ impl Monitor {
         let site = with_timeout(&self.env, looked).await.ok_or_else(silent)??;
         let formatted = self.refuse(&Fleet::read(view.as_ref())?, &site)?;
         let replaces = self.disks.roster().at(&site.path).map(|(disk, _)| disk).filter(|disk| Some(*disk) != formatted);
-        let (disk, cluster_disk) = self.disks.add(site.path.clone(), formatted, replaces).await?;
+        let (disk, cluster_disk) = self.disks.add(site.path.clone(), formatted, replaces, kind).await?;
         if !self.directories.contains(&site.path) {
             self.directories.push(site.path);
         }
@@ -147,25 +159,39 @@ impl Cluster {
     /// Adds the directory `path` on `node` as a disk, and returns the disk's ID. Durable on return.
     ///
     /// The directory may be blank or missing, or contain a removed or absent disk of this cluster. The disk is used
-    /// immediately and after every restart, even if the node's settings do not list it.
+    /// immediately and after every restart, even if the node's settings do not list it. Without `kind`, the disk
+    /// keeps its former kind, or that of the disk that it replaces, or gets the kind that the kernel reports.
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchNode`]; [`Error::NotAdded`] with the node's reason; [`Error::Meta`].
-    pub async fn add_disk(&self, node: u64, path: &Path) -> Result<String> {
-        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
+    /// [`Error::NoSuchNode`]; [`Error::InvalidDiskKind`]; [`Error::NotAdded`] with the node's reason; [`Error::Meta`].
+    pub async fn add_disk(&self, node: u64, path: &Path, kind: Option<&str>) -> Result<String> {
+        let view = self.consensus.read().await?.view;
+        if let Some(kind) = kind {
+            level::require(view.as_ref(), level::CLASSES)?;
+            check_disk_kind(kind)?;
+        }
+        let fleet = Fleet::read(view.as_ref())?;
+        drop(view);
+        let (path, kind) = (path.to_path_buf(), kind.map(str::to_owned));
         if !fleet.nodes.members.contains_key(&node) {
             return Err(Error::NoSuchNode { node });
         }
         let outcome = if self.node().0 == node {
-            self.additions.add(path.to_path_buf()).await
+            self.additions.add(path, kind).await
         } else {
-            let call = Call::new(Method::AddDisk, &Request { path: path.to_path_buf() }, DEADLINE);
+            let call = match kind {
+                Some(kind) => Call::new(Method::AddDiskOfKind, &KindRequest { path, kind }, DEADLINE),
+                None => Call::new(Method::AddDisk, &Request { path }, DEADLINE),
+            };
             let response = self.links.peers.call(NodeId(node), call).await;
             let outcome = response.and_then(|response| response.parse::<Outcome>(NodeId(node)));
             outcome.unwrap_or_else(|error| Err(error.to_string()))
         };
-        outcome.map(|disk| disk.to_string()).map_err(|reason| Error::NotAdded { node, reason })
+        let disk = outcome.map_err(|reason| Error::NotAdded { node, reason })?;
+        // The disk is added in any case. After a failure here, this node's topology shows it a moment later.
+        drop(self.publish_changes().await);
+        Ok(disk.to_string())
     }
 }
 
@@ -187,6 +213,8 @@ mod tests {
         samples.add_postcard(1, "request", &Request { path: PathBuf::from("/disk") });
         samples.add_postcard(1, "added", &Outcome::Ok(DiskId(1 << 100)));
         samples.add_postcard(1, "refused", &Outcome::Err("reason".to_owned()));
+        let request = KindRequest { path: PathBuf::from("/disk"), kind: "hdd".to_owned() };
+        samples.add_postcard(level::CLASSES, "request-with-kind", &request);
         samples.check();
     }
 }

@@ -8,7 +8,9 @@ pub(crate) mod additions;
 pub(crate) mod cluster_disk;
 mod flags;
 pub(crate) mod handle;
+mod kind;
 mod marker;
+pub(crate) mod mirrors;
 pub(crate) mod monitor;
 mod no_parity;
 mod open;
@@ -22,6 +24,8 @@ pub(crate) mod state;
 pub(crate) mod substitutes;
 mod survey;
 
+pub(crate) use kind::Device;
+pub use kind::{HDD, SSD, check_disk_kind};
 pub(crate) use marker::is_marked;
 pub use no_parity::NO_PARITY_WARNING;
 pub(crate) use no_parity::confirm_new_disks;

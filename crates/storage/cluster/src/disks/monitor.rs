@@ -19,7 +19,7 @@ use crate::disks::additions::Addition;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::probes::DiskProbes;
 use crate::disks::state::{DesiredState, ObservedState};
-use crate::disks::{DiskSet, Found, OFFLINE, Roster, Site, Step, look, meta_directory, reconcile};
+use crate::disks::{Device, DiskSet, Found, OFFLINE, Roster, Site, Step, look, meta_directory, reconcile};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::membership::bootstrap::copy_node_file;
@@ -66,6 +66,8 @@ pub(crate) struct Monitor {
     pub(crate) probes: DiskProbes,
     /// The retry backoff of each directory whose disk or mirror failed to return to service.
     pub(crate) retries: BTreeMap<PathBuf, Retry>,
+    /// The device of each open disk.
+    pub(crate) devices: BTreeMap<DiskId, Device>,
 }
 
 /// The backoff before the next attempt to return a disk or a mirror to service.
@@ -110,6 +112,7 @@ impl Monitor {
         let cluster_disks = self.publisher.current().disks().clone();
         self.disks.note_states(&cluster_disks).await?;
         self.mirror().await;
+        self.note_kinds().await?;
         self.scrub_metadata().await;
         self.reread_log().await;
         Ok(())
@@ -381,35 +384,13 @@ impl Monitor {
         });
     }
 
-    /// Adds metadata mirrors on other disks while there are too few.
-    pub(crate) async fn mirror(&mut self) {
-        let mirrors = self.consensus.engine().mirrors();
-        let serving: Vec<PathBuf> =
-            mirrors.into_iter().filter(|mirror| mirror.in_service).map(|mirror| mirror.directory).collect();
-        let topology = self.publisher.current();
-        let directories = topology.local_disks().map(|disk| meta_directory(disk.path()));
-        let spare: Vec<PathBuf> = directories.filter(|directory| !serving.contains(directory)).collect();
-        let wanted = self.config.meta.mirror_count.saturating_sub(serving.len());
-        let ready: Vec<PathBuf> =
-            spare.into_iter().filter(|directory| !self.is_backing_off(directory)).take(wanted).collect();
-        for directory in ready {
-            match self.consensus.engine().replace_mirror(&directory).await {
-                Ok(()) => tracing::info!(directory = %directory.display(), "metadata mirror added"),
-                Err(error) => {
-                    tracing::warn!(directory = %directory.display(), %error, "cannot create a metadata mirror");
-                    self.back_off(&directory);
-                }
-            }
-        }
-    }
-
-    fn is_backing_off(&self, path: &PathBuf) -> bool {
+    pub(super) fn is_backing_off(&self, path: &PathBuf) -> bool {
         self.retries.get(path).is_some_and(|retry| self.env.clock.monotonic() < retry.until)
     }
 
     /// Doubles the retry backoff of the storage directory `path`. The backoff is reset if the directory has not failed
     /// for a long time.
-    fn back_off(&mut self, path: &PathBuf) {
+    pub(super) fn back_off(&mut self, path: &PathBuf) {
         let now = self.env.clock.monotonic();
         let recent = self.retries.get(path).filter(|retry| now < retry.until + BACKOFF_MAX);
         let earlier_failures = recent.map_or(0, |retry| retry.earlier_failures.saturating_add(1));

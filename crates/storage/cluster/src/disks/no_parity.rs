@@ -8,8 +8,8 @@ use crate::config::ClusterConfig;
 use crate::error::{Error, Result};
 
 /// The warning that is shown before a disk is added to a store without parity.
-pub const NO_PARITY_WARNING: &str = "This store has no parity, and adding a disk does not add parity. Objects are \
-    spread over all disks, so the loss of any one disk loses objects.";
+pub const NO_PARITY_WARNING: &str = "This store has no parity. Objects are spread over all disks, so the loss of any \
+    one disk loses objects. After adding disks, add parity with `stonecrop admin class set STANDARD --erasure K+M`.";
 
 /// Warns if `steps` add a disk to a store whose `profile` has no parity. Also asks for confirmation, unless the profile
 /// was given explicitly.

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use disk::{Disk, DiskConfig};
 use env::Env;
-use meta_engine::{MetaEngine, Opened};
+use meta_engine::{MetaConfig, MetaEngine, Opened};
 use placement::DiskId;
 use tokio::sync::oneshot;
 
 use crate::config::ClusterConfig;
+use crate::disks::mirrors::MIRRORS_MAX;
 use crate::disks::{Found, Site, is_marked, meta_directory, open_known, survey};
 use crate::error::{Error, Result};
 
@@ -82,7 +83,8 @@ pub(crate) async fn open_metadata(
     let missing: Vec<PathBuf> = sites.iter().filter(|site| !is_open(site)).map(|site| site.path.clone()).collect();
     let look_env = env.clone();
     let candidates = env.blocking(move || metadata_directories(&look_env, &here, missing)).await?;
-    Ok(MetaEngine::open(env, &candidates, config.meta).await?)
+    // The target number of mirrors depends on the metadata, so the monitor releases surplus mirrors later.
+    Ok(MetaEngine::open(env, &candidates, MetaConfig { mirrors_kept: MIRRORS_MAX, ..config.meta }).await?)
 }
 
 /// Returns the directories that may hold the metadata. Fails if the metadata once existed and is missing. Blocks.

@@ -6,6 +6,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use meta::level::FeatureLevel;
 use meta::{Consensus, View};
 use placement::{DiskId, NodeId};
 
@@ -14,8 +15,10 @@ use crate::disks::state::DiskState;
 use crate::documents::{self, Document};
 use crate::error::{Error, Result};
 
-/// The version of the roster format that this program writes and reads.
-const FORMAT_VERSION: u8 = 1;
+/// The format version of a roster in which no disk has a kind.
+const WITHOUT_KINDS: u8 = 1;
+/// The format version that records the kind of each disk. Kinds are set only from `level::CLASSES` on.
+const WITH_KINDS: u8 = 2;
 
 /// One disk of the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,6 +33,8 @@ pub(crate) struct Entry {
     pub(crate) weight: u64,
     /// The disk's desired state, and the state observed by its node and the controller.
     pub(crate) state: DiskState,
+    /// The disk kind, such as `ssd`, if it was detected or set by an operator.
+    pub(crate) kind: Option<String>,
 }
 
 /// The disks of one node.
@@ -56,7 +61,8 @@ impl Document for Roster {
     const WHAT: &'static str = "list of disks";
 
     fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![FORMAT_VERSION];
+        let has_kinds = self.disks.values().any(|entry| entry.kind.is_some());
+        let mut bytes = vec![if has_kinds { WITH_KINDS } else { WITHOUT_KINDS }];
         bytes.extend_from_slice(
             &u32::try_from(self.disks.len()).expect("a node has fewer than 2^32 disks").to_le_bytes(),
         );
@@ -67,14 +73,19 @@ impl Document for Roster {
             bytes.extend_from_slice(&entry.weight.to_le_bytes());
             bytes.extend_from_slice(&u32::try_from(path.len()).expect("a path is shorter than 4 GiB").to_le_bytes());
             bytes.extend_from_slice(path);
+            if has_kinds {
+                let kind = entry.kind.as_deref().unwrap_or_default();
+                bytes.push(u8::try_from(kind.len()).expect("a disk kind is checked before it is stored"));
+                bytes.extend_from_slice(kind.as_bytes());
+            }
         }
         bytes
     }
 
     fn decode(bytes: &[u8]) -> Result<Self> {
         let (&found, mut rest) = bytes.split_first().ok_or(damaged("no content"))?;
-        if found != FORMAT_VERSION {
-            return Err(Error::UnknownFormat { what: Self::WHAT, found, known: FORMAT_VERSION });
+        if !matches!(found, WITHOUT_KINDS | WITH_KINDS) {
+            return Err(Error::UnknownFormat { what: Self::WHAT, found, known: WITH_KINDS });
         }
         let mut disks = BTreeMap::new();
         for _ in 0..u32::from_le_bytes(take(&mut rest)?) {
@@ -82,9 +93,9 @@ impl Document for Roster {
             let [byte] = take(&mut rest)?;
             let weight = u64::from_le_bytes(take(&mut rest)?);
             let length = u32::from_le_bytes(take(&mut rest)?) as usize;
-            let (path, behind) = rest.split_at_checked(length).ok_or(damaged("unexpected end of data"))?;
-            rest = behind;
-            let place = Entry { path: PathBuf::from(OsStr::from_bytes(path)), weight, ..Entry::default() };
+            let path = PathBuf::from(OsStr::from_bytes(take_slice(&mut rest, length)?));
+            let kind = if found == WITH_KINDS { take_kind(&mut rest)? } else { None };
+            let place = Entry { path, weight, kind, ..Entry::default() };
             disks.insert(id, flags::decode(byte, place));
         }
         if rest.is_empty() { Ok(Self { disks }) } else { Err(damaged("unexpected trailing bytes")) }
@@ -95,6 +106,16 @@ fn take<const SIZE: usize>(bytes: &mut &[u8]) -> Result<[u8; SIZE]> {
     let (first, rest) = bytes.split_first_chunk::<SIZE>().ok_or(damaged("unexpected end of data"))?;
     *bytes = rest;
     Ok(*first)
+}
+
+fn take_slice<'a>(bytes: &mut &'a [u8], length: usize) -> Result<&'a [u8]> {
+    bytes.split_off(..length).ok_or(damaged("unexpected end of data"))
+}
+
+fn take_kind(bytes: &mut &[u8]) -> Result<Option<String>> {
+    let [length] = take(bytes)?;
+    let kind = str::from_utf8(take_slice(bytes, length.into())?).map_err(|_| damaged("a disk kind is not UTF-8"))?;
+    Ok((!kind.is_empty()).then(|| kind.to_owned()))
 }
 
 fn damaged(reason: &'static str) -> Error {
@@ -141,6 +162,11 @@ impl RosterKeeper {
             (self.version, self.roster) = (version, roster);
         }
         Ok(())
+    }
+
+    /// Returns the feature level of the state that this node has applied.
+    pub(crate) fn level(&self) -> FeatureLevel {
+        self.consensus.newest().view.level()
     }
 
     pub(crate) fn roster(&self) -> &Roster {
@@ -200,15 +226,34 @@ mod tests {
         Roster { disks: disks.into() }
     }
 
+    fn roster_with_kinds() -> Roster {
+        let mut roster = roster();
+        roster.disks.get_mut(&DiskId(7)).unwrap().kind = Some("hdd".to_owned());
+        roster
+    }
+
+    #[test]
+    fn only_a_roster_with_a_kind_has_the_second_version() {
+        assert_eq!([roster().encode()[0], roster_with_kinds().encode()[0]], [1, 2]);
+    }
+
+    #[test]
+    fn golden_roster_with_kinds() {
+        let mut samples = golden::Samples::new("document-disk-kinds");
+        samples.add(meta::level::CLASSES, "disks", roster_with_kinds().encode());
+        samples.check();
+    }
+
     #[test]
     fn roster_round_trips() {
+        assert_eq!(Roster::decode(&roster_with_kinds().encode()).unwrap(), roster_with_kinds());
         assert_eq!(Roster::decode(&roster().encode()).unwrap(), roster());
         assert_eq!(Roster::decode(&Roster::default().encode()).unwrap(), Roster::default());
     }
 
     #[test]
     fn damaged_bytes_are_refused() {
-        let bytes = roster().encode();
+        let bytes = roster_with_kinds().encode();
         for length in 0..bytes.len() {
             assert!(
                 matches!(Roster::decode(&bytes[..length]), Err(Error::Damaged { .. })),
@@ -217,8 +262,8 @@ mod tests {
         }
         let longer = [bytes.as_slice(), &[0]].concat();
         assert!(matches!(Roster::decode(&longer), Err(Error::Damaged { .. })));
-        let newer = [&[2], &bytes[1..]].concat();
-        assert!(matches!(Roster::decode(&newer), Err(Error::UnknownFormat { found: 2, .. })));
+        let newer = [&[3], &bytes[1..]].concat();
+        assert!(matches!(Roster::decode(&newer), Err(Error::UnknownFormat { found: 3, .. })));
     }
 
     #[test]

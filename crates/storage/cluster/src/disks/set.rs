@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use disk::{Disk, DiskConfig};
 use env::Env;
-use meta::View;
+use meta::{View, level};
 use placement::{DiskId, NodeId};
 
+use super::kind::detect_kind;
 use super::marker;
 use super::open::{admit, open_known, weight};
 use super::reconcile::Step;
@@ -21,12 +22,12 @@ use crate::error::Result;
 pub(crate) const OFFLINE: &str = "taken offline by an operator";
 
 /// How the directory of a joining disk was specified.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 enum Origin {
     /// The directory is listed in the node's settings.
     Named,
-    /// An operator added the directory at run time.
-    Added,
+    /// An operator added the directory at run time, and may have specified the disk kind.
+    Added(Option<String>),
 }
 
 /// This node's roster of disks, and the settings for opening them.
@@ -99,11 +100,31 @@ impl DiskSet {
         path: PathBuf,
         formatted: Option<DiskId>,
         replaces: Option<DiskId>,
+        kind: Option<String>,
     ) -> Result<(DiskId, ClusterDisk)> {
         let handle = self.admit(path, formatted).await?;
         let disk = DiskId(handle.identity().disk_id);
-        self.joined(disk, &handle, replaces, Origin::Added).await?;
+        self.joined(disk, &handle, replaces, Origin::Added(kind)).await?;
         Ok((disk, ClusterDisk::open(self.node, handle)))
+    }
+
+    /// Returns the disk's kind, if it has one.
+    pub(crate) fn kind(&self, disk: DiskId) -> Option<&str> {
+        self.roster().disks.get(&disk)?.kind.as_deref()
+    }
+
+    /// Records the `detected` kinds of those disks that have no kind yet.
+    ///
+    /// # Errors
+    ///
+    /// The metadata's errors.
+    pub(crate) async fn note_kinds(&mut self, detected: &BTreeMap<DiskId, &str>) -> Result<()> {
+        let change = |roster: &mut Roster| {
+            for (id, entry) in roster.disks.iter_mut().filter(|(_, entry)| entry.kind.is_none()) {
+                entry.kind = detected.get(id).map(|kind| (*kind).to_owned());
+            }
+        };
+        self.keeper.change(change).await
     }
 
     /// Returns the reason why an open disk must be taken out of service, if there is one.
@@ -204,9 +225,16 @@ impl DiskSet {
         let path = handle.path().to_path_buf();
         let is_mount_point = self.is_mount_point(path.clone()).await;
         let before = self.roster().at(&path).is_some_and(|(_, entry)| entry.is_added);
-        let is_added = before || origin == Origin::Added;
+        let is_added = before || origin != Origin::Named;
         let weight = weight(handle).await?;
-        let entry = Entry { path: path.clone(), is_mount_point, weight, is_added, ..Entry::default() };
+        // A replacement inherits the kind, so that the storage classes of the old disk can be rebuilt on it.
+        let inherited = self.kind(disk).or_else(|| self.kind(replaces?)).map(str::to_owned);
+        let kind = match (&origin, inherited) {
+            (Origin::Added(Some(kind)), _) => Some(kind.clone()),
+            (_, Some(kind)) => Some(kind),
+            (_, None) => self.detect_kind(path.clone()).await,
+        };
+        let entry = Entry { path: path.clone(), is_mount_point, weight, is_added, kind, ..Entry::default() };
         let change = |roster: &mut Roster| {
             if let Some(old) = replaces {
                 roster.disks.remove(&old);
@@ -224,6 +252,15 @@ impl DiskSet {
             None => tracing::info!(%disk, path = %path.display(), "disk joined"),
         }
         Ok(())
+    }
+
+    /// Returns the kind that the kernel reports for the disk at `path`, if the feature level allows storing it.
+    async fn detect_kind(&self, path: PathBuf) -> Option<String> {
+        if self.keeper.level() < level::CLASSES {
+            return None;
+        }
+        let env = self.env.clone();
+        self.env.blocking(move || detect_kind(&env, &path)).await.map(str::to_owned)
     }
 
     async fn is_mount_point(&self, path: PathBuf) -> bool {

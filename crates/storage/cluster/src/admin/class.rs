@@ -1,0 +1,98 @@
+//! The facts about disks and space that a change of a storage class is planned with.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use meta::command::SetTable;
+use meta::record::DiskPool;
+use meta::{Consensus, View};
+use placement::{DiskId, DiskSpec, DiskState, FaultTolerance, NodeId, PoolId, Profile, RackId, Table};
+
+use crate::cluster::Cluster;
+use crate::disks::mirrors::mirrors_of_profile;
+use crate::error::Result;
+use crate::membership::fleet::Fleet;
+use crate::tables;
+
+/// The placement of a pool that does not exist yet.
+pub struct PlannedPool {
+    /// The pool's first placement table.
+    pub table: Arc<Table>,
+    /// The same table, in the form in which the metadata stores it.
+    pub command: SetTable,
+    /// The failures that the pool would tolerate with the disks and nodes that respond now.
+    pub tolerance: FaultTolerance,
+}
+
+/// The space on one file system, which all disks on it share.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileSystemSpace {
+    /// The node that the file system belongs to.
+    pub node: NodeId,
+    /// The disks on the file system.
+    pub disks: BTreeSet<DiskId>,
+    /// The bytes of the live shards on these disks.
+    pub live: u64,
+    /// The bytes that are available for new shards.
+    pub free: u64,
+}
+
+impl Cluster {
+    /// Returns the disks that are in service and could hold the shards of `pool`, each with its node and rack.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub fn disks_for(&self, pool: &DiskPool) -> Result<BTreeMap<DiskId, (NodeId, RackId)>> {
+        let specs = Fleet::read(self.consensus.newest().view.as_ref())?.specs_for(pool, &self.down_nodes());
+        let in_service = specs.into_iter().filter(|disk| disk.state == DiskState::In);
+        Ok(in_service.map(|DiskSpec { id, node, rack, .. }| (id, (node, rack))).collect())
+    }
+
+    /// Plans the first placement table of the new pool `id`, for the disks in the state `view`. Changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta), [`Error::Placement`](crate::Error::Placement).
+    pub async fn plan_pool(
+        &self,
+        view: Arc<dyn View>,
+        id: PoolId,
+        profile: Profile,
+        pool: DiskPool,
+    ) -> Result<PlannedPool> {
+        let down = self.down_nodes();
+        let planned = self.env.blocking(move || tables::first_table(view.as_ref(), &down, id, profile, &pool));
+        let (table, command) = planned.await?;
+        let mirror_count = self.mirrors_wanted().max(mirrors_of_profile(profile, &self.consensus));
+        let tolerance = self.evidence().with_mirror_count(mirror_count).tolerance_of(&table);
+        Ok(PlannedPool { table: Arc::new(table), command, tolerance })
+    }
+
+    /// Returns the space on the file systems of all disks that respond.
+    pub async fn file_system_space(&self) -> Vec<FileSystemSpace> {
+        let capacities = self.capacities().await;
+        let topology = self.topology();
+        let mut file_systems: BTreeMap<(NodeId, u64), BTreeSet<DiskId>> = BTreeMap::new();
+        for (id, file_system) in capacities.file_systems() {
+            if let Some(disk) = topology.disks().get(&id) {
+                file_systems.entry((disk.node, file_system)).or_default().insert(id);
+            }
+        }
+        let space = |((node, _), disks): ((NodeId, u64), BTreeSet<DiskId>)| {
+            let (live, free) = capacities.needed_and_free(&disks, &disks);
+            FileSystemSpace { node, disks, live, free }
+        };
+        file_systems.into_iter().map(space).collect()
+    }
+
+    /// Waits until this node has applied all committed changes, and publishes the resulting topology.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub async fn publish_changes(&self) -> Result<()> {
+        self.consensus.read().await?;
+        self.refresh_topology()
+    }
+}
