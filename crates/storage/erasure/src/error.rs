@@ -52,6 +52,20 @@ pub enum Error {
         /// Position of the block in the shard, from 0.
         block_number: u32,
     },
+    /// The frame table of a compressed stripe does not match the manifest. The stripe is unreadable.
+    #[error("invalid frame table in a stripe of {plain_size} bytes that is compressed to {stored_size} bytes")]
+    FrameTable {
+        /// Size of the stripe before compression, in bytes.
+        plain_size: usize,
+        /// Size of the compressed stripe, in bytes.
+        stored_size: usize,
+    },
+    /// A frame of a compressed stripe cannot be decompressed. Its bytes are unreadable.
+    #[error("invalid frame {number} in a compressed stripe")]
+    Frame {
+        /// Position of the frame in the stripe, from 0.
+        number: usize,
+    },
 }
 
 /// The result of an erasure coding or block verification operation.

@@ -4,12 +4,18 @@
 //! checksums are bound to the shard's [`ShardIdentity`]. A reader checks each block with [`verify_block`]. If shards
 //! are missing, [`Codec::reconstruct`] computes them from any `data_count` others.
 //!
+//! [`compress_stripe`] can shrink a stripe before it is encoded. A [`FrameTable`] then locates and decompresses any
+//! range of it.
+//!
 //! Invariant: every [`Kernel`] produces the same parity bytes as the crate `reed-solomon-erasure` 6 (`galois_8`). This
 //! crate does no I/O and is independent of disks.
 
 mod codec;
 mod error;
+mod frames;
 mod framing;
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
 mod galois;
 mod geometry;
 mod identity;
@@ -19,6 +25,7 @@ mod matrix;
 
 pub use codec::Codec;
 pub use error::{Error, Result};
+pub use frames::{FRAME_SIZE, FrameTable, compress_stripe, compression_capacity};
 pub use framing::{BLOCK_SIZE, BlockChecksum, FramedShard, block_checksum, block_count, verify_block};
 pub use geometry::Geometry;
 pub use identity::ShardIdentity;
