@@ -1,10 +1,11 @@
 //! Tracks the writes and reads in progress, whose shards garbage collection must not delete.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use meta::record::{IntentEpoch, WriteId};
 use parking_lot::Mutex;
+use placement::PoolId;
 
 /// The writes of this process that are neither committed nor abandoned.
 #[derive(Clone, Default)]
@@ -21,6 +22,8 @@ struct WritesState {
 struct Begun {
     epoch: IntentEpoch,
     pinned: bool,
+    /// The pool that receives the write's shards, once it has been chosen.
+    pool: Option<PoolId>,
 }
 
 /// A guard for one write in progress. Dropping it ends the write.
@@ -35,7 +38,7 @@ impl ActiveWrites {
     pub(crate) fn begin(&self, write_id: WriteId) -> ActiveWrite {
         let mut state = self.state.lock();
         let intent_epoch = state.epoch;
-        state.begun.insert(write_id, Begun { epoch: intent_epoch, pinned: false });
+        state.begun.insert(write_id, Begun { epoch: intent_epoch, pinned: false, pool: None });
         ActiveWrite { write_id, intent_epoch, writes: self.clone() }
     }
 
@@ -75,6 +78,11 @@ impl ActiveWrites {
         self.state.lock().begun.len()
     }
 
+    /// Returns the pools of the active writes.
+    pub(crate) fn pools(&self) -> BTreeSet<PoolId> {
+        self.state.lock().begun.values().filter_map(|begun| begun.pool).collect()
+    }
+
     /// Returns whether the write is still active.
     pub(crate) fn contains(&self, write_id: WriteId) -> bool {
         self.state.lock().begun.contains_key(&write_id)
@@ -88,6 +96,13 @@ impl ActiveWrite {
 
     pub(crate) fn intent_epoch(&self) -> IntentEpoch {
         self.intent_epoch
+    }
+
+    /// Records the pool of the write, which delays the sealing of that pool. Call it before the first shard is written.
+    pub(crate) fn set_pool(&self, pool: PoolId) {
+        if let Some(begun) = self.writes.state.lock().begun.get_mut(&self.write_id) {
+            begun.pool = Some(pool);
+        }
     }
 }
 
@@ -153,6 +168,20 @@ mod tests {
         assert!(!writes.set_pinned(WriteId(1)));
         assert!(writes.contains(WriteId(2)));
         assert_eq!(second.intent_epoch(), IntentEpoch(4));
+    }
+
+    #[test]
+    fn a_pool_is_reported_until_its_last_write_ends() {
+        let writes = ActiveWrites::default();
+        let [first, second, third] = [1, 2, 3].map(|id| writes.begin(WriteId(id)));
+        assert!(writes.pools().is_empty());
+        first.set_pool(PoolId(4));
+        second.set_pool(PoolId(4));
+        third.set_pool(PoolId(0));
+        drop(first);
+        assert_eq!(writes.pools(), [PoolId(0), PoolId(4)].into());
+        drop(second);
+        assert_eq!(writes.pools(), [PoolId(0)].into());
     }
 
     #[test]

@@ -5,17 +5,24 @@
 //! memory ([`MemoryBudget::add_reclaimable`]). Small requests also have a separate share, so they never queue behind
 //! large ones.
 //!
+//! The budget grows when a pool with larger stripes is used ([`MemoryBudget::fit`]). It shrinks only at a restart.
+//!
 //! An upload waits for memory only until a timeout, and then fails with `SlowDown`.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use cluster::Topology;
 use env::Clock;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use crate::error::{Error, Result};
+use crate::layout;
+
+/// The memory budget holds at least this many stripes. Each multiple of that size allows one concurrent copy.
+pub(crate) const STRIPES_MIN: usize = 8;
 
 /// Bytes per permit of the memory semaphores. They count KiB, because a request for permits is limited to 32 bits.
 const GRAIN: usize = 1024;
@@ -52,6 +59,8 @@ struct Shares {
     held: Share,
     /// Memory for data that was passed to client connections, which cannot be reclaimed.
     sent: Share,
+    /// Limits concurrent copies. It has the size of the whole budget, and stands for no memory of its own.
+    copies: Share,
     spills: Semaphore,
     /// The number of uploads that are waiting for buffer memory (the share `held`).
     wanting: AtomicUsize,
@@ -63,7 +72,7 @@ struct Shares {
 
 struct Share {
     free: Arc<Semaphore>,
-    grains: usize,
+    grains: AtomicUsize,
 }
 
 /// A holder of memory that can be reclaimed while the holder is idle.
@@ -77,14 +86,46 @@ pub(crate) struct Reservation {
     _permit: OwnedSemaphorePermit,
 }
 
+/// Returns the size of all shards of a full stripe, in the pool where that size is largest. `config_unit` is the shard
+/// size that the store's settings give.
+pub(crate) fn widest_stripe_size(topology: &Topology, config_unit: usize) -> usize {
+    let sizes = topology.classes().disk_pools().filter_map(|(id, _, pool)| {
+        Some(topology.table_of(id)?.profile().shards() * layout::shard_unit(config_unit, pool))
+    });
+    sizes.fold(config_unit, usize::max)
+}
+
+impl Shares {
+    /// Raises each share to its part of a budget of `bytes`, and the share for large requests to `working_min`.
+    fn grow(&self, bytes: usize, working_min: usize) {
+        self.large.grow((bytes / 2).max(working_min));
+        self.small.grow(bytes / 16);
+        self.held.grow(bytes / 4);
+        self.sent.grow(bytes / 16 * 3);
+        self.copies.grow(bytes);
+    }
+}
+
 impl Share {
-    fn new(bytes: usize) -> Self {
+    fn empty() -> Self {
+        Self { free: Arc::new(Semaphore::new(0)), grains: AtomicUsize::new(0) }
+    }
+
+    /// Raises the size of the share to `bytes`, unless it is larger already.
+    fn grow(&self, bytes: usize) {
         let grains = (bytes / GRAIN).clamp(1, Semaphore::MAX_PERMITS);
-        Self { free: Arc::new(Semaphore::new(grains)), grains }
+        if self.grains() < grains {
+            let before = self.grains.fetch_max(grains, Ordering::Relaxed);
+            self.free.add_permits(grains.saturating_sub(before));
+        }
+    }
+
+    fn grains(&self) -> usize {
+        self.grains.load(Ordering::Relaxed)
     }
 
     fn grains_of(&self, bytes: usize) -> u32 {
-        u32::try_from(bytes.div_ceil(GRAIN).min(self.grains)).unwrap_or(u32::MAX)
+        u32::try_from(bytes.div_ceil(GRAIN).min(self.grains())).unwrap_or(u32::MAX)
     }
 
     fn try_take(&self, bytes: usize) -> Option<Reservation> {
@@ -98,7 +139,7 @@ impl Share {
     }
 
     fn used(&self) -> usize {
-        (self.grains - self.free.available_permits().min(self.grains)) * GRAIN
+        self.grains().saturating_sub(self.free.available_permits()) * GRAIN
     }
 }
 
@@ -107,17 +148,36 @@ impl MemoryBudget {
     /// of a new request.
     pub(crate) fn new(bytes: usize, working_min: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
         let shares = Shares {
-            large: Share::new((bytes / 2).max(working_min)),
-            small: Share::new(bytes / 16),
-            held: Share::new(bytes / 4),
-            sent: Share::new(bytes / 16 * 3),
+            large: Share::empty(),
+            small: Share::empty(),
+            held: Share::empty(),
+            sent: Share::empty(),
+            copies: Share::empty(),
             spills: Semaphore::new(SPILLS_MAX),
             wanting: AtomicUsize::new(0),
             reclaimables: Mutex::default(),
             first_reclaimable: Notify::new(),
             reclaimed_at_millis: AtomicU64::new(0),
         };
+        shares.grow(bytes, working_min);
         Self { shares: Arc::new(shares), timeout, clock }
+    }
+
+    /// Grows the budget, if necessary, until it holds [`STRIPES_MIN`] stripes whose shards take `stripe_size` bytes.
+    pub(crate) fn fit(&self, stripe_size: usize) {
+        self.shares.grow(STRIPES_MIN * stripe_size, STRIPES_MIN * stripe_size);
+    }
+
+    /// Waits for a turn to copy an object whose stripes have up to `stripe_size` bytes. A copy holds memory for reading
+    /// while it waits for more for writing. The limit on concurrent copies leaves half of the memory to their writes,
+    /// which prevents deadlock.
+    ///
+    /// # Errors
+    ///
+    /// `SlowDown` when the wait takes too long.
+    pub(crate) async fn turn_to_copy(&self, stripe_size: usize) -> Result<Reservation> {
+        self.fit(stripe_size);
+        self.within(self.timeout, self.shares.copies.take(STRIPES_MIN * stripe_size)).await
     }
 
     /// Reserves `bytes` of memory, waiting in FIFO order. A request that is larger than its share of the budget gets
@@ -202,14 +262,14 @@ impl MemoryBudget {
     /// memory.
     pub(crate) fn is_short(&self) -> bool {
         let large = &self.shares.large;
-        large.free.available_permits() < large.grains / 4
+        large.free.available_permits() < large.grains() / 4
     }
 
     /// Returns whether more than half of the memory share for large requests is free. Callers may then use more memory
     /// for speed.
     pub(crate) fn is_plentiful(&self) -> bool {
         let large = &self.shares.large;
-        large.grains / 2 < large.free.available_permits()
+        large.grains() / 2 < large.free.available_permits()
     }
 
     /// Reserves `bytes` for buffering a slow upload, if they are available now.
@@ -246,7 +306,7 @@ impl MemoryBudget {
     /// Reserves `bytes` for data that is being sent to a client, if they are available now.
     pub(crate) fn try_send(&self, bytes: usize) -> Option<Reservation> {
         // Unlike other reservations, one that exceeds the whole memory share for sent data is refused.
-        (bytes <= self.shares.sent.grains * GRAIN).then(|| self.shares.sent.try_take(bytes))?
+        (bytes <= self.shares.sent.grains() * GRAIN).then(|| self.shares.sent.try_take(bytes))?
     }
 
     /// Registers a holder whose idle memory can be reclaimed.
@@ -363,6 +423,32 @@ mod tests {
         assert!(futures_util::poll!(&mut waiter).is_pending());
         budget.add_reclaimable(Arc::downgrade(&idle));
         assert!(matches!(waiter.now_or_never(), Some(Ok(_))));
+    }
+
+    #[tokio::test]
+    async fn growing_for_a_wider_pool_serves_a_waiter_and_keeps_reservations() {
+        let budget = budget(16 << 20);
+        let all = budget.reserve(8 << 20).await.unwrap();
+        let mut waiter = std::pin::pin!(budget.reserve_more(3 << 20));
+        budget.fit(1 << 20);
+        assert!(futures_util::poll!(&mut waiter).is_pending(), "eight such stripes fit already");
+        budget.fit(3 << 20);
+        budget.fit(1 << 20);
+        let stripe = waiter.await.unwrap();
+        assert_eq!(budget.used(), 11 << 20);
+        drop((all, stripe));
+        let stripes: Vec<_> = std::iter::from_fn(|| budget.try_reserve(3 << 20)).collect();
+        assert_eq!(stripes.len(), STRIPES_MIN);
+    }
+
+    #[tokio::test]
+    async fn wider_stripes_allow_fewer_copies_but_always_one() {
+        let budget = budget_without_delays(64 << 20);
+        let count = |stripe_size| {
+            let turns = std::iter::from_fn(|| budget.turn_to_copy(stripe_size).now_or_never().unwrap().ok());
+            turns.collect::<Vec<_>>().len()
+        };
+        assert_eq!([1 << 20, 3 << 20, 24 << 20].map(count), [8, 2, 1]);
     }
 
     #[tokio::test]

@@ -3,17 +3,28 @@
 //! A segment of `size` bytes is cut into stripes of `data_count * unit` bytes. The last stripe holds the remainder. Its
 //! shards are only as long as necessary, and its data is padded with zeros. Data shards hold consecutive bytes, so that
 //! a short range touches one shard.
+//!
+//! A compressed stripe covers the same bytes of the segment as a raw one. Its shards hold the compressed form, and are
+//! shorter.
 
 use std::ops::Range;
 
-use meta::record::Segment;
+use cluster::HDD;
+use erasure::Geometry;
+use meta::record::{Coding, DiskPool, Segment};
+
+/// How many times larger the shards in a pool of hard disks are. With 8 ms per seek and 200 MB/s, shards of 2 MiB reach
+/// 57 % of the streaming rate, and shards of 512 KiB reach 25 %.
+const HARD_DISK_UNIT_FACTOR: usize = 4;
 
 /// The division of one segment into stripes and shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Layout {
+pub(crate) struct Layout<'a> {
     size: u64,
     data_count: usize,
     unit: usize,
+    /// The stored size of each stripe. Empty if no stripe is compressed.
+    stored_sizes: &'a [u32],
 }
 
 /// A byte range of one stripe.
@@ -21,7 +32,7 @@ pub(crate) struct Layout {
 pub(crate) struct StripeRange {
     /// Number of the stripe in its segment.
     pub(crate) number: u32,
-    /// The byte range, counted from the start of the stripe.
+    /// The byte range, counted from the start of the stripe. [`Layout::stripes`] gives the range before compression.
     pub(crate) bytes: Range<usize>,
     /// Length of each of the stripe's shards.
     pub(crate) shard_size: usize,
@@ -36,22 +47,46 @@ pub(crate) struct ShardRange {
     pub(crate) bytes: Range<usize>,
 }
 
-impl Layout {
+impl<'a> Layout<'a> {
     /// Returns the layout of a segment of `size` bytes, with `data_count` data shards of up to `unit` bytes per stripe.
     pub(crate) fn new(size: u64, data_count: usize, unit: usize) -> Self {
         assert!(0 < data_count && 0 < unit, "the data shard count and the shard size must be positive");
-        Self { size, data_count, unit }
+        Self { size, data_count, unit, stored_sizes: &[] }
     }
 
     /// Returns the layout of a stored segment.
-    pub(crate) fn of(segment: &Segment) -> Self {
+    pub(crate) fn of(segment: &'a Segment) -> Self {
         let unit = usize::try_from(segment.shard_size).expect("a shard fits into memory");
-        Self::new(segment.size, usize::from(segment.data), unit)
+        let stored_sizes = match &segment.coding {
+            Coding::Compressed { stored_sizes } => stored_sizes.as_slice(),
+            Coding::Plain | Coding::Tier(_) | Coding::Unknown(_) => &[],
+        };
+        Self { stored_sizes, ..Self::new(segment.size, usize::from(segment.data), unit) }
+    }
+
+    /// Returns the total size of all data and parity shards of `segment`. For a segment at a tier, this is its size.
+    pub(crate) fn stored_bytes(segment: &'a Segment) -> u64 {
+        if segment.slots.is_empty() {
+            return segment.size;
+        }
+        let layout = Self::of(segment);
+        let per_slot: u64 = (0..segment.stripe_count()).map(|number| layout.shard_size(number) as u64).sum();
+        per_slot * segment.shard_count() as u64
+    }
+
+    /// Returns the number of bytes in the data shards of stripe `number`, without the padding.
+    pub(crate) fn stored_size(&self, number: u32) -> usize {
+        self.stored_sizes.get(number as usize).map_or_else(|| self.stripe_size(number), |size| *size as usize)
+    }
+
+    /// Returns whether stripe `number` is compressed.
+    pub(crate) fn is_compressed(&self, number: u32) -> bool {
+        self.stored_size(number) < self.stripe_size(number)
     }
 
     /// Returns the length of each shard of stripe `number`.
     pub(crate) fn shard_size(&self, number: u32) -> usize {
-        shard_size(self.stripe_size(number), self.data_count)
+        shard_size(self.stored_size(number), self.data_count)
     }
 
     /// Splits the bytes `range` of the segment into stripe ranges, in order.
@@ -74,7 +109,8 @@ impl Layout {
         (self.data_count * self.unit) as u64
     }
 
-    fn stripe_size(&self, number: u32) -> usize {
+    /// Returns the number of the segment's bytes that stripe `number` covers.
+    pub(crate) fn stripe_size(&self, number: u32) -> usize {
         let start = u64::from(number) * self.stripe_capacity();
         assert!(start < self.size, "the segment has a stripe {number}");
         usize::try_from((self.size - start).min(self.stripe_capacity())).expect("a stripe fits into memory")
@@ -84,6 +120,22 @@ impl Layout {
 /// Returns the length of each shard of a stripe that holds `stripe_size` bytes.
 pub(crate) fn shard_size(stripe_size: usize, data_count: usize) -> usize {
     stripe_size.div_ceil(data_count)
+}
+
+/// Returns the total length of the data shards of a stripe that holds `stripe_size` bytes.
+pub(crate) fn padded_size(stripe_size: usize, data_count: usize) -> usize {
+    stripe_size.next_multiple_of(data_count)
+}
+
+/// Returns the total length of the data and parity shards of a stripe that holds `stripe_size` bytes.
+pub(crate) fn shards_size(stripe_size: usize, geometry: Geometry) -> usize {
+    shard_size(stripe_size, geometry.data_count()) * geometry.shard_count()
+}
+
+/// Returns the size of the data shards of a full stripe in `pool`. `config_unit` is the size that the store's settings
+/// give.
+pub(crate) fn shard_unit(config_unit: usize, pool: &DiskPool) -> usize {
+    if pool.disk_kind.as_deref() == Some(HDD) { config_unit * HARD_DISK_UNIT_FACTOR } else { config_unit }
 }
 
 impl StripeRange {
@@ -114,6 +166,10 @@ impl StripeRange {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use meta::record::{StripeSlot, WriteId};
+    use placement::{Epoch, GroupId};
     use proptest::prelude::*;
 
     use super::*;
@@ -142,6 +198,36 @@ mod tests {
             }
             prop_assert_eq!(read, (start..end).collect::<Vec<_>>());
         }
+    }
+
+    #[test]
+    fn compressed_stripes_cover_the_same_bytes_with_shorter_shards() {
+        let slot = StripeSlot { group: GroupId(0), epoch: Epoch(1) };
+        let plain = Segment {
+            write_id: WriteId(1),
+            size: 850,
+            coding: Coding::Plain,
+            data: 4,
+            parity: 2,
+            shard_size: 100,
+            slots: vec![slot; 3],
+            exceptions: BTreeMap::new(),
+        };
+        let segment = Segment { coding: Coding::Compressed { stored_sizes: vec![41, 400, 20] }, ..plain.clone() };
+        let layout = Layout::of(&segment);
+        assert_eq!([0, 1, 2].map(|number| layout.is_compressed(number)), [true, false, true]);
+        let ranges: Vec<_> = layout.stripes(390..810).map(|range| (range.bytes, range.shard_size)).collect();
+        assert_eq!(ranges, [(390..400, 11), (0..400, 100), (0..10, 5)]);
+        assert_eq!(Layout::stored_bytes(&segment), 6 * (11 + 100 + 5));
+        assert_eq!(Layout::stored_bytes(&plain), 6 * (100 + 100 + 13));
+    }
+
+    #[test]
+    fn only_pools_of_hard_disks_have_larger_shards() {
+        let unit = |kind: Option<&str>| {
+            shard_unit(512, &DiskPool { disk_kind: kind.map(str::to_owned), ..DiskPool::default() })
+        };
+        assert_eq!([None, Some("ssd"), Some("hdd")].map(unit), [512, 512, 2048]);
     }
 
     #[test]

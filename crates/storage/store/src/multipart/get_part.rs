@@ -104,7 +104,11 @@ impl Uploads<'_> {
                         checksum: part.checksum,
                         size,
                         range,
-                        storage_class: part.record.storage_class,
+                        storage_class: part
+                            .record
+                            .transitioned_to
+                            .map(|class| class.name().to_owned())
+                            .or(part.record.storage_class),
                         version: part.version,
                         encryption: encryption.map(|encryption| encryption.method),
                         body,

@@ -1,7 +1,7 @@
 //! Stores a body as a separate segment, for a part of an upload or an append to an object.
 
 use encryption::SegmentName;
-use meta::record::{Hlc, PartRecord, UnknownFields};
+use meta::record::{Hlc, PartRecord, StorageClass, UnknownFields};
 
 use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
@@ -16,6 +16,8 @@ use crate::write::retarget::WrittenTargets;
 
 /// The parameters for storing a part.
 pub(crate) struct PartPlan<'a> {
+    /// The storage class of the part's upload or object.
+    pub(crate) class: StorageClass,
     pub(crate) expected: &'a ExpectedBody,
     /// The checksum algorithms to compute over the part. The first checksum is stored with the part.
     pub(crate) algorithms: &'a [ChecksumAlgorithm],
@@ -46,9 +48,9 @@ pub(crate) async fn store_part(
     plan: PartPlan<'_>,
     body: Box<dyn Body>,
 ) -> Result<StoredPart> {
-    let PartPlan { expected, algorithms, size_max, encryptor, name } = plan;
+    let PartPlan { class, expected, algorithms, size_max, encryptor, name } = plan;
     let segment_encryptor = encryptor.map(|encryptor| encryptor.for_segment(name)).transpose()?;
-    let plan = BodyPlan { expected, algorithms, inline_size_max: 0, size_max, segment_encryptor };
+    let plan = BodyPlan { class, expected, algorithms, inline_size_max: 0, size_max, segment_encryptor };
     let stored = store_body(store, write, &plan, body).await?;
     let (etag, digests) = (stored.etag(encryptor), stored.digests);
     let Content::Striped(segment, targets) = stored.content else {

@@ -21,6 +21,7 @@ use crate::object::VersionLock;
 use crate::store::Store;
 use crate::write::body::Body;
 use crate::write::encrypt::ObjectEncryptor;
+use crate::write::pool::hint_if_tiered;
 use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutResult};
 
 /// Identifies an upload within a bucket. The client sends it with every request for the upload.
@@ -45,7 +46,7 @@ pub struct CreateUploadRequest {
     pub headers: BTreeMap<String, String>,
     /// User metadata, names in lower case and without `x-amz-meta-`.
     pub user_metadata: BTreeMap<String, String>,
-    /// Storage class to report for the object; `None` is `STANDARD`.
+    /// Storage class of the parts and of the object; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
@@ -198,13 +199,14 @@ impl Uploads<'_> {
         let encryptor =
             self.store.keys().part_encryptor(record.encryption.as_ref(), bucket.origin, customer_key.as_ref()).await?;
         let write = self.store.metadata().begin_write();
-        let name = SegmentName::Part { number, write_id: write.write_id().0 };
+        let (class, write_id) = (record.class(), write.write_id());
         let plan = PartPlan {
+            class,
             expected: &expected,
             algorithms: &[algorithm, declared],
             size_max: OBJECT_SIZE_MAX,
             encryptor: encryptor.as_ref(),
-            name,
+            name: SegmentName::Part { number, write_id: write_id.0 },
         };
         let StoredPart { part, digests, targets } = store_part(self.store.bodies(), &write, plan, body).await?;
         let (etag, size) = (part.etag.clone(), part.size());
@@ -214,6 +216,7 @@ impl Uploads<'_> {
         let command = Command::PutPart(Box::new(command)).caused_by(cause);
         let reply = self.store.bodies().commit(write, command, &targets).await?;
         let Reply::PartPut { modified } = reply else { return Err(Error::unexpected_reply()) };
+        hint_if_tiered(self.store, class, write_id);
         let checksum = Some(digests.checksum(declared));
         Ok(PutResult {
             etag,

@@ -22,6 +22,7 @@ use crate::read::decrypt::decrypt_small;
 use crate::store::Store;
 use crate::write::body::Body;
 use crate::write::encrypt::ObjectEncryptor;
+use crate::write::pool::hint_if_tiered;
 use crate::write::put::{CHECKSUM_DEFAULT, ExpectedBody, OBJECT_SIZE_MAX, PutRequest, PutResult};
 
 /// The parameters of an append.
@@ -118,7 +119,9 @@ impl Store {
             Some(encryptor) => decrypt_small(encryptor.keys(), stored)?,
             None => stored.clone(),
         };
+        let (class, write_id) = (record.class(), write.write_id());
         let plan = PartPlan {
+            class,
             expected: &ExpectedBody { size: Some(plain.len() as u64), ..ExpectedBody::default() },
             algorithms: &[],
             size_max: OBJECT_SIZE_MAX,
@@ -129,11 +132,13 @@ impl Store {
         let intent_epoch = write.intent_epoch();
         let command = StripeBody { bucket, key: key.to_owned(), base: ObjectBase::of(record), body, intent_epoch };
         match self.bodies().commit(write, Command::StripeBody(Box::new(command)), &targets).await {
+            Ok(_) => hint_if_tiered(self, class, write_id),
             // A refusal means that another append has moved the inline body, or the object was replaced. The commit of
             // the append detects which.
-            Ok(_) | Err(ProposeError::Refused(Refusal::BaseChanged { .. })) => Ok(()),
-            Err(error) => Err(error.into()),
+            Err(ProposeError::Refused(Refusal::BaseChanged { .. })) => {}
+            Err(error) => return Err(error.into()),
         }
+        Ok(())
     }
 
     async fn append_part(
@@ -149,12 +154,14 @@ impl Store {
         let declared = request.expected.checksum.algorithm();
         let algorithm = kept.or(declared).unwrap_or(CHECKSUM_DEFAULT);
         let write = self.metadata().begin_write();
+        let (class, write_id) = (record.class(), write.write_id());
         let plan = PartPlan {
+            class,
             expected: &request.expected,
             algorithms: &[algorithm, declared.unwrap_or(algorithm)],
             size_max: OBJECT_SIZE_MAX.min(MULTIPART_SIZE_MAX - record.size),
             encryptor,
-            name: SegmentName::Part { number, write_id: write.write_id().0 },
+            name: SegmentName::Part { number, write_id: write_id.0 },
         };
         let StoredPart { part, targets, .. } = store_part(self.bodies(), &write, plan, body).await?;
         let command = AppendObject {
@@ -174,6 +181,7 @@ impl Store {
             ProposeError::Refused(Refusal::BaseChanged { .. }) => error.of_append(record.size),
             error => error.under(&request.condition),
         })?;
+        hint_if_tiered(self, class, write_id);
         Ok(PutResult { encryption: encryptor.map(|encryptor| encryptor.method().clone()), ..PutResult::of(reply)? })
     }
 }

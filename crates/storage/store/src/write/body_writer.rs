@@ -8,13 +8,15 @@ use std::pin::pin;
 
 use bytes::Bytes;
 use encryption::Ending;
+use env::Buffer;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use meta::record::{Segment, StripeException, StripeSlot, WriteId};
+use meta::record::{Segment, StorageClass, WriteId};
 
 use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
+use crate::budget::Reservation;
 use crate::checksum::ChecksumAlgorithm;
 use crate::error::{Error, Result};
 use crate::etag::Etag;
@@ -24,8 +26,11 @@ use crate::write::body::{Body, BodyError, BodyReader};
 use crate::write::digests::{BodyDigests, Digests};
 use crate::write::encrypt::{ObjectEncryptor, SegmentEncryptor};
 use crate::write::etag_hasher::EtagStream;
+use crate::write::manifest::manifest;
+use crate::write::pool::WritePool;
 use crate::write::put::ExpectedBody;
 use crate::write::retarget::WrittenTargets;
+use crate::write::stripe_data::StripeData;
 use crate::write::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
 use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 
@@ -50,6 +55,8 @@ pub(crate) enum Content {
 
 /// The parameters for storing a body.
 pub(crate) struct BodyPlan<'a> {
+    /// The storage class of the write, which determines its pool.
+    pub(crate) class: StorageClass,
     pub(crate) expected: &'a ExpectedBody,
     /// Checksums to compute.
     pub(crate) algorithms: &'a [ChecksumAlgorithm],
@@ -84,7 +91,7 @@ pub(crate) async fn store_body(
         return Err(Error::EntityTooLarge { size, limit: plan.size_max });
     }
     let mut reader = BodyReader::new(body, plan.size_max);
-    let mut writer = BodyWriter::new(store, write, plan);
+    let mut writer = BodyWriter::new(store, WritePool::choose(store, write, plan.class)?, plan);
     let inline = writer.write(&mut reader).await?;
     let trailer = reader.finish().await?;
     let digests = writer.digests.take().expect("all stripes are hashed").finish(writer.md5.digest().await);
@@ -113,6 +120,8 @@ struct BodyWriter<'a> {
     plain_unit: usize,
     /// Stored bytes in a data shard of a full stripe, including the encryption overhead.
     unit: usize,
+    /// Whether the pool compresses stripes. Encrypted stripes are never compressed.
+    is_compressed: bool,
     md5: EtagStream,
     /// The running digests of the body. `None` while a stripe is being hashed.
     digests: Option<BodyDigests>,
@@ -125,8 +134,8 @@ struct BodyWriter<'a> {
 }
 
 impl<'a> BodyWriter<'a> {
-    fn new(store: &'a BodyStore, write: &ActiveWrite, plan: &'a BodyPlan<'a>) -> Self {
-        let unit = store.shard_unit;
+    fn new(store: &'a BodyStore, pool: WritePool, plan: &'a BodyPlan<'a>) -> Self {
+        let WritePool { ticket, shard_unit: unit, is_compressed } = pool;
         let (plain_unit, unit) = match &plan.segment_encryptor {
             Some(encryptor) => {
                 let plain_unit = SegmentEncryptor::plain_unit(unit);
@@ -137,9 +146,10 @@ impl<'a> BodyWriter<'a> {
         Self {
             store,
             plan,
-            ticket: store.shards.ticket(write),
+            ticket,
             plain_unit,
             unit,
+            is_compressed,
             md5: store.etags.stream(),
             digests: Some(BodyDigests::new(plan.algorithms)),
             steps: FuturesUnordered::new(),
@@ -154,22 +164,20 @@ impl<'a> BodyWriter<'a> {
     async fn write(&mut self, reader: &mut BodyReader) -> Result<Option<Bytes>> {
         let data_count = self.ticket.geometry.data_count();
         let stripe_size = data_count * self.plain_unit;
-        let mut receiver = StripeReceiver::new(self.store);
+        let mut receiver = StripeReceiver::new(self.store, self.ticket.clone());
         for number in 0.. {
             let wanted = self.plan.expected.size.map_or(stripe_size as u64, |size| size - reader.handed_out());
             let wanted = usize::try_from(wanted.min(stripe_size as u64)).expect("at most a stripe");
             if wanted == 0 {
                 break;
             }
-            let padded = layout::shard_size(wanted, data_count) * data_count;
             let plan = StripePlan {
                 size: wanted,
-                padded,
+                padded: layout::padded_size(wanted, data_count),
                 footprint: self.footprint(wanted),
                 seeks_end: self.plan.segment_encryptor.is_some() && self.plan.expected.size.is_none(),
             };
-            let ReceivedStripe { mut buffer, size, reservation } =
-                self.meanwhile(receiver.next(reader, plan)).await??;
+            let ReceivedStripe { buffer, size, reservation } = self.meanwhile(receiver.next(reader, plan)).await??;
             let ended = size < wanted;
             if ended && self.plan.expected.size.is_some() {
                 return Err(BodyError::Incomplete.into());
@@ -192,13 +200,7 @@ impl<'a> BodyWriter<'a> {
                 self.step().await?;
             }
             match &self.plan.segment_encryptor {
-                None => {
-                    let padded = layout::shard_size(size, data_count) * data_count;
-                    buffer.as_mut()[size..padded].fill(0);
-                    let stripe = buffer.into_bytes(0..padded);
-                    let hashed = self.hash(stripe.slice(..size));
-                    self.write_stripe(number, move || stripe, hashed, reservation);
-                }
+                None => self.write_unencrypted(number, buffer, size, reservation),
                 Some(encryptor) => {
                     let is_last = ended || self.meanwhile(reader.is_at_end(self.plan.expected.size)).await??;
                     let ending = if is_last { Ending::Final } else { Ending::More };
@@ -206,7 +208,10 @@ impl<'a> BodyWriter<'a> {
                     let hashed = self.hash(stripe.clone());
                     let start = u64::from(number) * stripe_size as u64;
                     let (encryptor, buffers) = (encryptor.clone(), self.store.env().buffers.clone());
-                    let encrypt = move || encryptor.encrypt_stripe(&buffers, start, (&stripe, ending), data_count);
+                    let encrypt = move || StripeData {
+                        padded: encryptor.encrypt_stripe(&buffers, start, (&stripe, ending), data_count),
+                        size: encryptor.encrypted_size(size),
+                    };
                     self.write_stripe(number, encrypt, hashed, reservation);
                 }
             }
@@ -227,11 +232,12 @@ impl<'a> BodyWriter<'a> {
     fn footprint(&self, size: usize) -> usize {
         let geometry = self.ticket.geometry;
         match &self.plan.segment_encryptor {
-            None => layout::shard_size(size, geometry.data_count()) * geometry.shard_count(),
-            // Count the plaintext as well as the encrypted shards, because it stays in memory until it is hashed.
-            Some(it) => {
-                size + layout::shard_size(it.encrypted_size(size), geometry.data_count()) * geometry.shard_count()
+            None if self.is_compressed => {
+                layout::shards_size(size, geometry) + StripeData::compression_footprint(size, geometry.data_count())
             }
+            None => layout::shards_size(size, geometry),
+            // Count the plaintext as well as the encrypted shards, because it stays in memory until it is hashed.
+            Some(it) => size + layout::shards_size(it.encrypted_size(size), geometry),
         }
     }
 
@@ -244,12 +250,25 @@ impl<'a> BodyWriter<'a> {
         hashed
     }
 
+    /// Starts to hash and write a stripe of an unencrypted body, which is the first `size` bytes of `buffer`.
+    fn write_unencrypted(&mut self, number: u32, buffer: Buffer, size: usize, reservation: Reservation) {
+        let data_count = self.ticket.geometry.data_count();
+        let stripe = StripeData::pad(buffer, size, data_count);
+        let hashed = self.hash(stripe.padded.slice(..size));
+        if self.is_compressed {
+            let buffers = self.store.env().buffers.clone();
+            self.write_stripe(number, move || stripe.compress(&buffers, data_count), hashed, reservation);
+        } else {
+            self.write_stripe(number, move || stripe, hashed, reservation);
+        }
+    }
+
     fn write_stripe(
         &mut self,
         number: u32,
-        stripe: impl FnOnce() -> Bytes + Send + 'static,
+        stripe: impl FnOnce() -> StripeData + Send + 'static,
         hashed: impl Future<Output = ()> + Send + 'static,
-        reservation: crate::budget::Reservation,
+        reservation: Reservation,
     ) {
         let (store, ticket) = (self.store, self.ticket.clone());
         self.discard.get_or_insert_with(|| DiscardOnDrop::new(store, ticket.write_id));
@@ -307,31 +326,9 @@ impl<'a> BodyWriter<'a> {
         if let Some(discard) = self.discard.take() {
             discard.cancel();
         }
-        let exceptions = self.written.iter().filter(|(_, stripe)| !stripe.is_regular()).map(|(number, stripe)| {
-            let exception = StripeException {
-                missing: stripe.missing.clone(),
-                since: meta::record::Hlc::ZERO,
-                overrides: stripe.overrides.clone(),
-            };
-            (*number, exception)
-        });
-        let geometry = self.ticket.geometry;
-        let count = |count: usize| u8::try_from(count).expect("a geometry has at most 256 shards");
-        let segment = Segment {
-            write_id: self.ticket.write_id,
-            size: self.plan.segment_encryptor.as_ref().map_or(size, |encryptor| encryptor.stored_size(size)),
-            code_id: 0,
-            data: count(geometry.data_count()),
-            parity: count(geometry.parity_count()),
-            shard_size: u32::try_from(self.unit).expect("a shard is at most a few MiB"),
-            exceptions: exceptions.collect(),
-            slots: self
-                .written
-                .values()
-                .map(|stripe| StripeSlot { group: stripe.group, epoch: stripe.epoch })
-                .collect(),
-        };
-        (segment, self.targets)
+        let size = self.plan.segment_encryptor.as_ref().map_or(size, |encryptor| encryptor.stored_size(size));
+        let shard_size = u32::try_from(self.unit).expect("a shard is at most a few MiB");
+        (manifest(&self.ticket, size, shard_size, self.written.values()), self.targets)
     }
 }
 

@@ -39,7 +39,7 @@ impl BodyStore {
             // retries.
             let Some(mut command) = written.clone() else { break };
             let moved_on = |row: &Group| epoch < row.epoch;
-            self.shards.wait_for_topology(|topology| topology.table().group(group).is_some_and(moved_on)).await;
+            self.shards.wait_for_topology(|topology| topology.group(group).is_some_and(moved_on)).await;
             let topology = self.shards.cluster().topology();
             for segment in command.segments_mut() {
                 retarget(segment, targets, &topology);

@@ -101,7 +101,7 @@ impl SegmentEncryptor {
         (plain, ending): (&[u8], Ending),
         data_count: usize,
     ) -> Bytes {
-        let padded = layout::shard_size(self.encrypted_size(plain.len()), data_count) * data_count;
+        let padded = layout::padded_size(self.encrypted_size(plain.len()), data_count);
         let mut encrypted = buffers.take(padded);
         let filled = self.cipher.encrypt(start / CHUNK_SIZE as u64, plain, ending, encrypted.as_mut());
         encrypted.as_mut()[filled..padded].fill(0);

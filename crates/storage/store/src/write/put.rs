@@ -7,7 +7,7 @@ use encryption::{Method, Protection, SegmentName};
 use env::UnixMillis;
 pub use meta::command::Replica;
 use meta::command::{Cause, PutAnnotated, PutObject, ReplicaWrite};
-use meta::record::{Body, ObjectRecord, VersionLock};
+use meta::record::{Body, ObjectRecord, StorageClass, VersionLock};
 use meta::{Command, ObjectPut, Reply};
 
 use crate::active::ActiveWrite;
@@ -22,6 +22,7 @@ use crate::version::VersionName;
 use crate::write::body;
 use crate::write::body_writer::{BodyPlan, Content, store_body};
 use crate::write::encrypt::ObjectEncryptor;
+use crate::write::pool::hint_if_tiered;
 use crate::write::retarget::WrittenTargets;
 
 /// Maximum size in bytes of the body of a PUT, of a part and of a copy.
@@ -37,7 +38,7 @@ pub struct PutRequest {
     pub headers: BTreeMap<String, String>,
     /// User metadata, names in lower case and without `x-amz-meta-`.
     pub user_metadata: BTreeMap<String, String>,
-    /// The storage class that responses report for the object; `None` is `STANDARD`.
+    /// The storage class of the object, which determines where its data is stored; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
@@ -126,7 +127,9 @@ impl Store {
         let encryptor = self.keys().new_encryptor(request.protection.as_ref(), bucket.origin).await?;
         let write = self.metadata().begin_write();
         let algorithm = request.expected.checksum.algorithm().unwrap_or(CHECKSUM_DEFAULT);
+        let class = StorageClass::of(request.storage_class.as_deref());
         let plan = BodyPlan {
+            class,
             expected: &request.expected,
             algorithms: &[algorithm],
             inline_size_max: self.config().inline_size_max,
@@ -142,7 +145,7 @@ impl Store {
             Content::Inline(bytes) => (Body::Inline(bytes), WrittenTargets::new()),
             Content::Striped(segment, targets) => (Body::Striped(vec![segment]), targets),
         };
-        let object = ObjectRecord {
+        let mut object = ObjectRecord {
             storage_class: request.storage_class,
             checksum: Some(stored.digests.checksum(algorithm)),
             headers: request.headers,
@@ -153,6 +156,9 @@ impl Store {
             lock: request.lock,
             ..ObjectRecord::plain(stored.size, etag, body)
         };
+        if class.is_archive() {
+            object.set_class(class);
+        }
         let command = PutObject {
             bucket: bucket.id,
             key: key.to_owned(),
@@ -173,6 +179,7 @@ impl Store {
     ) -> Result<PutResult> {
         let PreparedPut { write, command, cause, replica, mut targets, encryption } = prepared;
         let condition = command.precondition.clone();
+        let striped = command.object.segments().first().map(|segment| (command.object.class(), segment.write_id));
         let (mut writes, annotations) = annotations.take(&mut targets);
         writes.push(write);
         let command = if annotations.is_empty() {
@@ -182,6 +189,9 @@ impl Store {
         };
         let reply = self.bodies().commit_all(writes, command.caused_by(cause.as_deref()), &targets).await;
         let result = PutResult::of(reply.map_err(|error| error.under(&condition))?)?;
+        if let Some((class, write_id)) = striped {
+            hint_if_tiered(self, class, write_id);
+        }
         Ok(PutResult { encryption, ..result })
     }
 }

@@ -16,7 +16,7 @@ pub(crate) type WrittenTargets = BTreeMap<(GroupId, Epoch), Vec<Option<DiskId>>>
 /// Updates every stripe of `segment` to its group's current epoch, and records where its shards are actually stored. A
 /// shard on an unreachable disk is marked as missing.
 pub(crate) fn retarget(segment: &mut Segment, targets: &WrittenTargets, topology: &Topology) {
-    let table = topology.table();
+    let Some(table) = segment.pool().and_then(|pool| topology.table_of(pool)) else { return };
     let write_id = segment.write_id.0;
     for (slot, number) in segment.slots.iter_mut().zip(0..) {
         let now = table.resolve(StripeId { write_id, number }, slot.group, slot.epoch);

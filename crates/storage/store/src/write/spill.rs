@@ -12,9 +12,11 @@ use crate::body_store::BodyStore;
 use crate::budget::Reservation;
 use crate::error::Result;
 use crate::layout::{self, StripeRange};
+use crate::read::stored::CacheUse;
 use crate::read::stripe_reader::read_stripe;
 use crate::shards::{Stripe, WriteTicket};
 use crate::write::body_writer::DiscardOnDrop;
+use crate::write::stripe_data::StripeData;
 use crate::write::stripe_writer::write_stripe;
 
 /// Temporary data on the disks that no manifest references. It is deleted on drop, or else by orphan collection.
@@ -38,17 +40,18 @@ struct Piece {
 }
 
 impl<'a> Spill<'a> {
-    /// Creates an empty spill: temporary disk storage for the received bytes of one stripe.
+    /// Creates an empty spill: temporary disk storage for the received bytes of one stripe, in the pool of `body`.
     ///
     /// # Errors
     ///
     /// None in practice: a single key always forms a valid cipher.
-    pub(crate) fn new(store: &'a BodyStore) -> Result<Self> {
+    pub(crate) fn new(store: &'a BodyStore, body: &WriteTicket) -> Result<Self> {
         let write = store.begin_write();
+        write.set_pool(body.pool);
         let key = DataKey::generate(store.env().entropy.as_ref());
         Ok(Self {
             store,
-            ticket: store.shards.ticket(&write),
+            ticket: WriteTicket { write_id: write.write_id(), intent_epoch: write.intent_epoch(), ..body.clone() },
             cipher: Arc::new(SegmentCipher::new(&[key], SegmentName::Whole)?),
             pieces: Vec::new(),
             chunks: 0,
@@ -74,8 +77,7 @@ impl<'a> Spill<'a> {
         let encrypt = move || {
             let mut encrypted = buffers.take(padded);
             let filled = cipher.encrypt(first_chunk, &plain, Ending::Final, encrypted.as_mut());
-            encrypted.as_mut()[filled..].fill(0);
-            encrypted.into_bytes(0..padded)
+            StripeData::pad(encrypted, filled, geometry.data_count())
         };
         let number = u32::try_from(self.pieces.len()).expect("a stripe is spilled in a few pieces");
         let written = write_stripe(&self.store.shards, &self.ticket, number, encrypt).await?;
@@ -96,7 +98,7 @@ impl<'a> Spill<'a> {
     pub(crate) async fn read(&self, target: &mut [u8]) -> Result<usize> {
         let mut filled = 0;
         for Piece { stripe, range, first_chunk, size } in &self.pieces {
-            let encrypted = read_stripe(&self.store.shards, stripe, range).await?;
+            let encrypted = read_stripe(&self.store.shards, stripe, range, CacheUse::Cached).await?;
             let (cipher, buffers, first_chunk) = (self.cipher.clone(), self.store.env().buffers.clone(), *first_chunk);
             let space = size + cipher.format().overhead();
             let decrypt = move || {

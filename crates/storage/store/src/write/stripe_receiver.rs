@@ -11,6 +11,7 @@ use env::Buffer;
 use crate::body_store::BodyStore;
 use crate::budget::Reservation;
 use crate::error::Result;
+use crate::shards::WriteTicket;
 use crate::write::body::BodyReader;
 use crate::write::spill::Spill;
 
@@ -56,13 +57,15 @@ pub(crate) struct ReceivedStripe {
 /// Receives the consecutive stripes of one body.
 pub(crate) struct StripeReceiver<'a> {
     store: &'a BodyStore,
+    /// The ticket of the body's write. Spilled bytes go to the same pool.
+    ticket: WriteTicket,
     has_begun: bool,
 }
 
 impl<'a> StripeReceiver<'a> {
     /// Creates a receiver for a new body.
-    pub(crate) fn new(store: &'a BodyStore) -> Self {
-        Self { store, has_begun: false }
+    pub(crate) fn new(store: &'a BodyStore, ticket: WriteTicket) -> Self {
+        Self { store, ticket, has_begun: false }
     }
 
     /// Waits for the bytes of the next stripe, which is shorter if the body ends.
@@ -71,7 +74,7 @@ impl<'a> StripeReceiver<'a> {
     ///
     /// `Body`, `EntityTooLarge`, `SlowDown`, and the errors of spilling.
     pub(crate) async fn next(&mut self, reader: &mut BodyReader, wanted: StripePlan) -> Result<ReceivedStripe> {
-        let mut gathered = StripeBuffer::new(self.store);
+        let mut gathered = StripeBuffer::new(self.store, self.ticket.clone());
         let is_fast = gathered.begin(reader, wanted.size).await?;
         if !is_fast && gathered.size < wanted.size && !gathered.ended {
             gathered.finish(reader, wanted).await?;
@@ -131,6 +134,7 @@ impl<'a> StripeReceiver<'a> {
 /// Buffers the first bytes of every stripe, and the whole stripe of a slow client.
 struct StripeBuffer<'a> {
     store: &'a BodyStore,
+    ticket: WriteTicket,
     bytes: Vec<u8>,
     held: Vec<Reservation>,
     spill: Option<Spill<'a>>,
@@ -141,8 +145,17 @@ struct StripeBuffer<'a> {
 }
 
 impl<'a> StripeBuffer<'a> {
-    fn new(store: &'a BodyStore) -> Self {
-        Self { store, bytes: Vec::new(), held: Vec::new(), spill: None, size: 0, ended: false, stalled: Duration::ZERO }
+    fn new(store: &'a BodyStore, ticket: WriteTicket) -> Self {
+        Self {
+            store,
+            ticket,
+            bytes: Vec::new(),
+            held: Vec::new(),
+            spill: None,
+            size: 0,
+            ended: false,
+            stalled: Duration::ZERO,
+        }
     }
 
     /// Receives the first bytes of a stripe, which need no memory reservation. Returns whether the client sent them
@@ -242,7 +255,7 @@ impl<'a> StripeBuffer<'a> {
     fn spill(&mut self) -> Result<&mut Spill<'a>> {
         match &mut self.spill {
             Some(spill) => Ok(spill),
-            none => Ok(none.insert(Spill::new(self.store)?)),
+            none => Ok(none.insert(Spill::new(self.store, &self.ticket)?)),
         }
     }
 

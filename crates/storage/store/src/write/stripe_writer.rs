@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cluster::Destination;
-use disk::Shard;
+use cluster::{Destination, Topology};
 use env::{Buffers, Bug, CoveragePoint};
 use erasure::{Codec, FramedShard, ShardIdentity};
 use futures_util::StreamExt;
@@ -15,10 +14,11 @@ use placement::{DiskId, Epoch, GroupId};
 use crate::error::{Error, Result};
 use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 use crate::write::shard_targets::ShardTargets;
+use crate::write::stripe_data::StripeData;
 
 /// Maximum number of attempts to write a stripe. A write is retried when the placement changes, and once as a last
 /// resort on nodes that appear unreachable.
-const ATTEMPTS_MAX: usize = 5;
+pub(crate) const ATTEMPTS_MAX: usize = 5;
 
 /// Where the shards of a stripe were stored.
 #[derive(Clone, Debug)]
@@ -31,6 +31,8 @@ pub(crate) struct WrittenStripe {
     pub(crate) overrides: BTreeMap<u8, DiskId>,
     /// The disk of each slot in the placement group when the stripe was written.
     pub(crate) holders: Vec<Option<DiskId>>,
+    /// The number of bytes in the data shards, without the padding.
+    pub(crate) stored_size: u32,
 }
 
 impl WrittenStripe {
@@ -41,7 +43,7 @@ impl WrittenStripe {
 }
 
 /// Encodes stripe `number` of a write and stores its shards. `data` is called off the reactor, and returns the stripe's
-/// bytes, padded to a multiple of the number of data shards.
+/// bytes.
 ///
 /// On return at least `k + ⌈m/2⌉` shards are durable on distinct disks (I4).
 ///
@@ -52,25 +54,55 @@ pub(crate) async fn write_stripe(
     shards: &Shards,
     ticket: &WriteTicket,
     number: u32,
-    data: impl FnOnce() -> Bytes + Send + 'static,
+    data: impl FnOnce() -> StripeData + Send + 'static,
 ) -> Result<WrittenStripe> {
     let mut targets = shards.choose_targets(ticket, number)?;
-    let codec = shards.codec(ticket.geometry);
-    let write_id = ticket.write_id.0;
-    let buffers = shards.env().buffers.clone();
-    let framed = shards.env().blocking(move || frame(&codec, &buffers, write_id, number, &data())).await?;
+    let framed = FramedStripe::encode(shards, ticket, number, data).await?;
     let mut effort = Effort::Normal;
     for _ in 0..ATTEMPTS_MAX {
         match StripeWrite::new(shards, ticket, targets, &framed, effort).run().await? {
             Attempt::Written(written) => return Ok(written),
-            Attempt::Stale(version) => {
-                shards.wait_for_topology(|topology| version <= topology.table().version()).await;
-            }
+            Attempt::Stale(version) => wait_for_table(shards, ticket, version).await,
             Attempt::Unreachable => effort = Effort::LastResort,
         }
         targets = shards.choose_targets(ticket, number)?;
     }
     Err(Error::Unavailable { reason: "data placement changed repeatedly during the write".to_owned() })
+}
+
+/// Waits, with a timeout, until this node has at least `version` of the placement table of the write's pool.
+pub(crate) async fn wait_for_table(shards: &Shards, ticket: &WriteTicket, version: Epoch) {
+    let has_version = |topology: &Topology| topology.table_of(ticket.pool).is_some_and(|it| version <= it.version());
+    shards.wait_for_topology(has_version).await;
+}
+
+/// The data and parity shards of a stripe, ready to be written.
+pub(crate) struct FramedStripe {
+    pub(crate) shards: Vec<FramedShard>,
+    /// The number of bytes in the data shards, without the padding.
+    pub(crate) stored_size: u32,
+}
+
+impl FramedStripe {
+    /// Encodes stripe `number` of a write off the reactor. `data` is called there too, and returns the stripe's bytes.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` if the self-check of the erasure code fails.
+    pub(crate) async fn encode(
+        shards: &Shards,
+        ticket: &WriteTicket,
+        number: u32,
+        data: impl FnOnce() -> StripeData + Send + 'static,
+    ) -> Result<Self> {
+        let (codec, buffers, write_id) = (shards.codec(ticket.geometry), shards.env().buffers.clone(), ticket.write_id);
+        let encode = move || {
+            let StripeData { padded, size } = data();
+            let stored_size = u32::try_from(size).expect("a stripe has at most 255 data shards of a few MiB");
+            frame(&codec, &buffers, write_id.0, number, &padded).map(|shards| Self { shards, stored_size })
+        };
+        shards.env().blocking(encode).await
+    }
 }
 
 /// Computes the parity of a stripe and the checksums of all its shards.
@@ -158,6 +190,7 @@ struct StripeWrite<'a> {
     ticket: &'a WriteTicket,
     targets: ShardTargets,
     framed: &'a [FramedShard],
+    stored_size: u32,
     pending: FuturesUnordered<BoxFuture<'a, Appended>>,
     /// The shard appends in flight, by shard index and disk. A shard that was hedged to a handoff disk has more than
     /// one.
@@ -179,14 +212,15 @@ impl<'a> StripeWrite<'a> {
         shards: &'a Shards,
         ticket: &'a WriteTicket,
         targets: ShardTargets,
-        framed: &'a [FramedShard],
+        stripe: &'a FramedStripe,
         effort: Effort,
     ) -> Self {
         Self {
             shards,
             ticket,
             targets,
-            framed,
+            framed: &stripe.shards,
+            stored_size: stripe.stored_size,
             pending: FuturesUnordered::new(),
             running: BTreeSet::new(),
             slow: BTreeSet::new(),
@@ -211,7 +245,7 @@ impl<'a> StripeWrite<'a> {
             return Ok(Attempt::Written(WrittenStripe { missing: BTreeSet::new(), ..self.written() }));
         }
         let mut deadline = self.shards.stripe_deadline();
-        let mut hedge = self.shards.write_hedge_delay();
+        let mut hedge = self.shards.write_hedge_delay(self.targets.group);
         while self.durable() < quorum {
             if let Some(version) = self.stale {
                 return Ok(Attempt::Stale(version));
@@ -226,12 +260,12 @@ impl<'a> StripeWrite<'a> {
                 },
                 () = &mut hedge => {
                     self.hedge();
-                    hedge = self.shards.write_hedge_delay();
+                    hedge = self.shards.write_hedge_delay(self.targets.group);
                 }
                 () = &mut deadline => return Err(self.failure()),
             }
         }
-        let mut straggling = self.shards.straggler_timeout();
+        let mut straggling = self.shards.straggler_timeout(self.targets.group);
         while self.settled.len() < self.framed.len() && self.stale.is_none() {
             tokio::select! {
                 biased;
@@ -243,12 +277,7 @@ impl<'a> StripeWrite<'a> {
     }
 
     fn start(&mut self, index: u8, disk: DiskId, destination: Destination) {
-        let shard = Shard {
-            framed: self.framed[usize::from(index)].clone(),
-            group: self.targets.group.0,
-            epoch: self.targets.epoch.0,
-            intent_epoch: self.ticket.intent_epoch.0,
-        };
+        let shard = self.targets.shard(self.ticket, self.framed[usize::from(index)].clone());
         let (shards, effort) = (self.shards, self.effort);
         self.running.insert((index, disk));
         self.pending.push(Box::pin(async move {
@@ -366,7 +395,14 @@ impl<'a> StripeWrite<'a> {
             }
         }
         let (group, epoch) = (self.targets.group, self.targets.epoch);
-        WrittenStripe { group, epoch, missing, overrides, holders: self.targets.holders() }
+        WrittenStripe {
+            group,
+            epoch,
+            missing,
+            overrides,
+            holders: self.targets.holders(),
+            stored_size: self.stored_size,
+        }
     }
 
     fn failure(&self) -> Error {

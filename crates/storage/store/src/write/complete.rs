@@ -1,0 +1,113 @@
+//! Writes complete stripes, which have every shard on its slot's disk. The rewriter's layouts consist of such stripes.
+//!
+//! Unlike a client's write, this one waits for slow disks. It uses no hedging and no handoff disks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use cluster::Destination;
+use env::Bug;
+use erasure::FramedShard;
+use futures_util::future::join_all;
+use meta::record::{DiskPool, Segment};
+
+use crate::error::{Error, Result};
+use crate::layout;
+use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
+use crate::write::manifest::manifest;
+use crate::write::shard_targets::ShardTargets;
+use crate::write::stripe_data::StripeData;
+use crate::write::stripe_writer::{ATTEMPTS_MAX, FramedStripe, WrittenStripe, wait_for_table, write_stripe};
+
+/// A stripe all of whose shards are durable in their slots.
+#[derive(Clone, Debug)]
+pub(crate) struct CompleteStripe(WrittenStripe);
+
+/// Stores stripe `number` of a write in `pool`, and compresses it if the pool does. `data` are the stripe's bytes
+/// without padding, and must not be empty.
+///
+/// # Errors
+///
+/// `DiskFull` if a disk has no space. `TooFewDisks` or `Unavailable` if no placement group has all its disks, or if a
+/// disk fails or does not respond. Some shards may have been stored.
+pub(crate) async fn write_complete_stripe(
+    shards: &Shards,
+    ticket: &WriteTicket,
+    number: u32,
+    data: Vec<Bytes>,
+    pool: &DiskPool,
+) -> Result<CompleteStripe> {
+    let (buffers, data_count) = (shards.env().buffers.clone(), ticket.geometry.data_count());
+    let is_compressed = pool.is_compressed;
+    let data = move || {
+        let stripe = StripeData::join(&buffers, &data, data_count);
+        if is_compressed { stripe.compress(&buffers, data_count) } else { stripe }
+    };
+    if Bug::SwitchAtQuorum.is_injected() {
+        return write_stripe(shards, ticket, number, data).await.map(CompleteStripe);
+    }
+    let mut targets = shards.choose_complete_targets(ticket, number)?;
+    let FramedStripe { shards: framed, stored_size } = FramedStripe::encode(shards, ticket, number, data).await?;
+    for _ in 0..ATTEMPTS_MAX {
+        let faults = append_to_slots(shards, ticket, &targets, &framed).await?;
+        if faults.is_empty() {
+            let (group, epoch, holders) = (targets.group, targets.epoch, targets.holders());
+            let (missing, overrides) = (BTreeSet::new(), BTreeMap::new());
+            return Ok(CompleteStripe(WrittenStripe { group, epoch, missing, overrides, holders, stored_size }));
+        }
+        let versions = faults.iter().filter_map(|fault| match fault {
+            AppendFault::Stale(version) => Some(*version),
+            AppendFault::Full | AppendFault::Unavailable => None,
+        });
+        let version = versions.max().ok_or_else(|| failure(&faults, framed.len()))?;
+        wait_for_table(shards, ticket, version).await;
+        targets = shards.choose_complete_targets(ticket, number)?;
+    }
+    Err(Error::Unavailable { reason: "data placement changed repeatedly during the write".to_owned() })
+}
+
+/// Appends each shard to its slot's disk, waits for all responses, and returns the faults among them.
+async fn append_to_slots(
+    shards: &Shards,
+    ticket: &WriteTicket,
+    targets: &ShardTargets,
+    framed: &[FramedShard],
+) -> Result<Vec<AppendFault>> {
+    let append = |index: u8| async move {
+        let disk = targets.write_target(index).ok_or(AppendFault::Unavailable)?;
+        let shard = targets.shard(ticket, framed[usize::from(index)].clone());
+        shards.append(disk, shard, Destination::Slot, Effort::Normal).await
+    };
+    tokio::select! {
+        biased;
+        outcomes = join_all(targets.indices().map(append)) => Ok(outcomes.into_iter().filter_map(Result::err).collect()),
+        () = shards.stripe_deadline() => {
+            Err(Error::Unavailable { reason: "a disk did not respond to the write of a shard in time".to_owned() })
+        }
+    }
+}
+
+fn failure(faults: &[AppendFault], shard_count: usize) -> Error {
+    if faults.contains(&AppendFault::Full) {
+        return Error::DiskFull;
+    }
+    let written = shard_count - faults.len();
+    Error::Unavailable { reason: format!("{written} of {shard_count} shards were written, but all are required") }
+}
+
+/// Returns the memory that [`write_complete_stripe`] needs for a stripe of `size` bytes, in addition to its input.
+pub(crate) fn footprint(ticket: &WriteTicket, size: usize, pool: &DiskPool) -> usize {
+    let data_count = ticket.geometry.data_count();
+    let compressed = if pool.is_compressed { StripeData::compression_footprint(size, data_count) } else { 0 };
+    layout::shards_size(size, ticket.geometry) + compressed
+}
+
+/// Returns the manifest of a layout of `size` bytes. `stripes` are all its stripes, in order.
+pub(crate) fn complete_segment(
+    ticket: &WriteTicket,
+    size: u64,
+    shard_size: u32,
+    stripes: &[CompleteStripe],
+) -> Segment {
+    manifest(ticket, size, shard_size, stripes.iter().map(|stripe| &stripe.0))
+}
