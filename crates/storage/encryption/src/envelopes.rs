@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::key_name::{KeyName, MANAGED_KEY};
 use crate::local::{LocalKeys, MasterKey};
 use crate::service::KeyService;
+use crate::tier_key::TierKey;
 use crate::wrap::{unwrap, wrap};
 
 /// The kind of server-side encryption that a client requests for an object.
@@ -42,6 +43,7 @@ pub struct EnvelopeConfig {
 /// Wraps and unwraps data keys.
 pub struct Envelopes {
     master: LocalKeys,
+    tier_key: TierKey,
     service: Option<Arc<dyn KeyService>>,
     s3_key: Option<KeyName>,
     /// A cache of the keys that the remote key service has unwrapped.
@@ -73,6 +75,7 @@ impl Envelopes {
         let own = BTreeMap::from([own(S3_PURPOSE), own(MANAGED_KEY)]);
         Self {
             master: LocalKeys::new(own, env.entropy.clone()),
+            tier_key: TierKey::new(&master, env.entropy.clone()),
             service,
             s3_key,
             unwrapped: KeyCache::default(),
@@ -80,6 +83,11 @@ impl Envelopes {
             entropy: env.entropy.clone(),
             clock: env.clock.clone(),
         }
+    }
+
+    /// Returns the key that protects the data at tiers.
+    pub fn tier_key(&self) -> &TierKey {
+        &self.tier_key
     }
 
     /// Generates the data keys for a new object in `bucket`, and returns them with their envelope.

@@ -4,7 +4,7 @@
 //! from these. Each chunk is authenticated separately, so a range read decrypts only the chunks that it overlaps
 //! ([`ChunkFormat`]). [`Envelopes`] wraps the data keys as the client requests ([`Protection`]): under the server's
 //! master key, a named key of a [`KeyService`], or a customer-provided key ([`CustomerKey`]). The resulting
-//! [`Envelope`] is stored in the object's record.
+//! [`Envelope`] is stored in the object's record. [`TierKey`] wraps the keys of data that is stored at a tier.
 //!
 //! Invariants:
 //!
@@ -24,6 +24,7 @@ mod customer;
 mod envelope;
 mod envelopes;
 mod key_check;
+mod tier_key;
 
 mod cache;
 mod key_file;
@@ -49,4 +50,5 @@ pub use key_file::KeyFile;
 pub use key_name::{KeyName, MANAGED_KEY};
 pub use local::{LocalKeys, MasterKey};
 pub use service::{KeyFuture, KeyService};
+pub use tier_key::TierKey;
 pub use vault::{Vault, VaultConfig};

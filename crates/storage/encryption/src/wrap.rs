@@ -10,7 +10,7 @@ use crate::error::{Error, Result};
 
 /// A wrapped key consists of the salt, the encrypted key and the authentication tag.
 const SALT_SIZE: usize = 32;
-const WRAPPED_SIZE: usize = SALT_SIZE + DataKey::SIZE + 16;
+pub(crate) const WRAPPED_SIZE: usize = SALT_SIZE + DataKey::SIZE + 16;
 
 /// Wraps `key` under `wrapping`. Unwrapping requires the same `context`.
 ///
