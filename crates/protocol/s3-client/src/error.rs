@@ -89,6 +89,19 @@ impl Error {
         })
     }
 
+    /// Describes the error in one sentence of bounded length, with the server's message or the cause of a failed
+    /// connection.
+    pub fn summary(&self) -> String {
+        /// The maximum number of characters that are kept of a server's error message.
+        const LENGTH_MAX: usize = 300;
+        let reason = match (self.refusal(), self) {
+            (Some(refusal), _) => format!("{} ({})", refusal.message, refusal.code),
+            (None, Self::Connect { source, .. }) => format!("{self}: {source}"),
+            (None, _) => self.to_string(),
+        };
+        reason.chars().take(LENGTH_MAX).collect()
+    }
+
     /// Returns whether the server responded with one of these error codes.
     pub fn has_code(&self, codes: &[&str]) -> bool {
         self.refusal().is_some_and(|refusal| codes.contains(&refusal.code.as_str()))

@@ -77,6 +77,13 @@ pub struct Page {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Next(pub(crate) String);
 
+impl Next {
+    /// Returns the cursor with which [`Service::list`] starts after `key`.
+    pub fn after(key: &str) -> Self {
+        Self(format!("start-after={}", encode(key)))
+    }
+}
+
 impl Service {
     /// Lists the next page of objects in `bucket` after `from`, at most 1000.
     ///

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::UnixMillis;
 use http::{HeaderMap, Method};
@@ -171,6 +173,17 @@ impl Service {
     pub async fn put(&self, name: ObjectName<'_>, body: Bytes, headers: HeaderMap, sum: Checksum) -> Result<String> {
         let call = Call { headers, ..Call::new(Method::PUT, object_path(name.bucket, name.key, None)) };
         self.send_checked(call.with_body(body), sum).await
+    }
+
+    /// Uploads an object in one request, with `md5` as its `Content-MD5`. Servers that ignore the newer checksums
+    /// verify this one too.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::buckets`]; `BadDigest` if the body that the server received has another digest.
+    pub async fn put_with_md5(&self, name: ObjectName<'_>, body: Bytes, md5: [u8; 16]) -> Result<()> {
+        let call = Call::new(Method::PUT, object_path(name.bucket, name.key, None)).with_body(body);
+        self.pool.request(&call.with_header("content-md5", &STANDARD.encode(md5))?).await.map(drop)
     }
 
     /// Sends a body with its checksum. A server that does not echo the checksum has not verified it. In that case an

@@ -28,12 +28,5 @@ pub type Result<T> = std::result::Result<T, Error>;
 
 /// Converts the error of a request to the migration source into a store error.
 pub(crate) fn failure(error: s3_client::Error) -> store::Error {
-    /// The maximum number of characters that are kept of the migration source's error message.
-    const LENGTH_MAX: usize = 300;
-    let reason = match (error.refusal(), &error) {
-        (Some(refusal), _) => format!("{} ({})", refusal.message, refusal.code),
-        (None, s3_client::Error::Connect { source, .. }) => format!("{error}: {source}"),
-        (None, _) => error.to_string(),
-    };
-    store::Error::MigrationSource(reason.chars().take(LENGTH_MAX).collect())
+    store::Error::MigrationSource(error.summary())
 }
