@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use encryption::{CustomerKey, DataKeys, Envelope, Envelopes, KeyCheck, Method, Protection};
+use encryption::{CustomerKey, DataKeys, Envelope, Envelopes, KeyCheck, Method, Protection, TierKey};
 use meta::BucketId;
 use meta::command::ObjectDetail;
 use meta::record::EncryptionRecord;
@@ -29,10 +29,10 @@ impl ObjectEncryption {
     }
 }
 
-/// Creates, unwraps and checks the data keys of encrypted objects (envelope encryption).
-#[derive(Default)]
+/// Creates, unwraps and checks the data keys of encrypted objects (envelope encryption). Clones share their keys.
+#[derive(Clone, Default)]
 pub struct ObjectKeys {
-    envelopes: OnceLock<Arc<Envelopes>>,
+    envelopes: Arc<OnceLock<Arc<Envelopes>>>,
 }
 
 impl ObjectKeys {
@@ -47,6 +47,11 @@ impl ObjectKeys {
         let envelopes = self.envelopes.get();
         let missing = || Error::Unavailable { reason: "the encryption keys are not loaded yet".to_owned() };
         envelopes.map(AsRef::as_ref).ok_or_else(missing)
+    }
+
+    /// Returns the key that protects the data at tiers.
+    pub(crate) fn tier_key(&self) -> Result<&TierKey> {
+        Ok(self.envelopes()?.tier_key())
     }
 
     /// Creates fresh keys for an object in `bucket`. Returns `None` if the object is not to be encrypted.

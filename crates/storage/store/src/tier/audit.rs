@@ -1,0 +1,113 @@
+//! Compares the listing of a tier with the index of writes.
+
+use std::collections::BTreeMap;
+
+use meta::record::WriteId;
+use meta::{View, query};
+use placement::PoolId;
+
+use super::connection::Connection;
+use super::connection_of;
+use super::objects::Objects;
+use super::sweep::{SweepMode, sweep};
+use crate::error::Result;
+use crate::store::Store;
+
+/// Entries of the index that are read in one step, and the layouts after which a batch is compared with the listing.
+const PAGE_SIZE: usize = 4096;
+
+/// Maximum number of writes that an audit names.
+const NAMED_MAX: usize = 100;
+
+/// The differences between a tier and the index.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TierAudit {
+    /// The first writes whose layouts are incomplete, by the ids that their records have.
+    pub(crate) missing: Vec<WriteId>,
+    /// Number of writes whose layouts lack an object, or have one of the wrong size.
+    pub(crate) missing_count: u64,
+    /// Number of objects that a sweep would delete.
+    pub(crate) unknown_objects: u64,
+    /// The size of those objects, in bytes.
+    pub(crate) unknown_bytes: u64,
+}
+
+/// A live layout whose objects the listing must show.
+struct Expected {
+    write_id: WriteId,
+    objects: Objects,
+    found_count: u64,
+}
+
+/// Expected layouts, by their ids.
+type Batch = BTreeMap<WriteId, Expected>;
+
+/// Finds the missing and the unknown objects at the tier of `pool`. It reads no object and changes nothing.
+///
+/// If several pools have the same URL, only the audit of the oldest one counts the unknown objects.
+///
+/// # Errors
+///
+/// `TierUnavailable`; `Unavailable` if the metadata cannot be read.
+pub(crate) async fn audit(store: &Store, pool: PoolId) -> Result<TierAudit> {
+    let connection = connection_of(store.bodies(), pool).await?;
+    let (mut audit, mut batch, mut after) = (TierAudit::default(), Batch::new(), None);
+    loop {
+        let page;
+        (page, after) = store.metadata().query(move |view| expected_layouts(view, pool, after)).await?;
+        batch.extend(page);
+        if PAGE_SIZE <= batch.len() || after.is_none() {
+            let missing = find_missing(store, &connection, std::mem::take(&mut batch)).await?;
+            audit.missing_count += missing.len() as u64;
+            audit.missing.extend(missing.into_iter().take(NAMED_MAX - audit.missing.len()));
+        }
+        if after.is_none() {
+            break;
+        }
+    }
+    let (classes, url) = (store.cluster().topology().classes().clone(), connection.address.to_string());
+    let mut older = classes.pools.range(..pool).filter_map(|(older, _)| classes.tier(*older));
+    if older.all(|tier| tier.url != url) {
+        let unknown = sweep(store, &connection, SweepMode::DryRun).await?;
+        (audit.unknown_objects, audit.unknown_bytes) = (unknown.objects, unknown.bytes);
+    }
+    Ok(audit)
+}
+
+/// Returns the live layouts of `pool` in one page of the index, and the position after which the next page starts.
+fn expected_layouts(view: &dyn View, pool: PoolId, after: Option<WriteId>) -> meta::Result<(Batch, Option<WriteId>)> {
+    let (writes, next) = query::live_writes(view, after, PAGE_SIZE)?;
+    let expected = writes.iter().filter_map(|write| {
+        let (objects, _) = Objects::of(&write.layout).ok().filter(|(_, tier)| tier.pool == pool)?;
+        Some((objects.layout, Expected { write_id: write.write_id, objects, found_count: 0 }))
+    });
+    Ok((expected.collect(), next))
+}
+
+/// Returns the writes of `batch` whose layouts are incomplete. A layout that is live both before and after the listing
+/// has been complete throughout, so concurrent uploads and deletions cause no false report.
+async fn find_missing(store: &Store, connection: &Connection, mut batch: Batch) -> Result<Vec<WriteId>> {
+    let Some((&first, &last)) = batch.keys().next().zip(batch.keys().next_back()) else { return Ok(Vec::new()) };
+    let (mut listing, mut reached) = (connection.list_from(first), first);
+    while reached <= last
+        && let Some(page) = listing.next().await?
+    {
+        for (name, size) in page.iter().filter_map(|listed| Some((listed.name?, listed.size))) {
+            reached = name.layout;
+            if let Some(expected) = batch.get_mut(&name.layout) {
+                expected.found_count += u64::from(expected.objects.includes(name, size));
+            }
+        }
+    }
+    batch.retain(|_, expected| expected.found_count < expected.objects.count());
+    let still_live = store.metadata().query(move |view| {
+        let mut missing = Vec::new();
+        for (layout, Expected { write_id, .. }) in batch {
+            if query::live_write(view, write_id)?.is_some_and(|write| write.layout.write_id == layout) {
+                missing.push(write_id);
+            }
+        }
+        Ok(missing)
+    });
+    still_live.await
+}

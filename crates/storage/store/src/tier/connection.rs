@@ -1,0 +1,210 @@
+//! [`Connection`]: the requests to one tier, with deadlines, metrics and a circuit breaker for reads.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::Clock;
+use meta::record::WriteId;
+use parking_lot::Mutex;
+
+use super::bucket::{TierBucket, TierError, TierFuture};
+use super::objects::{ObjectName, folder};
+use super::request::TierAddress;
+use super::unavailable;
+use crate::error::{Error, Result};
+
+/// The slowest transfer that meets its deadline, in bytes per second.
+const RATE_MIN: u64 = 64 << 10;
+
+/// How long a read waits for its turn while the tier is down.
+const TRIAL_WAIT: Duration = Duration::from_secs(2);
+
+/// The client for the objects of this cluster at one tier.
+pub(super) struct Connection {
+    bucket: Arc<dyn TierBucket>,
+    pub(super) address: TierAddress,
+    /// The prefix of the keys of this cluster: `PREFIX/CLUSTER/`.
+    root: String,
+    clock: Arc<dyn Clock>,
+    timeout: Duration,
+    /// The error of the last read, if it failed. The tier then counts as down.
+    outage: Mutex<Option<Error>>,
+    /// The lock of the single read that may try a tier that is down.
+    trial: tokio::sync::Mutex<()>,
+}
+
+/// An object below the prefix of this cluster.
+pub(super) struct Listed {
+    /// The object's name, or `None` if no layout can have its key.
+    pub(super) name: Option<ObjectName>,
+    pub(super) size: u64,
+}
+
+/// A position in the listing of a tier.
+pub(super) struct Listing<'a> {
+    connection: &'a Connection,
+    after: String,
+}
+
+impl Connection {
+    /// Creates the client. `timeout` is the deadline of a request that transfers no data.
+    pub(super) fn new(
+        bucket: Arc<dyn TierBucket>,
+        address: TierAddress,
+        cluster: u128,
+        clock: Arc<dyn Clock>,
+        timeout: Duration,
+    ) -> Self {
+        let root = format!("{}{cluster:032x}/", address.prefix);
+        Self { bucket, address, root, clock, timeout, outage: Mutex::default(), trial: tokio::sync::Mutex::default() }
+    }
+
+    /// Returns the key of an object within the bucket.
+    pub(super) fn key(&self, name: ObjectName) -> String {
+        format!("{}{name}", self.root)
+    }
+
+    /// Stores an object whose digest the tier verifies.
+    pub(super) async fn put(&self, name: ObjectName, body: Bytes, md5: [u8; 16]) -> Result<()> {
+        let (key, size) = (self.key(name), body.len() as u64);
+        self.send("put", &key, size, self.bucket.put(&key, body, md5)).await?;
+        metrics::counter!("stonecrop_tier_bytes_total", "operation" => "put").increment(size);
+        Ok(())
+    }
+
+    /// Reads a range of an object.
+    ///
+    /// After a failure, only one read at a time is sent until one succeeds, and the others fail after a short wait.
+    /// Otherwise the reads from a tier that hangs would hold the memory that the reads from other tiers need.
+    pub(super) async fn get(&self, name: ObjectName, range: Range<u64>) -> Result<Bytes> {
+        let _trial = self.wait_for_turn().await?;
+        let (key, size) = (self.key(name), range.end - range.start);
+        let read = self.send("get", &key, size, self.bucket.get(&key, range)).await;
+        let outage = read.as_ref().err().filter(|error| matches!(error, Error::TierUnavailable { .. }));
+        if let (None, Some(error)) = (std::mem::replace(&mut *self.outage.lock(), outage.cloned()), outage) {
+            tracing::warn!(%error, "cannot read from a tier");
+        }
+        let bytes = read?;
+        metrics::counter!("stonecrop_tier_bytes_total", "operation" => "get").increment(bytes.len() as u64);
+        if bytes.len() as u64 == size { Ok(bytes) } else { Err(self.damaged(&key, "has the wrong size")) }
+    }
+
+    /// Deletes an object, and returns when the tier has confirmed that it is gone.
+    pub(super) async fn delete(&self, name: ObjectName) -> Result<()> {
+        let key = self.key(name);
+        self.send("delete", &key, 0, self.bucket.delete(&key)).await
+    }
+
+    /// Starts to list the objects of the layouts from `first` on, in the order of the layouts.
+    pub(super) fn list_from(&self, first: WriteId) -> Listing<'_> {
+        Listing { connection: self, after: format!("{}{}", self.root, folder(first)) }
+    }
+
+    /// Returns the error for an object that a working tier cannot deliver.
+    pub(super) fn damaged(&self, key: &str, problem: &str) -> Error {
+        Error::Unavailable { reason: format!("the object {key} of the tier {} {problem}", self.address) }
+    }
+
+    /// Returns the lock of the trial if the tier is down, and `None` if it works.
+    async fn wait_for_turn(&self) -> Result<Option<tokio::sync::MutexGuard<'_, ()>>> {
+        let Some(outage) = self.outage.lock().clone() else { return Ok(None) };
+        tokio::select! {
+            biased;
+            trial = self.trial.lock() => Ok(self.outage.lock().is_some().then_some(trial)),
+            () = async { self.clock.sleep(TRIAL_WAIT).await } => Err(outage),
+        }
+    }
+
+    /// Awaits a request that transfers `size` bytes, until its deadline.
+    async fn send<T>(&self, operation: &'static str, key: &str, size: u64, request: TierFuture<'_, T>) -> Result<T> {
+        let deadline = self.timeout + Duration::from_secs(size / RATE_MIN);
+        let outcome = tokio::select! {
+            biased;
+            outcome = request => outcome,
+            () = async { self.clock.sleep(deadline).await } => {
+                Err(TierError::Failed { reason: format!("no response within {} s", deadline.as_secs()) })
+            }
+        };
+        let result = if outcome.is_ok() { "ok" } else { "error" };
+        metrics::counter!("stonecrop_tier_requests_total", "operation" => operation, "result" => result).increment(1);
+        outcome.map_err(|error| match error {
+            TierError::Missing => self.damaged(key, "is missing or truncated"),
+            TierError::Failed { reason } => {
+                unavailable(&self.address, format_args!("{} failed: {reason}", operation.to_uppercase()))
+            }
+        })
+    }
+}
+
+impl Listing<'_> {
+    /// Returns the next page, or `None` at the end of the listing.
+    pub(super) async fn next(&mut self) -> Result<Option<Vec<Listed>>> {
+        let Connection { bucket, root, address, .. } = self.connection;
+        let page = self.connection.send("list", root, 0, bucket.list(root, &self.after)).await?;
+        let mut listed = Vec::with_capacity(page.len());
+        for object in page {
+            let Some(name) = object.key.strip_prefix(root.as_str()).filter(|_| self.after < object.key) else {
+                return Err(unavailable(address, "LIST returned keys out of order or outside the prefix"));
+            };
+            listed.push(Listed { name: ObjectName::parse(name), size: object.size });
+            self.after = object.key;
+        }
+        Ok((!listed.is_empty()).then_some(listed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use env::{ManualClock, RealClock, UnixMillis};
+    use futures_util::FutureExt;
+    use md5::{Digest, Md5};
+    use meta::record::IntentEpoch;
+
+    use super::*;
+    use crate::tier::{MemoryTier, TierFault};
+
+    const NAME: ObjectName = ObjectName { layout: WriteId(1), intent_epoch: IntentEpoch(2), number: 0 };
+
+    /// Returns a tier with the object `NAME`, and a connection to it.
+    async fn connect(clock: Arc<dyn Clock>) -> (MemoryTier, Connection) {
+        let tier = MemoryTier::default();
+        let address = TierAddress { endpoint: "http://tier.invalid".into(), bucket: "cold".into(), prefix: "".into() };
+        let connection = Connection::new(tier.bucket(&address), address, 9, clock, Duration::from_secs(3600));
+        connection.put(NAME, Bytes::from_static(b"body"), Md5::digest(b"body").into()).await.unwrap();
+        (tier, connection)
+    }
+
+    #[tokio::test]
+    async fn a_request_to_a_tier_that_hangs_ends_at_its_deadline() {
+        let (tier, connection) = connect(Arc::new(ManualClock::new(UnixMillis(0)))).await;
+        tier.set_fault(Some(TierFault::Hanging));
+        let error = connection.delete(NAME).await.unwrap_err();
+        assert!(matches!(&error, Error::TierUnavailable { reason } if reason.ends_with("no response within 3600 s")));
+    }
+
+    #[tokio::test]
+    async fn only_one_read_at_a_time_tries_a_tier_that_is_down() {
+        let (tier, connection) = connect(Arc::new(RealClock::new())).await;
+        tier.set_fault(Some(TierFault::Down));
+        assert!(matches!(connection.get(NAME, 0..4).await, Err(Error::TierUnavailable { .. })));
+        tier.set_fault(Some(TierFault::Hanging));
+        let mut trial = Box::pin(connection.get(NAME, 0..4));
+        assert!(futures_util::poll!(&mut trial).is_pending());
+        assert!(connection.get(NAME, 0..4).now_or_never().is_none());
+        assert_eq!(tier.read_count(), 2);
+        drop(trial);
+        tier.set_fault(None);
+        assert_eq!(connection.get(NAME, 1..3).await.unwrap(), "od");
+        assert!(connection.outage.lock().is_none());
+    }
+
+    #[tokio::test]
+    async fn a_missing_object_is_not_an_outage() {
+        let (_, connection) = connect(Arc::new(RealClock::new())).await;
+        let read = connection.get(ObjectName { number: 1, ..NAME }, 0..4).await;
+        assert!(matches!(read, Err(Error::Unavailable { .. })));
+        assert!(connection.outage.lock().is_none());
+    }
+}

@@ -1,0 +1,142 @@
+//! Tiers: remote buckets that hold layouts in place of local disks. `docs/formats/tier.md` specifies the format.
+//!
+//! `prepare` tests a bucket and seals its credentials before a class may use it. The rewriter then calls `upload`, and
+//! later `delete`. Readers call `read`. `audit` finds missing objects, and `sweep` deletes the objects that crashes
+//! left. All requests pass through a `connection` to a [`TierBucket`], which the crate `tier` implements with S3.
+//!
+//! Invariants:
+//!
+//! * A tier receives no names and no plaintext, and every byte that is read from it is authenticated.
+//! * A request to a tier has a deadline, and holds no memory that requests for local data need.
+
+mod audit;
+mod bucket;
+mod connection;
+mod key_usage;
+mod memory;
+mod objects;
+mod prepare;
+mod read;
+mod request;
+mod sweep;
+mod upload;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use cluster::Cluster;
+use env::Env;
+use meta::query;
+use meta::record::TierPool;
+use parking_lot::Mutex;
+use placement::PoolId;
+use tokio::sync::Semaphore;
+
+use crate::body_store::BodyStore;
+use crate::budget::MemoryBudget;
+use crate::error::{Error, Result};
+use crate::keys::ObjectKeys;
+use crate::store::{Store, StoreConfig};
+pub(crate) use audit::{TierAudit, audit};
+pub use bucket::{TierBucket, TierConnector, TierError, TierFuture, TierObject};
+use connection::Connection;
+pub(crate) use key_usage::{KEY_USAGE_CURSOR, key_usage};
+pub use memory::{MemoryTier, TierFault};
+pub(crate) use objects::OBJECT_SIZE;
+pub(crate) use prepare::prepare;
+pub(crate) use read::{READ_SIZE_MAX, read};
+pub use request::{TierAddress, TierRequest};
+pub use sweep::{SweepMode, SweepReport};
+pub(crate) use upload::{delete, upload};
+
+/// The connections of this process to tiers, and the memory for requests to them.
+pub(crate) struct Tiers {
+    env: Env,
+    cluster: Arc<Cluster>,
+    keys: ObjectKeys,
+    /// The timeout of a request that transfers no data.
+    timeout: Duration,
+    connector: OnceLock<Arc<dyn TierConnector>>,
+    /// The connection of each pool, with the settings from which it was opened.
+    connections: Mutex<BTreeMap<PoolId, (TierPool, Arc<Connection>)>>,
+    /// Memory for downloads from tiers. It is separate, so that a tier that hangs does not delay other objects.
+    pub(crate) budget: MemoryBudget,
+    /// Memory for the objects that are being uploaded, with one permit per byte.
+    upload_memory: Semaphore,
+}
+
+/// Connects a store to tiers, and deletes the objects that crashes have left there.
+#[derive(Clone, Copy)]
+pub struct RemoteTiers<'a> {
+    store: &'a Store,
+}
+
+impl Store {
+    /// Returns the handle for tiers.
+    pub fn tiers(&self) -> RemoteTiers<'_> {
+        RemoteTiers { store: self }
+    }
+}
+
+impl RemoteTiers<'_> {
+    /// Sets the connector that opens remote buckets. Until then, all tiers are unavailable. Later calls have no effect.
+    pub fn set_connector(self, connector: Arc<dyn TierConnector>) {
+        self.store.bodies().tiers.connector.get_or_init(|| connector);
+    }
+}
+
+impl Tiers {
+    pub(crate) fn new(env: &Env, cluster: Arc<Cluster>, config: &StoreConfig, keys: ObjectKeys) -> Self {
+        Self {
+            env: env.clone(),
+            cluster,
+            keys,
+            timeout: config.timeout,
+            connector: OnceLock::new(),
+            connections: Mutex::default(),
+            budget: MemoryBudget::new(config.memory_size_max, 4 * READ_SIZE_MAX, config.timeout, env.clock.clone()),
+            upload_memory: Semaphore::new(upload::MEMORY_SIZE),
+        }
+    }
+
+    /// Opens a new connection to the tier that `request` describes.
+    async fn connect(&self, request: &TierRequest) -> Result<Connection> {
+        let address = request.check()?;
+        let connector = self.connector.get().ok_or_else(|| unavailable(&address, "the server is still starting"))?;
+        let bucket = connector.connect(&address, request).await.map_err(|error| unavailable(&address, error))?;
+        Ok(Connection::new(bucket, address, self.cluster.id(), self.env.clock.clone(), self.timeout))
+    }
+
+    /// Opens a new connection with the sealed credentials of a pool.
+    async fn connect_sealed(&self, settings: &TierPool) -> Result<Connection> {
+        let key = self.keys.tier_key().map_err(|error| unavailable(&settings.url, error))?;
+        let reason = "its credentials were encrypted under another master key; run `stonecrop admin class set` again";
+        let request = TierRequest::unseal(settings, key).ok_or_else(|| unavailable(&settings.url, reason))?;
+        self.connect(&request).await
+    }
+}
+
+/// Returns the connection to the tier of `pool`. New credentials replace the cached connection.
+async fn connection_of(store: &BodyStore, pool: PoolId) -> Result<Arc<Connection>> {
+    let tiers = &store.tiers;
+    let mut classes = tiers.cluster.topology().classes().clone();
+    if classes.tier(pool).is_none() {
+        // The topology can be older than the view in which the caller found the pool.
+        classes = Arc::new(store.metadata.query(|view| query::classes(view)).await?);
+    }
+    let dropped = || Error::Unavailable { reason: format!("the tier of pool {pool} is no longer in use") };
+    let settings = classes.tier(pool).ok_or_else(dropped)?;
+    if let Some((_, connection)) = tiers.connections.lock().get(&pool).filter(|(cached, _)| cached == settings) {
+        return Ok(connection.clone());
+    }
+    let connection = Arc::new(tiers.connect_sealed(settings).await?);
+    let mut connections = tiers.connections.lock();
+    connections.retain(|pool, _| classes.tier(*pool).is_some());
+    connections.insert(pool, (settings.clone(), connection.clone()));
+    Ok(connection)
+}
+
+fn unavailable(url: impl std::fmt::Display, cause: impl std::fmt::Display) -> Error {
+    Error::TierUnavailable { reason: format!("{url}: {cause}") }
+}

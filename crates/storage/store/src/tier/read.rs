@@ -1,0 +1,71 @@
+//! Reads a range of a layout from its tier.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use encryption::{CHUNK_SIZE, SegmentCipher};
+use env::Env;
+use meta::record::Segment;
+
+use super::connection::Connection;
+use super::connection_of;
+use super::objects::{OBJECT_SIZE, Objects, chunk_format, in_memory};
+use crate::body_store::BodyStore;
+use crate::error::{Error, Result};
+
+/// The largest range that a download reads from a tier at once, in bytes.
+pub(crate) const READ_SIZE_MAX: usize = 8 << 20;
+
+/// Returns the bytes `range` of a layout at a tier, with one request for each object that the range touches. The caller
+/// reserves memory for twice the range.
+///
+/// # Errors
+///
+/// `TierUnavailable` if the tier is down. `Unavailable` if an object is missing or corrupt, or if the layout's key was
+/// wrapped under a master key that is lost.
+pub(crate) async fn read(store: &BodyStore, layout: &Segment, range: Range<u64>) -> Result<Vec<Bytes>> {
+    let (objects, tier) = Objects::of(layout)?;
+    if objects.size < range.end {
+        let reason = format!("a read ends at byte {}, but the layout has {} bytes", range.end, objects.size);
+        return Err(Error::Unavailable { reason });
+    }
+    let connection = connection_of(store, tier.pool).await?;
+    let cipher = store.tiers.keys.tier_key()?.layout_cipher(&tier.wrapped_key, objects.layout.0);
+    let lost = |_| connection.damaged(&connection.key(objects.name(0)), "was encrypted under another master key");
+    let cipher = Arc::new(cipher.map_err(lost)?);
+    let (mut pieces, mut start) = (Vec::new(), range.start);
+    while start < range.end {
+        let end = range.end.min(objects.range(start / OBJECT_SIZE).end);
+        pieces.push(read_object(store.env(), &connection, cipher.clone(), objects, start..end).await?);
+        start = end;
+    }
+    Ok(pieces)
+}
+
+/// Fetches and decrypts the chunks that cover `range`, which lies within one object.
+async fn read_object(
+    env: &Env,
+    connection: &Connection,
+    cipher: Arc<SegmentCipher>,
+    objects: Objects,
+    range: Range<u64>,
+) -> Result<Bytes> {
+    const CHUNK: u64 = CHUNK_SIZE as u64;
+    let number = range.start / OBJECT_SIZE;
+    let (name, whole) = (objects.name(number), objects.range(number));
+    let within = range.start - whole.start..range.end - whole.start;
+    let encrypted = connection.get(name, chunk_format().covering(&within, whole.end - whole.start)).await?;
+    let (first, ending) = (range.start / CHUNK, objects.ending(range.end.next_multiple_of(CHUNK)));
+    let wanted = in_memory(range.start - first * CHUNK)..in_memory(range.end - first * CHUNK);
+    let buffers = env.buffers.clone();
+    let decrypt = move || {
+        let mut plain = buffers.take(encrypted.len());
+        cipher.decrypt(first, &[encrypted], ending, plain.as_mut()).map(|_| plain.into_bytes(wanted))
+    };
+    env.blocking(decrypt).await.map_err(|_| {
+        let error = connection.damaged(&connection.key(name), "is corrupt");
+        tracing::error!(%error, "cannot decrypt data from a tier");
+        error
+    })
+}

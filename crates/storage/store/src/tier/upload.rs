@@ -1,0 +1,136 @@
+//! Copies a layout to a tier, and deletes it there.
+//!
+//! An upload is not read back, because providers charge for reads. Instead, the ciphertext is hashed, decrypted again
+//! and compared with its source, and the tier verifies the hash.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use encryption::{CHUNK_SIZE, Ending, SegmentCipher};
+use md5::{Digest, Md5};
+use meta::record::{Coding, Segment, TierLayout};
+use placement::PoolId;
+
+use super::connection::Connection;
+use super::connection_of;
+use super::objects::{Objects, chunk_format, in_memory};
+use crate::active::ActiveWrite;
+use crate::body_store::BodyStore;
+use crate::error::{Error, Result};
+use crate::read::stored::{CacheUse, read_range};
+
+/// The memory for the objects that one node uploads concurrently, in bytes. Three full objects fit.
+pub(super) const MEMORY_SIZE: usize = 50 << 20;
+
+/// The bytes that are read and encrypted in one step. The value is a multiple of the chunk size.
+const STEP_SIZE: u64 = 4 << 20;
+
+/// The ciphertext of one object, and its digest.
+struct Ciphertext {
+    cipher: Arc<SegmentCipher>,
+    bytes: Vec<u8>,
+    md5: Md5,
+}
+
+/// Copies the bytes of `old` to the tier of `pool`, and returns the new layout. It has the id of `write`.
+///
+/// # Errors
+///
+/// `TierUnavailable`, and the errors of reading `old`. The objects that were sent are then deleted if possible.
+pub(crate) async fn upload(store: &BodyStore, write: &ActiveWrite, pool: PoolId, old: &Segment) -> Result<Segment> {
+    let connection = connection_of(store, pool).await?;
+    let objects = Objects { layout: write.write_id(), intent_epoch: write.intent_epoch(), size: old.size };
+    let key = store.tiers.keys.tier_key()?;
+    let wrapped_key = key.create_layout_key(objects.layout.0);
+    let cipher = Arc::new(key.layout_cipher(&wrapped_key, objects.layout.0)?);
+    let mut sent_count = 0;
+    let sent = async {
+        for number in 0..objects.count() {
+            let size = u32::try_from(objects.stored_size(number)).expect("an object is smaller than 4 GiB");
+            let _memory = store.tiers.upload_memory.acquire_many(size).await.map_err(|_| Error::SlowDown)?;
+            let Ciphertext { bytes, md5, .. } = encrypt(store, old, cipher.clone(), objects, number).await?;
+            sent_count += 1;
+            connection.put(objects.name(number), bytes.into(), md5.finalize().into()).await?;
+        }
+        Ok::<_, Error>(())
+    };
+    if let Err(error) = sent.await {
+        if let Err(error) = delete_first(&connection, objects, sent_count).await {
+            tracing::debug!(%error, "cannot delete the objects of a failed upload");
+        }
+        return Err(error);
+    }
+    Ok(Segment {
+        write_id: objects.layout,
+        size: old.size,
+        coding: Coding::Tier(TierLayout { pool, intent_epoch: objects.intent_epoch, wrapped_key }),
+        data: 1,
+        parity: 0,
+        shard_size: old.shard_size,
+        slots: Vec::new(),
+        exceptions: BTreeMap::new(),
+    })
+}
+
+/// Deletes all objects of a layout at a tier. It can be repeated.
+///
+/// # Errors
+///
+/// `TierUnavailable` unless the tier has confirmed every deletion.
+pub(crate) async fn delete(store: &BodyStore, layout: &Segment) -> Result<()> {
+    let (objects, tier) = Objects::of(layout)?;
+    let connection = connection_of(store, tier.pool).await?;
+    delete_first(&connection, objects, objects.count()).await
+}
+
+async fn delete_first(connection: &Connection, objects: Objects, count: u64) -> Result<()> {
+    for number in 0..count {
+        connection.delete(objects.name(number)).await?;
+    }
+    Ok(())
+}
+
+/// Reads the bytes of the object `number` from `old`, and encrypts them.
+async fn encrypt(
+    store: &BodyStore,
+    old: &Segment,
+    cipher: Arc<SegmentCipher>,
+    objects: Objects,
+    number: u64,
+) -> Result<Ciphertext> {
+    let range = objects.range(number);
+    let bytes = Vec::with_capacity(in_memory(objects.stored_size(number)));
+    let mut ciphertext = Ciphertext { cipher, bytes, md5: Md5::new() };
+    for start in range.clone().step_by(in_memory(STEP_SIZE)) {
+        let end = range.end.min(start + STEP_SIZE);
+        let pieces = read_range(store, old, start..end, CacheUse::Bypass).await?;
+        let size: usize = pieces.iter().map(Bytes::len).sum();
+        if size as u64 != end - start {
+            return Err(Error::Unavailable { reason: format!("a read of {} bytes returned {size}", end - start) });
+        }
+        let append = move || ciphertext.append(start / CHUNK_SIZE as u64, &pieces, objects.ending(end));
+        ciphertext = store.env().blocking(append).await?;
+    }
+    Ok(ciphertext)
+}
+
+impl Ciphertext {
+    /// Appends the encrypted `pieces`, which start at the chunk `first`, and verifies the result.
+    fn append(mut self, first: u64, pieces: &[Bytes], ending: Ending) -> Result<Self> {
+        let mut plain = pieces.concat();
+        let start = self.bytes.len();
+        self.bytes.resize(start + in_memory(chunk_format().encrypted_size(plain.len() as u64)), 0);
+        let encrypted = &mut self.bytes[start..];
+        self.cipher.encrypt(first, &plain, ending, encrypted);
+        // The digest is computed first. The comparison below finds an earlier change, and the tier finds a later one.
+        self.md5.update(&*encrypted);
+        plain.resize(encrypted.len(), 0);
+        let size = self.cipher.decrypt(first, &[&*encrypted], ending, &mut plain)?;
+        let rest = pieces.iter().try_fold(&plain[..size], |rest, piece| rest.strip_prefix(&piece[..]));
+        if rest.is_none_or(|rest| !rest.is_empty()) {
+            return Err(Error::Unavailable { reason: "data changed in memory while it was encrypted".to_owned() });
+        }
+        Ok(self)
+    }
+}
