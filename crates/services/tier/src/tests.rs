@@ -1,0 +1,117 @@
+//! Tests of the S3 requests against a scripted server. The network is a mock that opens no sockets.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use env::{Env, Listener, Net, NetFuture, Stream};
+use parking_lot::Mutex;
+use store::tier::{TierAddress, TierBucket, TierConnector, TierError, TierObject, TierRequest};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use crate::S3Connector;
+
+/// A network in which every name has one address, and each connection receives the next of some responses.
+struct Script {
+    address: SocketAddr,
+    responses: Mutex<VecDeque<String>>,
+    /// The heads of the requests so far.
+    requests: Arc<Mutex<Vec<String>>>,
+}
+
+impl Net for Script {
+    fn resolve(&self, _: String, _: u16) -> NetFuture<'static, Vec<SocketAddr>> {
+        Box::pin(std::future::ready(Ok(vec![self.address])))
+    }
+
+    fn connect(&self, _: String) -> NetFuture<'static, Box<dyn Stream>> {
+        let response = self.responses.lock().pop_front().expect("the script has a response for each connection");
+        let ((client, mut server), requests) = (tokio::io::duplex(1 << 16), self.requests.clone());
+        let serve = async move {
+            let mut head = String::new();
+            while !head.ends_with("\r\n\r\n") {
+                head.push(server.read_u8().await.unwrap().into());
+            }
+            requests.lock().push(head);
+            server.write_all(response.as_bytes()).await.unwrap();
+        };
+        Env::real().spawn.task("script", Box::pin(serve));
+        Box::pin(std::future::ready(io::Result::Ok(Box::new(client) as Box<dyn Stream>)))
+    }
+
+    fn listen(&self, _: String) -> NetFuture<'static, Box<dyn Listener>> {
+        unreachable!("clients do not listen")
+    }
+}
+
+async fn connect_to(address: &str, responses: &[String]) -> (Arc<Script>, Arc<dyn TierBucket>) {
+    let responses = Mutex::new(responses.iter().cloned().collect());
+    let net = Arc::new(Script { address: address.parse().unwrap(), responses, requests: Arc::default() });
+    let connector = S3Connector { env: Env { net: net.clone(), ..Env::real() }, authorities: Arc::default() };
+    let address = TierAddress { endpoint: "http://tier.invalid".into(), bucket: "cold".into(), prefix: String::new() };
+    let request =
+        TierRequest { url: address.to_string(), region: None, access_key: "a".into(), secret_key: "s".into() };
+    (net, connector.connect(&address, &request).await.unwrap())
+}
+
+async fn connect(responses: &[String]) -> (Arc<Script>, Arc<dyn TierBucket>) {
+    connect_to("127.0.0.1:80", responses).await
+}
+
+fn response(status: u16, body: &str) -> String {
+    format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+}
+
+fn refusal(status: u16, code: &str) -> String {
+    response(status, &format!("<Error><Code>{code}</Code><Message>refused</Message></Error>"))
+}
+
+#[tokio::test]
+async fn a_link_local_address_is_never_dialled() {
+    let (net, bucket) = connect_to("[fe80::1]:80", &[response(204, "")]).await;
+    assert!(bucket.delete("key").await.unwrap_err().to_string().contains("addresses are refused"));
+    assert_eq!(net.responses.lock().len(), 1);
+}
+
+#[tokio::test]
+async fn a_read_distinguishes_a_missing_object_from_a_failed_tier() {
+    let failed = |reason: &str| Err(TierError::Failed { reason: reason.to_owned() });
+    for (sent, expected) in [
+        (response(206, "abcd"), Ok("abcd".into())),
+        (response(206, "abc"), Err(TierError::Missing)),
+        (refusal(404, "NoSuchKey"), Err(TierError::Missing)),
+        (refusal(416, "InvalidRange"), Err(TierError::Missing)),
+        (refusal(404, "NoSuchBucket"), failed("refused (NoSuchBucket)")),
+        (refusal(403, "InvalidObjectState"), failed("refused (InvalidObjectState)")),
+        (response(200, "the whole object"), failed("invalid response to GetObject: expected the requested range")),
+    ] {
+        let (net, bucket) = connect(&[sent]).await;
+        assert_eq!(bucket.get("key", 2..6).await, expected);
+        assert!(net.requests.lock()[0].contains("range: bytes=2-5\r\n"));
+    }
+}
+
+#[tokio::test]
+async fn a_body_that_breaks_off_is_requested_again() {
+    let (_, bucket) = connect(&[response(206, "abcd").replace("abcd", "ab"), response(206, "abcd")]).await;
+    assert_eq!(bucket.get("key", 0..4).await.unwrap(), "abcd");
+}
+
+#[tokio::test]
+async fn only_an_existing_bucket_confirms_a_deletion() {
+    let (_, bucket) = connect(&[refusal(404, "NoSuchKey")]).await;
+    assert_eq!(bucket.delete("key").await, Ok(()));
+    let (_, bucket) = connect(&[refusal(404, "NoSuchBucket")]).await;
+    assert!(bucket.delete("key").await.is_err());
+}
+
+#[tokio::test]
+async fn an_empty_page_does_not_end_a_listing() {
+    let page = |content: &str| response(200, &format!("<ListBucketResult>{content}</ListBucketResult>"));
+    let empty = page("<IsTruncated>true</IsTruncated><NextContinuationToken>token</NextContinuationToken>");
+    let (net, bucket) = connect(&[empty, page("<Contents><Key>p/b</Key><Size>7</Size></Contents>")]).await;
+    assert_eq!(bucket.list("p/", "p/a").await.unwrap(), [TierObject { key: "p/b".to_owned(), size: 7 }]);
+    let requests = net.requests.lock();
+    assert!(requests[0].contains("start-after=p%2Fa") && requests[1].contains("continuation-token=token"));
+}
