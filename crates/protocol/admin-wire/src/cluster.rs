@@ -1,8 +1,11 @@
 //! Cluster-wide status: nodes, disks and capacity.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::classes::{Class, Rewrite, Suggestion};
 use crate::words::words;
 use crate::work::{Progress, Unreadable};
 
@@ -11,7 +14,7 @@ use crate::work::{Progress, Unreadable};
 pub struct Overview {
     /// The cluster id, in hexadecimal.
     pub cluster: String,
-    /// The erasure code, as data and parity shards, such as `4+2`.
+    /// The erasure code of the storage class `STANDARD`, as data and parity shards, such as `4+2`.
     pub profile: String,
     /// The health status and the remaining fault tolerance. Not reported by release 0.1.
     pub verdict: Option<Verdict>,
@@ -46,6 +49,12 @@ pub struct Overview {
     pub rebalance: Progress,
     /// The nodes that did not report the status of their background work.
     pub silent_nodes: Vec<u64>,
+    /// The defined storage classes. Null without a quorum. Not reported by releases up to 0.6.1.
+    pub classes: Option<Vec<Class>>,
+    /// The progress of the rewriter. Null without a quorum. Not reported by releases up to 0.6.1.
+    pub rewrite: Option<Rewrite>,
+    /// A better erasure code for `STANDARD` on the present disks. Null if there is none.
+    pub suggestion: Option<Suggestion>,
 }
 
 impl Overview {
@@ -105,6 +114,16 @@ pub struct Losses {
     pub racks: u64,
 }
 
+/// Formats the tolerated losses as alternatives, such as `4 disks or 1 node`, or as `no disk`.
+impl fmt::Display for Losses {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let counts = [(self.disks, "disk"), (self.nodes, "node"), (self.racks, "rack")];
+        let phrase = |(count, noun): (u64, &str)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+        let phrases: Vec<String> = counts.into_iter().filter(|(count, _)| 0 < *count).map(phrase).collect();
+        formatter.pad(&if phrases.is_empty() { "no disk".to_owned() } else { phrases.join(" or ") })
+    }
+}
+
 /// The used space of the cluster, and the available space on the disks that respond. A file system that contains
 /// several directories is counted once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -162,6 +181,8 @@ pub struct Disk {
     pub weight: u64,
     /// The number of placement slots that the disk holds or is receiving.
     pub slots: u64,
+    /// The kind of the disk, such as `ssd` or `hdd`. Null if it is not known.
+    pub kind: Option<String>,
 }
 
 words! {
@@ -189,11 +210,11 @@ words! {
 /// The placement table, which assigns the shards of each placement group to disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Table {
-    /// The version of the placement table.
+    /// The version of the placement table of the storage class `STANDARD`.
     pub version: u32,
-    /// The erasure code, as data and parity shards, such as `4+2`.
+    /// The erasure code of the storage class `STANDARD`, as data and parity shards, such as `4+2`.
     pub profile: String,
-    /// The placement groups, ordered by number.
+    /// The placement groups of all pools, ordered by number.
     pub groups: Vec<Group>,
 }
 
@@ -202,6 +223,10 @@ pub struct Table {
 pub struct Group {
     /// The group number.
     pub group: u32,
+    /// The pool of the group. Not reported by releases up to 0.6.1.
+    pub pool: Option<u16>,
+    /// The erasure code of the group's pool. Not reported by releases up to 0.6.1.
+    pub profile: Option<String>,
     /// The version of the placement table in which the group last changed.
     pub epoch: u32,
     /// The slots of the group, ordered by shard index.

@@ -10,6 +10,17 @@ pub struct NewDisk {
     /// The absolute path of the new disk's directory on its node. The directory must be empty, not exist, or be a disk
     /// that was removed.
     pub directory: Directory,
+    /// The kind of the disk, such as `ssd` or `hdd`. The default is the kind that the kernel reports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
+}
+
+/// A request to set the kind of a disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DiskLabel {
+    /// The kind of the disk, such as `ssd` or `hdd`.
+    pub kind: String,
 }
 
 /// A directory path: a string, or an object with the path's bytes in hexadecimal if they are not valid UTF-8.

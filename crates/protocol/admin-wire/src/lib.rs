@@ -12,6 +12,8 @@ mod words;
 pub mod accounts;
 pub mod activity;
 pub mod buckets;
+pub mod class_change;
+pub mod classes;
 pub mod cluster;
 pub mod disks;
 pub mod imports;

@@ -39,6 +39,8 @@ words! {
         /// The change would lose data, or conflicts with the current state. The message describes the step to take
         /// first.
         Conflict = "Conflict",
+        /// The change lowers the fault tolerance, and the request does not confirm that.
+        ConfirmationNeeded = "ConfirmationNeeded",
         /// The request requires the rolling upgrade of all nodes to be finished.
         UpgradeUnfinished = "UpgradeUnfinished",
         /// The request cannot be served now. Retry it.
