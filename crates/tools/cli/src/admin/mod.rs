@@ -5,6 +5,8 @@
 
 mod activity;
 mod buckets;
+mod class_text;
+mod classes;
 mod credentials;
 mod iam;
 mod identities;
@@ -76,11 +78,14 @@ pub fn run(hooks: &'static ServerHooks, arguments: &AdminArguments) -> anyhow::R
         if let AdminCommand::Notify(action) = &arguments.command {
             return targets::run(&session, arguments, action).await;
         }
+        if let AdminCommand::Class(action) = &arguments.command {
+            return classes::run(&session, arguments, action).await;
+        }
         if let AdminCommand::Heal(HealAction::Lost) = &arguments.command {
             return lost::run(&session, arguments).await;
         }
-        match watch(&arguments.command).and_then(|watch| watch.watch) {
-            Some(seconds) => follow(&session, arguments, Duration::from_secs(seconds)).await,
+        match watch(&arguments.command).and_then(Watch::period) {
+            Some(period) => follow(&session, arguments, period).await,
             None => once(&session, arguments).await,
         }
     })
@@ -99,16 +104,24 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
         let OwnNode { node, .. } = text::read(&response)?;
         response = session.send_command(&AdminCommand::SafeToStop { node: Some(node) }).await?;
     }
-    if *json {
-        terminal::print_json(&response)?
-    } else {
-        terminal::print(&shown(command, &response)?)
+    report(arguments, &response)?;
+    if matches!(command, AdminCommand::Disk(DiskAction::Add { .. })) && !json {
+        classes::print_suggestion(session).await;
     }
     if let Some(goal) = wait::Goal::of(command, &response)? {
         goal.reach(session).await?;
     }
     let is_no = matches!(command, AdminCommand::SafeToStop { .. }) && !text::read::<Safety>(&response)?.safe;
     Ok(exit::of_check(!is_no))
+}
+
+/// Prints the response to the command, as text or JSON.
+fn report(arguments: &AdminArguments, response: &Value) -> anyhow::Result<()> {
+    if arguments.json {
+        return terminal::print_json(response);
+    }
+    terminal::print(&shown(&arguments.command, response)?);
+    Ok(())
 }
 
 /// Repeats an admin request every `period` for `--watch`. A terminal is redrawn in place, and JSON output has one line

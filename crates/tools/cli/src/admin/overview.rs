@@ -5,7 +5,7 @@ use std::fmt::Write;
 use admin_wire::cluster::{Capacity, DiskState, Node, NodeState, Overview, VerdictState};
 use admin_wire::work::Progress;
 
-use super::lost;
+use super::{class_text, lost};
 use crate::terminal::quantity::{bytes, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone};
 
@@ -35,9 +35,12 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     if let Some(Capacity { used, available }) = seen.capacity {
         writeln!(out, "objects have {} of data; {} of capacity is available", bytes(used), bytes(available))?;
     }
+    classes(&mut out, seen)?;
     writeln!(out, "data placement: {}", placement(seen))?;
     work(&mut out, "repair", "STOPPED by an operator", &seen.heal)?;
     work(&mut out, "rebalancing", "PAUSED by an operator", &seen.rebalance)?;
+    out.extend(seen.rewrite.iter().map(class_text::progress));
+    out.extend(seen.suggestion.iter().map(class_text::suggestion));
     if let Some(seconds) = seen.unproven_seconds.filter(|seconds| CLOCK_ERROR_SECONDS < *seconds) {
         writeln!(
             out,
@@ -53,6 +56,15 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
         out.push_str(&disks(seen, node.id));
     }
     Ok(out)
+}
+
+/// Writes one line for each storage class, unless the cluster's erasure code already describes the only one.
+fn classes(out: &mut String, seen: &Overview) -> Result<(), std::fmt::Error> {
+    let classes = seen.classes.as_deref().unwrap_or_default();
+    if matches!(classes, [only] if only.pool.medium.to_string() == seen.profile) {
+        return Ok(());
+    }
+    classes.iter().try_for_each(|class| writeln!(out, "storage class {}: {}", class.name, class.pool.medium))
 }
 
 /// Lists the pending changes of data placement. `stonecrop admin table show` has the details.
@@ -101,6 +113,7 @@ fn disks(seen: &Overview, node: u64) -> String {
         Column::Left("DISK"),
         Column::Left("STATE"),
         Column::Right("WEIGHT"),
+        Column::Left("KIND"),
         Column::Left(""),
         Column::Left("DIRECTORY"),
     ];
@@ -119,6 +132,7 @@ fn disks(seen: &Overview, node: u64) -> String {
             (format!("{:.8}", disk.id), Tone::Plain),
             (disk.state.to_string(), tone),
             (format!("{} GiB", disk.weight), Tone::Plain),
+            (disk.kind.clone().unwrap_or_default(), Tone::Plain),
             (full.to_owned(), Tone::Bad),
             (disk.path.clone(), Tone::Plain),
         ]);

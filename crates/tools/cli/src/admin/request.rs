@@ -4,7 +4,7 @@ use std::os::unix::ffi::OsStrExt;
 
 use admin_wire::accounts::NewAccount;
 use admin_wire::buckets::NewQuota;
-use admin_wire::disks::{Directory, NewDisk};
+use admin_wire::disks::{Directory, DiskLabel, NewDisk};
 use bytes::Bytes;
 use http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -19,7 +19,7 @@ use crate::arguments::{
 const PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
 
 /// A request of the admin API.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Request {
     pub(super) method: Method,
     pub(super) path: String,
@@ -63,6 +63,7 @@ impl Request {
             AdminCommand::Certificates => Self::get("certificates"),
             AdminCommand::MetricsToken => Self::post("metrics-tokens"),
             AdminCommand::Account(action) => account(action),
+            AdminCommand::Class(_) => Self::get("classes"),
             AdminCommand::Disk(action) => disk(action),
             AdminCommand::Node(action) => node(action),
             AdminCommand::Heal(HealAction::Status(_)) => Self::get("heal"),
@@ -106,9 +107,12 @@ fn account(action: &AccountAction) -> Request {
 fn disk(action: &DiskAction) -> Request {
     let order = |disk: &str, order: &str| Request::post(&format!("disks/{disk}/{order}"));
     match action {
-        DiskAction::Add { node, path, .. } => {
+        DiskAction::Add { node, path, kind, .. } => {
             let directory = Directory::from_bytes(path.as_os_str().as_bytes().to_vec());
-            Request::post(&format!("nodes/{node}/disks")).with(&NewDisk { directory })
+            Request::post(&format!("nodes/{node}/disks")).with(&NewDisk { directory, kind: kind.clone() })
+        }
+        DiskAction::Label { disk, kind } => {
+            Request::new(Method::PUT, &format!("disks/{disk}/kind")).with(&DiskLabel { kind: kind.clone() })
         }
         DiskAction::Drain { disk, .. } => order(disk, "drain"),
         DiskAction::Undrain { disk, .. } => order(disk, "undrain"),

@@ -20,8 +20,8 @@ use crate::terminal::plain;
 /// The request timeout. Timeouts between nodes are shorter, so a node can still report which peers did not respond.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
 
-/// The timeout for removing a disk, which scans all manifests twice.
-const REMOVAL_TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
+/// The timeout for requests that scan all manifests, such as removing a disk or changing a storage class.
+const SCAN_TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 
 /// The error for an S3 address that was given in place of the admin address.
 #[derive(Debug, thiserror::Error)]
@@ -90,12 +90,17 @@ impl Session {
             }
         };
         let is_removal = matches!(command, AdminCommand::Disk(DiskAction::Remove { .. }));
-        self.read(if is_removal { REMOVAL_TIME_LIMIT } else { TIME_LIMIT }, pending).await
+        self.read(if is_removal { SCAN_TIME_LIMIT } else { TIME_LIMIT }, pending).await
     }
 
     /// Sends `request` in this release's format, without a fallback.
     pub(super) async fn request(&self, request: Request) -> anyhow::Result<Value> {
         self.read(TIME_LIMIT, self.send(request)).await
+    }
+
+    /// Sends a request that scans all manifests, which takes long in a large store.
+    pub(super) async fn request_scan(&self, request: Request) -> anyhow::Result<Value> {
+        self.read(SCAN_TIME_LIMIT, self.send(request)).await
     }
 
     /// Awaits the response for up to `limit` and parses it as JSON. Fields unknown to this release are preserved.

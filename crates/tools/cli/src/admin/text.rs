@@ -9,7 +9,7 @@ use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{activity, buckets, overview, table, upgrade, work};
+use super::{activity, buckets, class_text, overview, table, upgrade, work};
 use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
 use crate::terminal::{Column, Table, Tone};
 
@@ -30,6 +30,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
             unreachable!("these commands print their own output")
         }
         AdminCommand::Account(action) => account(action, response)?,
+        AdminCommand::Class(action) => class_text::of(action, response)?,
         AdminCommand::Disk(action) => {
             format!("disk {} {}\n", read::<ChangedDisk>(response)?.disk, disk_outcome(action))
         }
@@ -85,6 +86,7 @@ fn account(action: &AccountAction, response: &Value) -> anyhow::Result<String> {
 fn disk_outcome(action: &DiskAction) -> &'static str {
     match action {
         DiskAction::Add { .. } => "was added and is receiving its share of the data: see `stonecrop admin info`",
+        DiskAction::Label { .. } => "was labelled",
         DiskAction::Drain { .. } => "is being drained: see `stonecrop admin info`",
         DiskAction::Undrain { .. } => "is no longer draining and receives its share of the data again",
         DiskAction::Offline { .. } => "was taken offline",

@@ -20,6 +20,7 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Info(_) => (Method::GET, "info".to_owned()),
         AdminCommand::Token => (Method::POST, "token".to_owned()),
         // Release 0.1 lacks the routes of the following commands, and responds to them with an error.
+        AdminCommand::Class(_) => (Method::GET, "classes".to_owned()),
         AdminCommand::Activity => (Method::GET, "activity".to_owned()),
         AdminCommand::Certificates => (Method::GET, "certificates".to_owned()),
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
@@ -62,7 +63,10 @@ fn account(action: &AccountAction) -> (Method, String) {
 
 fn disk(action: &DiskAction) -> String {
     match action {
-        DiskAction::Add { node, path, .. } => {
+        // Release 0.1 has no disk kinds, and responds to these two paths with an error.
+        DiskAction::Add { node, kind: Some(_), .. } => format!("node/{node}/add-labelled-disk"),
+        DiskAction::Label { disk, .. } => format!("disk/{disk}/label"),
+        DiskAction::Add { node, path, kind: None, .. } => {
             format!("node/{node}/add-disk/{}", hex::encode(path.as_os_str().as_bytes()))
         }
         DiskAction::Drain { disk, .. } => format!("disk/{disk}/drain"),

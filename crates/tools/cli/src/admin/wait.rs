@@ -15,10 +15,10 @@ use crate::terminal::StatusLine;
 use crate::terminal::quantity::{pace, tally, time_left};
 
 /// The polling interval.
-const PERIOD: Duration = Duration::from_secs(1);
+pub(super) const PERIOD: Duration = Duration::from_secs(1);
 
 /// Number of status polls between the progress lines of `--wait` when the output is not a terminal.
-const LOOKS_PER_LINE: u64 = 30;
+pub(super) const LOOKS_PER_LINE: u64 = 30;
 
 /// Number of consecutive status polls that must find no work before `--wait` ends. A command's work starts only shortly
 /// after the command.

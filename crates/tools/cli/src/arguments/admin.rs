@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{CONNECTION, IdentityCommand, NotifyAction, ShadowArguments, Signing};
+use super::{CONNECTION, ClassAction, DiskAction, IdentityCommand, NodeAction, NotifyAction, ShadowArguments, Signing};
 
 const ADMIN_URL: &str = "http://127.0.0.1:9001";
 
@@ -56,6 +56,13 @@ pub(crate) struct Watch {
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, require_equals = true, default_missing_value = "2")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub(crate) watch: Option<u64>,
+}
+
+impl Watch {
+    /// Returns the interval between queries, or `None` if the query is not repeated.
+    pub(crate) fn period(self) -> Option<Duration> {
+        self.watch.map(Duration::from_secs)
+    }
 }
 
 /// The `--wait` flag, which waits for an admin operation to complete.
@@ -152,7 +159,10 @@ pub(crate) enum AdminCommand {
     },
     #[command(flatten)]
     Identity(IdentityCommand),
-    /// Add, drain and remove disks, or take them offline.
+    /// Show or change storage classes: their erasure code, disks, compression and remote tiers.
+    #[command(subcommand)]
+    Class(ClassAction),
+    /// Add, label, drain and remove disks, or take them offline.
     #[command(subcommand)]
     Disk(DiskAction),
     /// Drain and remove nodes.
@@ -225,97 +235,6 @@ pub(crate) enum AccountAction {
     },
 }
 
-/// The subcommands of `stonecrop admin disk`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum DiskAction {
-    /// Add a directory of a running node as a disk, and move a share of the data to it in the background.
-    Add {
-        /// Node number, as `stonecrop admin info` shows it.
-        node: u64,
-        /// Absolute path of the directory on the node that receives the disk. The directory must be empty, missing, or
-        /// a disk that was removed.
-        path: PathBuf,
-        /// Add the disk without a prompt. The prompt appears only on a terminal, if the store has no parity.
-        #[arg(long)]
-        yes: bool,
-
-        #[command(flatten)]
-        wait: Wait,
-    },
-    /// Move all data off a disk in the background, so that the disk can be removed.
-    ///
-    /// The command fails if the other disks are too few for the erasure code, or lack the space.
-    Drain {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
-        disk: String,
-
-        #[command(flatten)]
-        wait: Wait,
-    },
-    /// Cancel a drain, so that the disk receives its share of the data again.
-    Undrain {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
-        disk: String,
-
-        #[command(flatten)]
-        wait: Wait,
-    },
-    /// Take a disk offline. Its data is rebuilt on other disks after 15 minutes, or sooner if little parity is left.
-    ///
-    /// The command fails if reads or writes would fail without the disk, if too few disks would remain for the erasure
-    /// code, or if it is the node's last working disk.
-    Offline {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
-        disk: String,
-    },
-    /// Return an offline disk to service.
-    Online {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
-        disk: String,
-    },
-    /// Remove a disk permanently. The disk must be drained (`empty`), or its data rebuilt on other disks (`out`).
-    ///
-    /// The disk is not erased, and can still contain objects and secrets. A node's last working disk cannot be removed.
-    Remove {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
-        disk: String,
-    },
-}
-
-/// The subcommands of `stonecrop admin node`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum NodeAction {
-    /// Move all data off the disks of a node in the background. The node continues to serve requests.
-    ///
-    /// The command fails if the other disks are too few for the erasure code, or lack the space.
-    Drain {
-        /// Node number, as `stonecrop admin info` shows it.
-        node: u64,
-
-        #[command(flatten)]
-        wait: Wait,
-    },
-    /// Cancel a drain or a pending removal, so that the node's disks receive their share of the data again.
-    Undrain {
-        /// Node number, as `stonecrop admin info` shows it.
-        node: u64,
-
-        #[command(flatten)]
-        wait: Wait,
-    },
-    /// Move all data off a node in the background, and then remove the node from the cluster permanently.
-    ///
-    /// Keep the node running until `stonecrop admin info` no longer lists it. Its disks are not erased. The command
-    /// fails if the other disks are too few for the erasure code, or lack the space.
-    Remove {
-        /// Node number, as `stonecrop admin info` shows it.
-        node: u64,
-
-        #[command(flatten)]
-        wait: Wait,
-    },
-}
-
 /// The subcommands of `stonecrop admin heal`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum HealAction {
@@ -336,7 +255,7 @@ pub(crate) enum HealAction {
 pub(crate) enum RebalanceAction {
     /// Show the data that rebalancing has yet to move to its assigned disks, the rate and the remaining time.
     Status(Watch),
-    /// Pause moving data between disks, including drains, until `rebalance resume`.
+    /// Pause moving data between disks, including drains and rewrites, until `rebalance resume`.
     ///
     /// The setting persists across restarts. New objects are still written to their assigned disks.
     Pause,

@@ -2,7 +2,9 @@
 
 mod admin;
 mod bench;
+mod classes;
 mod client;
+mod disks;
 mod examples;
 mod identities;
 mod login;
@@ -20,11 +22,13 @@ pub use shell::{ServiceArguments, read_span};
 pub use text_file::read_text;
 
 pub(crate) use admin::{
-    AccountAction, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction, ScrubAction,
-    SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
+    AccountAction, AdminCommand, BucketAction, HealAction, RebalanceAction, ScrubAction, SpeedtestArguments,
+    SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
 };
 pub(crate) use bench::{BenchArguments, BenchOperation};
+pub(crate) use classes::{ClassAction, ClassChange, ClassSettings, Survive};
 pub(crate) use client::Command;
+pub(crate) use disks::{DiskAction, NodeAction};
 pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityCommand, PolicyAction, UserAction};
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{

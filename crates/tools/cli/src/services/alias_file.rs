@@ -7,7 +7,7 @@ use env::{Env, OpenMode};
 use s3_client::Keys;
 use serde::{Deserialize, Serialize};
 
-use super::{Alias, read_text, settings_error};
+use super::{Alias, line_at, read_text, settings_error};
 use crate::{Error, Result};
 
 /// The file `aliases.toml`, which has one table for each alias.
@@ -40,7 +40,7 @@ impl AliasFile {
         // Report only the line number and the cause, because the parser's full message quotes the line, which may
         // contain a secret.
         let wrong = |error: toml::de::Error| {
-            let line = error.span().map_or(1, |span| 1 + text[..span.start.min(text.len())].matches('\n').count());
+            let line = line_at(&text, error.span().map_or(0, |span| span.start));
             settings_error(&self.path, &format!("line {line}: {}", error.message()))
         };
         let entries: BTreeMap<String, Entry> = toml::from_str(&text).map_err(wrong)?;

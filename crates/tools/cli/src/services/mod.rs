@@ -9,6 +9,7 @@ mod aws_profile;
 mod mc_config;
 pub(crate) mod place;
 mod source;
+mod tier_credentials;
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -21,6 +22,7 @@ use s3_client::{Endpoint, Keys, Service};
 use crate::{Error, Result};
 use alias_file::AliasFile;
 pub(crate) use source::MigrationSource;
+pub(crate) use tier_credentials::read_tier;
 
 /// The default address of the local server.
 const OWN_SERVER: &str = "http://127.0.0.1:9000";
@@ -258,6 +260,11 @@ fn read_text(path: &Path) -> Result<Option<String>> {
     let Some(bytes) = read(path)? else { return Ok(None) };
     let text = s3_wire::read_text(&bytes).ok_or_else(|| settings_error(path, &"the file is not a text file"))?;
     Ok(Some(text.into_owned()))
+}
+
+/// Returns the number of the line of `text` that contains the byte at `offset`, counted from 1.
+fn line_at(text: &str, offset: usize) -> usize {
+    1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count()
 }
 
 fn settings_error(path: &Path, reason: &dyn std::fmt::Display) -> Error {

@@ -1,0 +1,111 @@
+//! Flags of `stonecrop admin disk` and `stonecrop admin node`.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+
+use super::Wait;
+
+/// The subcommands of `stonecrop admin disk`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum DiskAction {
+    /// Add a directory of a running node as a disk, and move a share of the data to it in the background.
+    Add {
+        /// Node number, as `stonecrop admin info` shows it.
+        node: u64,
+        /// Absolute path of the directory on the node that receives the disk. The directory must be empty, missing, or
+        /// a disk that was removed.
+        path: PathBuf,
+        /// Set the kind of the disk, such as ssd or hdd [default: the kind that the kernel reports].
+        #[arg(long, value_name = "KIND")]
+        kind: Option<String>,
+        /// Add the disk without a prompt. The prompt appears only on a terminal, if the store has no parity.
+        #[arg(long)]
+        yes: bool,
+
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Set the kind of a disk. A storage class can be restricted to one kind with `class set --disks`.
+    ///
+    /// The data of classes that are restricted to the disk's former kind moves to other disks. The command fails if
+    /// those disks are too few for the erasure code, or lack the space.
+    Label {
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        disk: String,
+        /// Kind of the disk: ssd, hdd or another word.
+        kind: String,
+    },
+    /// Move all data off a disk in the background, so that the disk can be removed.
+    ///
+    /// The command fails if the other disks are too few for the erasure code, or lack the space.
+    Drain {
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        disk: String,
+
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Cancel a drain, so that the disk receives its share of the data again.
+    Undrain {
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        disk: String,
+
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Take a disk offline. Its data is rebuilt on other disks after 15 minutes, or sooner if little parity is left.
+    ///
+    /// The command fails if reads or writes would fail without the disk, if too few disks would remain for the erasure
+    /// code, or if it is the node's last working disk.
+    Offline {
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        disk: String,
+    },
+    /// Return an offline disk to service.
+    Online {
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        disk: String,
+    },
+    /// Remove a disk permanently. The disk must be drained (`empty`), or its data rebuilt on other disks (`out`).
+    ///
+    /// The disk is not erased, and can still contain objects and secrets. A node's last working disk cannot be removed.
+    Remove {
+        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        disk: String,
+    },
+}
+
+/// The subcommands of `stonecrop admin node`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum NodeAction {
+    /// Move all data off the disks of a node in the background. The node continues to serve requests.
+    ///
+    /// The command fails if the other disks are too few for the erasure code, or lack the space.
+    Drain {
+        /// Node number, as `stonecrop admin info` shows it.
+        node: u64,
+
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Cancel a drain or a pending removal, so that the node's disks receive their share of the data again.
+    Undrain {
+        /// Node number, as `stonecrop admin info` shows it.
+        node: u64,
+
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Move all data off a node in the background, and then remove the node from the cluster permanently.
+    ///
+    /// Keep the node running until `stonecrop admin info` no longer lists it. Its disks are not erased. The command
+    /// fails if the other disks are too few for the erasure code, or lack the space.
+    Remove {
+        /// Node number, as `stonecrop admin info` shows it.
+        node: u64,
+
+        #[command(flatten)]
+        wait: Wait,
+    },
+}
