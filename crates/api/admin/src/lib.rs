@@ -6,13 +6,14 @@
 //! that have a token.
 //!
 //! [`api_routes`] report and change the state of the cluster, and are for signed requests only. `api` has one handler
-//! per route. `report` converts the reports of the cluster and the store to API types. [`command_routes`] expose the
-//! same handlers to the command line of an earlier release.
+//! per route. `report` and `class_report` convert the reports of the cluster and the store to API types.
+//! [`command_routes`] expose the same handlers to the command line of an earlier release.
 //!
 //! Invariant: this crate does not handle S3's XML. It does not authorize requests, except for access to bucket names in
 //! metrics.
 
 mod api;
+mod class_report;
 mod health;
 mod local;
 mod metrics;

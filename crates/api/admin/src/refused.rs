@@ -46,6 +46,7 @@ impl From<cluster::Error> for Refused {
         let (status, code) = match &error {
             Error::NoSuchDisk { .. } => (StatusCode::NOT_FOUND, Code::NoSuchDisk),
             Error::NoSuchNode { .. } => (StatusCode::NOT_FOUND, Code::NoSuchNode),
+            Error::InvalidDiskKind { .. } => (StatusCode::BAD_REQUEST, Code::InvalidRequest),
             Error::TooFewLeft { .. }
             | Error::NoRoom { .. }
             | Error::Shortfall { .. }
@@ -69,6 +70,8 @@ impl From<store::Error> for Refused {
     fn from(error: store::Error) -> Self {
         let (status, code) = match &error {
             store::Error::NoSuchBucket => (StatusCode::NOT_FOUND, Code::NoSuchBucket),
+            store::Error::ClassRefused { .. } => (StatusCode::CONFLICT, Code::Conflict),
+            store::Error::ConsentNeeded { .. } => (StatusCode::CONFLICT, Code::ConfirmationNeeded),
             store::Error::UpgradeUnfinished => (StatusCode::NOT_IMPLEMENTED, Code::UpgradeUnfinished),
             _ => (StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable),
         };

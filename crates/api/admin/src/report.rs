@@ -6,11 +6,18 @@ use admin_wire::work::{
     SilentNode, Tally, Unreadable, WaitingStripes, WorkReport,
 };
 use cluster::{DiskOverview, GroupOverview, HealthState, NodeOverview, TableOverview, UnreadableObjects};
-use store::{HealReport, RebalanceReport, ScrubReport};
+use store::{HealReport, RebalanceReport, RewriteReport, ScrubReport};
 
-/// Builds the cluster overview, including the progress of background work. The repair status is unknown without a
-/// quorum.
-pub(crate) fn overview(seen: cluster::Overview, heal: Option<&HealReport>, rebalance: &RebalanceReport) -> Overview {
+use crate::class_report;
+
+/// Builds the cluster overview, including the progress of background work. Repair and the rewrite are unknown
+/// without a quorum. The caller adds the suggested erasure code.
+pub(crate) fn overview(
+    seen: cluster::Overview,
+    heal: Option<&HealReport>,
+    rewrite: Option<&RewriteReport>,
+    rebalance: &RebalanceReport,
+) -> Overview {
     let objects = heal.map(|heal| heal.unreadable.clone()).unwrap_or_default();
     let queue = heal.iter().flat_map(|heal| &heal.queue);
     let repairable = queue.filter(|waiting| 0 <= waiting.spare_shards || !objects.are_lost());
@@ -35,15 +42,17 @@ pub(crate) fn overview(seen: cluster::Overview, heal: Option<&HealReport>, rebal
         heal: heal.map_or(unknown, heal_progress),
         rebalance: move_progress(rebalance),
         silent_nodes: silent(&rebalance.nodes).into_iter().map(|silent| silent.node).collect(),
+        classes: rewrite.map(|rewrite| rewrite.classes.iter().map(class_report::class).collect()),
+        rewrite: rewrite.map(class_report::rewrite),
+        suggestion: None,
     }
 }
 
+pub(crate) fn losses(losses: cluster::Losses) -> Losses {
+    Losses { disks: losses.disks as u64, nodes: losses.nodes as u64, racks: losses.racks as u64 }
+}
+
 fn verdict(health_status: cluster::HealthStatus) -> Verdict {
-    let losses = |losses: cluster::Losses| Losses {
-        disks: losses.disks as u64,
-        nodes: losses.nodes as u64,
-        racks: losses.racks as u64,
-    };
     Verdict {
         state: health_status.state.word().to_owned().into(),
         sentence: health_status.sentence(),
@@ -72,8 +81,8 @@ fn node(node: NodeOverview) -> Node {
 }
 
 fn disk(disk: DiskOverview) -> Disk {
-    let DiskOverview { id, node, path, state, full, weight, slots } = disk;
-    Disk { id, node, path, state: state.to_string().into(), full, weight, slots: slots as u64 }
+    let DiskOverview { id, node, path, state, full, weight, slots, kind } = disk;
+    Disk { id, node, path, state: state.to_string().into(), full, weight, slots: slots as u64, kind }
 }
 
 fn heal_progress(report: &HealReport) -> Progress {
@@ -94,7 +103,13 @@ pub(crate) fn table(table: TableOverview) -> Table {
     let group = |group: GroupOverview| {
         let slots = group.slots.into_iter();
         let slots = slots.map(|slot| Slot { state: slot.state.to_owned().into(), disk: slot.disk, from: slot.from });
-        Group { group: group.group, epoch: group.epoch, slots: slots.collect() }
+        Group {
+            group: group.group,
+            pool: Some(group.pool),
+            profile: Some(group.profile),
+            epoch: group.epoch,
+            slots: slots.collect(),
+        }
     };
     Table { version: table.version, profile: table.profile, groups: table.groups.into_iter().map(group).collect() }
 }

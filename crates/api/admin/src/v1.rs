@@ -94,7 +94,7 @@ async fn node(state: State<AdminState>, Path((node, command)): Path<(u64, String
 
 async fn add_disk(state: State<AdminState>, Path((node, directory)): Path<(u64, String)>) -> ApiResult<ChangedDisk> {
     let directory = hex::decode(directory).map_err(|_| Refused::invalid("the directory must be hex-encoded"))?;
-    disks::add_disk(state, Path(node), Sent(NewDisk { directory: Directory::from_bytes(directory) })).await
+    disks::add_disk(state, Path(node), Sent(NewDisk { directory: Directory::from_bytes(directory), kind: None })).await
 }
 
 async fn set_quota(

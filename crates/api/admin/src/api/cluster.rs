@@ -5,9 +5,10 @@ use std::time::Duration;
 use admin_wire::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
 use axum::Json;
 use axum::extract::State;
+use store::Freshness;
 
 use super::{AdminState, ApiResult};
-use crate::{metrics, report};
+use crate::{class_report, metrics, report};
 
 /// The validity period of a join token.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -17,16 +18,22 @@ const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overview> {
     let mut overview = state.cluster.overview().await?;
     let metadata = async {
-        // Skip the queries for the repair status and the warnings: without a quorum, they would only time out.
+        // Skip the queries for background work and warnings: without a quorum, they would only time out.
         if !state.cluster.health().can_commit {
-            return (None, Vec::new());
+            return (None, None, Vec::new());
         }
-        let (heal, warnings) = tokio::join!(state.maintenance.heal_report(), (state.warnings)());
-        (heal.ok(), warnings)
+        let rewriter = state.maintenance.rewriter();
+        let (heal, rewrite, warnings) =
+            tokio::join!(state.maintenance.heal_report(), rewriter.report(Freshness::LastPass), (state.warnings)());
+        (heal.ok(), rewrite.ok(), warnings)
     };
-    let ((heal, warnings), rebalance) = tokio::join!(metadata, state.maintenance.rebalance_report());
+    let ((heal, rewrite, warnings), rebalance) = tokio::join!(metadata, state.maintenance.rebalance_report());
     overview.health_status = overview.health_status.with_warnings(warnings);
-    Ok(Json(report::overview(overview, heal.as_ref(), &rebalance)))
+    if let Some(rewrite) = &rewrite {
+        overview.health_status = rewrite.add_to(overview.health_status);
+    }
+    let suggestion = class_report::suggestion(&state.store);
+    Ok(Json(Overview { suggestion, ..report::overview(overview, heal.as_ref(), rewrite.as_ref(), &rebalance) }))
 }
 
 /// Creates a token with which nodes can join the cluster for 24 hours.

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
-use admin_wire::disks::{ChangedDisk, NewDisk};
+use admin_wire::disks::{ChangedDisk, DiskLabel, NewDisk};
 use axum::Json;
 use axum::extract::{Path, State};
 use cluster::DiskCommand;
@@ -26,7 +26,7 @@ pub(crate) async fn add_disk(
     Sent(new): Sent<NewDisk>,
 ) -> ApiResult<ChangedDisk> {
     let directory = PathBuf::from(OsString::from_vec(new.directory.into_bytes()));
-    let disk = state.cluster.add_disk(node, &directory).await?;
+    let disk = state.cluster.add_disk(node, &directory, new.kind.as_deref()).await?;
     Ok(Json(ChangedDisk { disk }))
 }
 
@@ -94,6 +94,24 @@ pub(crate) async fn take_disk_online(
     Path(disk): Path<String>,
 ) -> ApiResult<ChangedDisk> {
     command(&state, &disk, DiskCommand::Online).await
+}
+
+/// Sets the kind of a disk. The data of storage classes that are restricted to its former kind moves to other disks.
+#[utoipa::path(
+    put,
+    path = "/admin/v2/disks/{disk}/kind",
+    tag = "disks",
+    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
+    request_body = DiskLabel,
+    responses((status = 200, body = ChangedDisk))
+)]
+pub(crate) async fn label_disk(
+    State(state): State<AdminState>,
+    Path(disk): Path<String>,
+    Sent(DiskLabel { kind }): Sent<DiskLabel>,
+) -> ApiResult<ChangedDisk> {
+    let disk = state.cluster.label_disk(&disk, &kind).await?;
+    Ok(Json(ChangedDisk { disk }))
 }
 
 async fn command(state: &AdminState, disk: &str, command: DiskCommand) -> ApiResult<ChangedDisk> {

@@ -6,6 +6,7 @@
 pub(crate) mod accounts;
 mod activity;
 pub(crate) mod buckets;
+mod classes;
 pub(crate) mod cluster;
 pub(crate) mod disks;
 mod imports;
@@ -112,6 +113,12 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(disks::undrain_disk))
         .routes(routes!(disks::take_disk_offline))
         .routes(routes!(disks::take_disk_online))
+        .routes(routes!(disks::label_disk))
+        .routes(routes!(classes::list_classes))
+        .routes(routes!(classes::set_class, classes::remove_class))
+        .routes(routes!(classes::count_pools))
+        .routes(routes!(classes::set_rewrite_rate))
+        .routes(routes!(classes::sweep_tier))
         .routes(routes!(accounts::list_accounts, accounts::create_account))
         .routes(routes!(accounts::remove_account))
         .routes(routes!(root::rotate_root_secret))

@@ -2,6 +2,8 @@
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
 
+use super::classes::CLASSES;
+
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -36,6 +38,7 @@ pub(super) const GROUPS: &[(&str, &[Metric])] = &[
     ("Buckets", BUCKETS),
     ("Repair and scrubbing", REPAIR),
     ("Garbage collection and lifecycle", GARBAGE),
+    ("Storage classes and tiers", CLASSES),
     ("Disks and metadata", STORAGE),
     ("Calls between nodes", NODE_CALLS),
     ("Replication", REPLICATION),
@@ -56,7 +59,7 @@ const HEALTH: &[Metric] = &[
         "stonecrop_warnings",
         &[],
         "Number of warnings in the health status: failing replication, failing notification targets, missing keys, a \
-         differing root secret and overdue backups.",
+         differing root secret, overdue backups, objects that cannot be rewritten and findings at tiers.",
     ),
     (Gauge, "stonecrop_ready", &[], "1 if the node is ready for clients, otherwise 0."),
     (Gauge, "stonecrop_writable", &[], "1 if objects over 16 KiB can be written, otherwise 0."),

@@ -2,6 +2,7 @@
 
 use cluster::Losses;
 
+use super::classes;
 use super::observation::{Holdings, Observation};
 
 /// Sets the gauges of the node and the cluster. They contain no bucket names.
@@ -34,6 +35,7 @@ pub(super) fn set_all(seen: &Observation) {
         set("stonecrop_buckets", holdings.buckets.len() as u64);
         set("stonecrop_objects", usage.objects);
         set("stonecrop_object_bytes", usage.bytes);
+        holdings.rewrite.iter().for_each(classes::set_gauges);
     }
     set_disks(seen);
     set_process(seen);

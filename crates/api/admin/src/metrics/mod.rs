@@ -6,6 +6,7 @@
 //! names.
 
 mod catalogue;
+mod classes;
 mod exposition;
 mod gauges;
 mod history;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use cluster::{Health, HealthStatus, Overview, UnreadableObjects};
 use env::{Clock, Env, ProcessUsage};
-use store::Status;
 use store::bucket::{Bucket, Usage};
+use store::{Freshness, RewriteReport, Status};
 use tokio::sync::watch;
 
 use crate::api::{AdminState, buckets};
@@ -51,6 +51,7 @@ pub(super) struct DiskSpace {
 pub(super) struct Holdings {
     pub(super) overview: Overview,
     pub(super) buckets: Vec<(Bucket, Usage)>,
+    pub(super) rewrite: Option<RewriteReport>,
     unreadable: UnreadableObjects,
     warnings: Vec<String>,
     /// The time at which the cached cluster usage was collected, on the monotonic clock.
@@ -102,6 +103,9 @@ impl Observer {
         if let Some(holdings) = &holdings {
             health_status =
                 health_status.with_unreadable(&holdings.unreadable).with_warnings(holdings.warnings.clone());
+            if let Some(rewrite) = &holdings.rewrite {
+                health_status = rewrite.add_to(health_status);
+            }
         }
         Observation {
             node: cluster.node().0,
@@ -119,7 +123,7 @@ impl Observer {
 
     fn disks_being_filled(&self) -> u64 {
         let topology = self.state.cluster.topology();
-        let slots = topology.table().groups().flat_map(|(_, group)| &group.slots);
+        let slots = topology.slots();
         let filled = slots.filter(|slot| slot.settled().is_some()).filter_map(|slot| slot.write_target());
         filled.collect::<BTreeSet<_>>().len() as u64
     }
@@ -155,7 +159,8 @@ impl Observer {
         let (overview, buckets) = tokio::join!(self.state.cluster.overview(), buckets::with_usage(&self.state.store));
         let unreadable = self.state.maintenance.unreadable_objects().await.ok()?;
         let warnings = (self.state.warnings)().await;
-        Some(Holdings { overview: overview.ok()?, buckets: buckets.ok()?, unreadable, warnings, at })
+        let rewrite = self.state.maintenance.rewriter().report(Freshness::LastPass).await.ok();
+        Some(Holdings { overview: overview.ok()?, buckets: buckets.ok()?, rewrite, unreadable, warnings, at })
     }
 
     async fn disks(&self) -> Vec<DiskSpace> {
