@@ -7,7 +7,7 @@ use s3_client::printable;
 
 use crate::page_request::PageRequest;
 use crate::view::text::short;
-use crate::view::{Page, url};
+use crate::view::{Page, form, url};
 
 /// API error codes for credentials that are no longer valid.
 const LOGGED_OUT: [&str; 4] = ["InvalidAccessKeyId", "InvalidClientTokenId", "InvalidToken", "ExpiredToken"];
@@ -66,7 +66,10 @@ impl Failure {
                 p { (short(&self.message, 2000)) }
                 @if asks {
                     form method="post" {
-                        @for (name, value) in request.form.pairs() { input type="hidden" name=(name) value=(value); }
+                        @for (name, value) in request.form.pairs() {
+                            @if name == form::SECRET_KEY { (form::secret_key()) }
+                            @else { input type="hidden" name=(name) value=(value); }
+                        }
                         button.danger name="confirmed" value="yes" { "Confirm" }
                     }
                 }

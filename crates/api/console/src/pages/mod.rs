@@ -17,7 +17,7 @@ use crate::failure::{Failure, Result};
 use crate::login::{self, terminal};
 use crate::page_request::PageRequest;
 use bucket::{access, browse, changes, document, list, selection, settings, time};
-use cluster::{accounts, certificates, disk, nodes, trace, work};
+use cluster::{accounts, certificates, class, classes, disk, nodes, trace, work};
 use identity::{grants, groups, keys, policies, users};
 pub(crate) use object::upload;
 use object::{download, lock, metadata, share, versions};
@@ -93,8 +93,10 @@ pages! {
     "node" => nodes::show { "add" => disk::add, "drain" | "undrain" => nodes::command, "delete" => nodes::remove }
     "disk" => disk::show {
         "drain" | "undrain" | "offline" | "online" => disk::command, "replace" => disk::replace,
-        "delete" => disk::remove,
+        "label" => disk::label, "delete" => disk::remove,
     }
+    "classes" => classes::list { "rate" => classes::limit_rate }
+    "class" => class::show { "disks" => class::set_disks, "tier" => class::set_tier, "delete" => class::remove }
     "work" => work::show { "order" => work::order }
     "trace" => trace::show {}
     "certificates" => certificates::show {}

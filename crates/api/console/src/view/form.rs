@@ -6,6 +6,9 @@ use super::text::cut;
 use crate::api::Parameters;
 use crate::page_request::PageRequest;
 
+/// The name of the field for the secret key of another service. No page contains its value.
+pub(crate) const SECRET_KEY: &str = "remote-secret-key";
+
 /// Renders a form that posts to the current page, with the CSRF token.
 pub(crate) fn post(request: &PageRequest, content: Markup) -> Markup {
     let token = request.session.as_ref().map_or("", |session| &session.token);
@@ -61,6 +64,11 @@ pub(crate) fn input(label: &str, name: &str, value: &str) -> Markup {
 
 pub(crate) fn required(label: &str, name: &str, value: &str) -> Markup {
     html! { label { (label) input name=(name) value=(value) required autocapitalize="off" spellcheck="false"; } }
+}
+
+/// Renders the empty field [`SECRET_KEY`].
+pub(crate) fn secret_key() -> Markup {
+    html! { label { "Secret key" input type="password" name=(SECRET_KEY) required autocomplete="new-password"; } }
 }
 
 /// Renders a required field that suggests `values` but accepts any value.

@@ -17,6 +17,7 @@ impl Icon {
     pub(crate) const KEY: Self = Self("M3 12a4 4 0 1 0 8 0 4 4 0 1 0-8 0M11 12h10v4M17 12v3");
     pub(crate) const HOUSE: Self = Self("M4 20V10l8-6 8 6v10zM10 20v-6h4v6");
     pub(crate) const DISKS: Self = Self("M4 4h16v6H4zM4 14h16v6H4zM7 7h1M7 17h1");
+    pub(crate) const LAYERS: Self = Self("M12 4l9 4-9 4-9-4zM3 12l9 4 9-4M3 16l9 4 9-4");
     pub(crate) const CYCLE: Self = Self("M20 13a8 8 0 1 1-2-6l2 2M20 4v5h-5");
     pub(crate) const PULSE: Self = Self("M3 12h4l3-7 4 14 3-7h4");
     pub(crate) const LOCK: Self = Self("M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3");

@@ -23,8 +23,9 @@ const IDENTITIES: [Entry; 4] = [
     ("Policies", Icon::SHIELD, &["policies", "policy"]),
     ("My keys", Icon::KEY, &["keys"]),
 ];
-const OPERATIONS: [Entry; 5] = [
+const OPERATIONS: [Entry; 6] = [
     ("Nodes and disks", Icon::DISKS, &["nodes", "node", "disk"]),
+    ("Storage classes", Icon::LAYERS, &["classes", "class"]),
     ("Background work", Icon::CYCLE, &["work"]),
     ("Live trace", Icon::PULSE, &["trace"]),
     ("Certificates", Icon::LOCK, &["certificates"]),

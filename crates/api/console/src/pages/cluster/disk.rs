@@ -1,7 +1,7 @@
 //! The page of one disk, with the actions to add, drain, replace and remove it.
 
 use admin_wire::cluster::{Disk, DiskState, Overview};
-use admin_wire::disks::{Directory, NewDisk};
+use admin_wire::disks::{Directory, DiskLabel, NewDisk};
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
@@ -31,6 +31,8 @@ pub(super) fn directory_field() -> Markup {
     html! {
         (form::required("Directory of the new disk", "directory", ""))
         (hint("An empty directory on this node, such as /mnt/disk7."))
+        (form::input("Kind", "kind", ""))
+        (hint("ssd, hdd or another word. Leave it empty for the kind that the kernel reports."))
     }
 }
 
@@ -50,6 +52,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
                 dt { "Node" } dd { a href=(nodes::link(disk.node)) { "Node " (disk.node) } }
                 dt { "Directory" } dd { (short(&disk.path, 1000)) }
                 dt { "Disk ID" } dd { code { (disk.id) } }
+                dt { "Kind" } dd { (short(disk.kind.as_deref().unwrap_or("Unknown"), 64)) }
                 dt { "Weight" } dd { (disk.weight) " GiB" }
             }
             (grid::work(&cluster))
@@ -82,10 +85,12 @@ fn steps(request: &PageRequest, disk: &Disk) -> Markup {
         DiskState::Removed | DiskState::Other(_) => ("The disk is not in use.", &[]),
     };
     let is_replaceable = matches!(state, DiskState::In | DiskState::Absent | DiskState::Suspect | DiskState::Out);
+    let kind = form::suggesting("New kind", "kind", disk.kind.as_deref().unwrap_or_default(), &["ssd", "hdd"]);
     html! {
         p { (advice) }
         .tools {
             @if is_replaceable { (form::dialog(request, "replace", ["Replace", "Add and drain"], directory_field())) }
+            @if *state == DiskState::In { (form::dialog(request, "label", ["Set the kind", "Save"], kind)) }
             @for (action, label) in actions { (form::action(request, action, label, &[])) }
         }
     }
@@ -98,12 +103,13 @@ pub(super) fn confirm_more_disks(request: &PageRequest, cluster: &Overview, ques
     }
     request.confirm(format!(
         "This store has no parity, and adding a disk does not add parity. Objects are spread over all disks, so the \
-         loss of any one disk loses objects. {question}"
+         loss of any one disk loses objects, until you change the erasure code under Storage classes. {question}"
     ))
 }
 
 async fn add_to(request: &PageRequest, cluster: &Overview, node: &str) -> Result<()> {
-    let new = NewDisk { directory: Directory::from_bytes(request.required("directory")?.into()) };
+    let kind = Some(request.field("kind").to_owned()).filter(|kind| !kind.is_empty());
+    let new = NewDisk { directory: Directory::from_bytes(request.required("directory")?.into()), kind };
     confirm_more_disks(request, cluster, "Add the disk?")?;
     request.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).run().await.map(drop)
 }
@@ -139,6 +145,12 @@ pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
     };
     request.api().admin(Method::POST, &["disks", request.required("disk")?, command]).run().await?;
     request.done(notice)
+}
+
+pub(crate) async fn label(request: &PageRequest) -> Result<Response> {
+    let body = json!(DiskLabel { kind: request.required("kind")?.to_owned() }).to_string();
+    request.api().admin(Method::PUT, &["disks", request.required("disk")?, "kind"]).body(body).run().await?;
+    request.done("The kind of the disk was saved.")
 }
 
 pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {

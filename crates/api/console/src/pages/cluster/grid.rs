@@ -5,7 +5,7 @@ use admin_wire::work::Progress;
 use maud::{Markup, html};
 use s3_client::{count, size};
 
-use super::{disk, nodes};
+use super::{classes, disk, nodes};
 use crate::view::hint;
 use crate::view::table::{ROWS_SIZE_MAX, fitting};
 use crate::view::text::{short, span};
@@ -61,19 +61,21 @@ fn name<'a>(disk: &'a Disk, all: &[&Disk]) -> &'a str {
     found.map_or_else(|| disk.path.trim_end_matches('/').rsplit('/').next().unwrap_or_default(), |(_, part)| part)
 }
 
-/// Renders the progress of repair and rebalancing.
+/// Renders the progress of repair, rebalancing and the rewrite, and the suggested erasure code.
 pub(super) fn work(cluster: &Overview) -> Markup {
     let slots = cluster.disks.iter().map(|disk| disk.slots).sum();
     let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
     let lines = [
         line("Repair", &cluster.heal, [rebuilding, slots]),
         line("Rebalancing", &cluster.rebalance, [cluster.slots_moving, slots]),
+        cluster.rewrite.as_ref().and_then(classes::progress_line),
     ];
     html! {
         @for line in lines.iter().flatten() { (line) }
         @if lines.iter().all(Option::is_none) {
             (hint(&format!("Erasure code {}. No repair is in progress.", cluster.profile)))
         }
+        @if let Some(suggestion) = &cluster.suggestion { (classes::suggestion(suggestion)) }
     }
 }
 

@@ -3,7 +3,7 @@
 use admin_wire::cluster::{DiskState, NodeState, Overview, VerdictState};
 use maud::{Markup, html};
 
-use super::{disk, nodes, work};
+use super::{class, classes, disk, nodes, work};
 use crate::page_request::PageRequest;
 use crate::view::text::short;
 use crate::view::{Icon, Tone};
@@ -64,8 +64,12 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
         work::button(request, "rebalance/resume", "Resume rebalancing")
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
         link("Remove the unused disk", &disk::link(&unused.id))
+    } else if cluster.rewrite.as_ref().is_some_and(|rewrite| !rewrite.finished) {
+        link("View rewrite progress", classes::LINK)
+    } else if let Some(suggestion) = cluster.suggestion.as_ref().filter(|_| cluster.profile.ends_with("+0")) {
+        link("Add parity", &class::link("STANDARD", &suggestion.erasure))
     } else if cluster.profile.ends_with("+0") {
-        // Do not recommend a new disk for a store without parity: further disks would add no parity.
+        // Do not recommend a new disk for a store without parity: a further disk alone adds no parity.
         link("View disks", "/console/nodes")
     } else if (*state != VerdictState::Healthy && !has_only_warnings) || cluster.disks.iter().any(|disk| disk.full) {
         link("Add a disk", &nodes::link(cluster.answered_by))

@@ -2,6 +2,8 @@
 
 pub(super) mod accounts;
 pub(super) mod certificates;
+pub(super) mod class;
+pub(super) mod classes;
 pub(super) mod disk;
 pub(super) mod grid;
 pub(super) mod health_status;

@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 
-use super::{disk, grid, health_status};
+use super::{classes, disk, grid, health_status};
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
@@ -13,8 +13,13 @@ use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{name, short};
 use crate::view::{Page, Tone, card, form, hint, snippet};
 
-const COLUMNS: [Column; 4] =
-    [Column::Text("Directory"), Column::Text("State"), Column::Extra("Disk ID"), Column::Number("Weight")];
+const COLUMNS: [Column; 5] = [
+    Column::Text("Directory"),
+    Column::Text("State"),
+    Column::Extra("Kind"),
+    Column::Extra("Disk ID"),
+    Column::Number("Weight"),
+];
 
 pub(super) fn link(node: u64) -> String {
     format!("/console/node?node={node}")
@@ -43,7 +48,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
         (card("Cluster", html! {
             dl {
                 dt { "Cluster ID" } dd { code { (cluster.cluster) } }
-                dt { "Erasure code" } dd { (cluster.profile) " data and parity shards, chosen at the first start" }
+                dt { "Erasure code" } dd { a href=(classes::LINK) { (cluster.profile) " data and parity shards" } }
                 dt { "Leader" } dd { @if let Some(node) = cluster.leader { "Node " (node) } @else { "None" } }
                 dt { "This console" } dd { "Node " (cluster.answered_by) ", Stonecrop " (env!("CARGO_PKG_VERSION")) }
                 @if let Some(upgrade) = &upgrade {
@@ -110,6 +115,7 @@ fn row(own: &Disk) -> Markup {
     html! {
         td { a href=(disk::link(&own.id)) { (short(&own.path, 200)) } }
         td { (tone.badge(state)) }
+        td.extra { (short(own.kind.as_deref().unwrap_or("–"), 64)) }
         td.extra { code { (format!("{:.8}", own.id)) } }
         td.number { (own.weight) " GiB" }
     }

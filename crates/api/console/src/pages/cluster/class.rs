@@ -1,0 +1,112 @@
+//! The page of one storage class, with the forms that define, change and remove it.
+
+use std::collections::BTreeSet;
+
+use admin_wire::class_change::{ANY_DISK, ClassPlan, NewClass, Tier};
+use admin_wire::classes::{CLASS_NAMES, Classes, Medium};
+use admin_wire::cluster::Overview;
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::size;
+use serde_json::json;
+
+use super::classes;
+use crate::failure::Result;
+use crate::page_request::PageRequest;
+use crate::pages::missing;
+use crate::view::text::short;
+use crate::view::{Page, card, form, hint, url};
+
+/// Returns the URL of a storage class's page. Its form proposes `erasure`, unless that is empty.
+pub(super) fn link(class: &str, erasure: &str) -> String {
+    url("class", &[("class", class), ("erasure", erasure)])
+}
+
+fn name(request: &PageRequest) -> Result<&'static str> {
+    CLASS_NAMES.into_iter().find(|name| *name == request.parameter("class")).ok_or_else(|| missing("storage class"))
+}
+
+pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
+    let (name, api) = (name(request)?, request.api());
+    let (seen, cluster): (Classes, Overview) = (api.status("classes").await?, api.status("cluster").await?);
+    let present = seen.classes.iter().find(|class| class.name == name).map(|class| &class.pool.medium);
+    let is_standard = name == "STANDARD";
+    let tools = html! { @if present.is_some() && !is_standard { (form::action(request, "delete", "Remove", &[])) } };
+    let medium = present.cloned().unwrap_or_default();
+    Ok(Page::new(request, name).tools(tools).render(html! {
+        p {
+            @if present.is_some() { "This class is stored as " (short(&medium.to_string(), 300)) ". " }
+            @else { "This class is not defined. " }
+            "A change applies to new objects at once, and existing data is rewritten in the background."
+        }
+        (card("Store on disks", disk_form(request, &cluster, &medium)))
+        @if !is_standard { (card("Store at a remote tier", tier_form(request, &medium))) }
+    }))
+}
+
+fn disk_form(request: &PageRequest, cluster: &Overview, medium: &Medium) -> Markup {
+    let proposed = Some(request.parameter("erasure")).filter(|erasure| !erasure.is_empty());
+    let erasure = proposed.or(medium.erasure.as_deref()).unwrap_or(&cluster.profile);
+    let kinds: BTreeSet<&str> = cluster.disks.iter().filter_map(|disk| disk.kind.as_deref()).collect();
+    let kinds: Vec<_> =
+        [(ANY_DISK, "All disks")].into_iter().chain(kinds.into_iter().map(|kind| (kind, kind))).collect();
+    let fields = html! {
+        (form::required("Erasure code", "erasure", erasure))
+        (hint("Data and parity shards. For example, 4+2 needs 6 disks and tolerates the loss of 2."))
+        (form::select("Kind of disks", "disks", medium.disk_kind.as_deref().unwrap_or(ANY_DISK), &kinds))
+        (form::checkbox("Compress with LZ4", "compress", medium.compress))
+        (form::checkbox("Require that the loss of a rack is tolerated", "survive-rack", medium.survive_rack))
+        (form::primary("disks", "Preview the change"))
+    };
+    form::post(request, fields)
+}
+
+fn tier_form(request: &PageRequest, medium: &Medium) -> Markup {
+    let fields = html! {
+        (form::required("Bucket URL", "url", medium.tier.as_deref().unwrap_or_default()))
+        (hint("An S3 bucket and an optional prefix, such as https://s3.example.com/cold/stonecrop."))
+        (form::input("Region", "region", ""))
+        (form::required("Access key", "access-key", ""))
+        (form::secret_key())
+        (form::primary("tier", "Test the tier and preview"))
+    };
+    form::post(request, fields)
+}
+
+pub(crate) async fn set_disks(request: &PageRequest) -> Result<Response> {
+    let new = NewClass {
+        erasure: Some(request.required("erasure")?.to_owned()),
+        disk_kind: Some(request.required("disks")?.to_owned()),
+        compress: Some(request.form.has("compress")),
+        survive_rack: Some(request.form.has("survive-rack")),
+        tier: None,
+    };
+    change(request, Method::PUT, json!(new).to_string()).await
+}
+
+pub(crate) async fn set_tier(request: &PageRequest) -> Result<Response> {
+    let tier = Tier {
+        url: request.required("url")?.to_owned(),
+        region: Some(request.field("region").to_owned()).filter(|region| !region.is_empty()),
+        access_key: request.required("access-key")?.to_owned(),
+        secret_key: request.required(form::SECRET_KEY)?.to_owned(),
+    };
+    change(request, Method::PUT, json!(NewClass { tier: Some(tier), ..NewClass::default() }).to_string()).await
+}
+
+pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
+    change(request, Method::DELETE, String::new()).await
+}
+
+/// Shows the effects of a change as a prompt, and makes the change once the user has confirmed it.
+async fn change(request: &PageRequest, method: Method, body: String) -> Result<Response> {
+    let name = name(request)?;
+    let call = |flag: &str| request.api().admin(method.clone(), &["classes", name]).flag(flag).body(body.clone());
+    let plan: ClassPlan = call("dry_run=true").json().await?;
+    if !plan.unchanged {
+        request.confirm(format!("{} Make this change?", plan.sentences(size).join(" ")))?;
+    }
+    let plan: ClassPlan = call(&format!("lower_tolerance={}", plan.lowers_tolerance)).json().await?;
+    request.done_at(classes::LINK, plan.sentences(size).join(" "))
+}

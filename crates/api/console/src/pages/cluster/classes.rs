@@ -1,0 +1,144 @@
+//! The list of storage classes, with the progress of the rewrite.
+
+use admin_wire::classes::{CLASS_NAMES, Class, Classes, Pool, Rewrite, RewriteRate, Suggestion};
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use s3_client::{number, size};
+use serde_json::json;
+
+use super::class;
+use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
+use crate::view::table::{Column, table};
+use crate::view::text::{short, span, time_tag};
+use crate::view::{Page, Tone, card, form, hint};
+
+pub(super) const LINK: &str = "/console/classes";
+
+const MIB: u64 = 1 << 20;
+const COLUMNS: [Column; 6] = [
+    Column::Text("Class"),
+    Column::Text("Stored as"),
+    Column::Number("Data"),
+    Column::Extra("Space used"),
+    Column::Extra("Tolerates the loss of"),
+    Column::Extra("To rewrite"),
+];
+
+pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
+    let mut seen: Classes = request.api().status("classes").await?;
+    // The script reloads the page every few seconds, which must not scan all manifests each time.
+    if seen.needs_count() && !request.is_scripted() {
+        seen = request.api().admin(Method::POST, &["rewrite", "count"]).json().await?;
+    }
+    let rows: Vec<Markup> = seen.classes.iter().map(class_row).chain(seen.closed_pools.iter().map(pool_row)).collect();
+    let undefined = CLASS_NAMES.into_iter().filter(|name| seen.classes.iter().all(|class| class.name != *name));
+    Ok(Page::new(request, "Storage classes").render(html! {
+        .stack id="classes" data-live {
+            @if let Some(suggestion) = &seen.suggestion { (self::suggestion(suggestion)) }
+            section.card {
+                (table(&COLUMNS, &rows, "No storage class is defined."))
+                p.hint {
+                    @if let Some(counted) = seen.counted { "Sizes were counted at " (time_tag(counted)) ". " }
+                    @else { "Sizes have not been counted yet. " }
+                    "Objects up to 16 KiB are stored in the metadata, and are not included."
+                }
+            }
+        }
+        div id="rewrite" data-live { (card("Rewrite", rewrite(request, &seen.rewrite))) }
+        (card("Define a class", html! {
+            (hint("A class that is not defined is stored like STANDARD. GLACIER and DEEP_ARCHIVE must be defined first."))
+            .tools { @for name in undefined { a.button href=(class::link(name, "")) { (name) } } }
+        }))
+    }))
+}
+
+fn class_row(class: &Class) -> Markup {
+    html! {
+        td { a href=(class::link(&class.name, "")) { (class.name) } }
+        (cells(&class.pool, class.bytes))
+        td.extra { @if 0 < class.bytes_left { (size(class.bytes_left)) } @else { "–" } }
+    }
+}
+
+fn pool_row(pool: &Pool) -> Markup {
+    html! {
+        td { (pool.class) small { "Former pool, " (pool.state) } }
+        (cells(pool, pool.bytes))
+        td.extra { "–" }
+    }
+}
+
+fn cells(pool: &Pool, bytes: u64) -> Markup {
+    html! {
+        td { (short(&pool.medium.to_string(), 120)) }
+        td.number { (size(bytes)) }
+        td.extra { (size(pool.stored_bytes)) }
+        td.extra {
+            @match pool.tolerance {
+                Some(losses) => (losses),
+                None if pool.medium.tier.is_some() => "–",
+                None => (Tone::Bad.badge("Data may be unreadable")),
+            }
+        }
+    }
+}
+
+/// Renders the suggested erasure code, with its command and a link to the form that applies it.
+pub(super) fn suggestion(Suggestion { erasure, command }: &Suggestion) -> Markup {
+    html! {
+        p.notice.plain {
+            "The disks allow a better erasure code. "
+            a href=(class::link("STANDARD", erasure)) { "Change to " (erasure) } ", or run " code { (command) } "."
+        }
+    }
+}
+
+/// Renders a line about the rewrite that links to this page, unless the rewrite has finished.
+pub(super) fn progress_line(rewrite: &Rewrite) -> Option<Markup> {
+    (!rewrite.finished)
+        .then(|| html! { p { a href=(LINK) { "Rewrite" } ": " (short(&rewrite.summary(size, span), 500)) } })
+}
+
+fn rewrite(request: &PageRequest, rewrite: &Rewrite) -> Markup {
+    let state = match rewrite {
+        Rewrite { finished: true, .. } => Tone::Good.badge("Finished"),
+        Rewrite { stuck: true, .. } => Tone::Bad.badge("Objects are unreadable"),
+        Rewrite { obstacle: Some(_), .. } => Tone::Fair.badge("Waiting"),
+        _ => Tone::Fair.badge("Rewriting"),
+    };
+    let limit = rewrite.rate_max.map(|rate| rate.div_ceil(MIB).to_string()).unwrap_or_default();
+    let limit = html! { (form::number("Limit in MiB/s", "rate", &limit)) (hint("Leave it empty for no limit.")) };
+    html! {
+        (hint("Copies existing data into the pool of its class. Pausing rebalancing also pauses the rewrite."))
+        dl {
+            dt { "State" } dd { (state) }
+            dt { "Progress" }
+            dd {
+                (short(&rewrite.summary(size, span), 500))
+                @if 0 < rewrite.bytes_left {
+                    @let all = rewrite.bytes_done.saturating_add(rewrite.bytes_left);
+                    progress value=(rewrite.bytes_done) max=(all) aria-label="Rewritten data" {}
+                }
+            }
+            dt { "Rate limit" } dd { @if let Some(rate) = rewrite.rate_max { (size(rate)) "/s" } @else { "None" } }
+        }
+        @if 0 < rewrite.unreadable_count {
+            p.notice.bad {
+                "Unreadable data stays in its old pool (objects and parts: " (number(rewrite.unreadable_count)) "). "
+                "Reconnect the missing disks, or restore or delete these objects."
+            }
+            ul { @for object in &rewrite.unreadable_objects { li { (short(object, 200)) } } }
+        }
+        .tools { (form::dialog(request, "rate", ["Limit the rate", "Save"], limit)) }
+    }
+}
+
+pub(crate) async fn limit_rate(request: &PageRequest) -> Result<Response> {
+    let rate = request.number("rate")?.unwrap_or(0).checked_mul(MIB);
+    let rate = rate.ok_or_else(|| Failure::invalid("The rate limit is too large."))?;
+    let body = json!(RewriteRate { rate }).to_string();
+    request.api().admin(Method::PUT, &["rewrite", "rate"]).body(body).run().await?;
+    request.done(if rate == 0 { "The rewrite has no rate limit." } else { "The rate limit was saved." })
+}
