@@ -17,6 +17,8 @@ pub(crate) struct Banner<'a> {
     pub(crate) region: &'a str,
     /// Disks and redundancy, as one sentence.
     pub(crate) redundancy: String,
+    /// The command that changes to a better erasure code for the present disks, if there is one.
+    pub(crate) suggestion: Option<String>,
     pub(crate) credentials: &'a KeyPair,
     pub(crate) origin: Origin,
     /// The location of the stored root credentials.
@@ -28,8 +30,7 @@ pub(crate) struct Banner<'a> {
 impl Banner<'_> {
     /// Returns the text for standard output. It includes the secret key only if this start generated it.
     pub(crate) fn text(&self) -> String {
-        let Self { address, public_url, console, has_tls, region, redundancy, credentials, origin, kept_in, join } =
-            self;
+        let Self { address, public_url, console, has_tls, region, redundancy, credentials, origin, kept_in, .. } = self;
         // A client cannot connect to the unspecified address, so the banner shows the loopback address instead.
         let host = if address.ip().is_unspecified() { "127.0.0.1".to_owned() } else { host_of(*address) };
         let scheme = if *has_tls { "https" } else { "http" };
@@ -38,11 +39,16 @@ impl Banner<'_> {
         let public = public_url.map(|url| format!(", public URL {url}")).unwrap_or_default();
         let head = format!("Stonecrop {} serves S3 on {own}{public}\n{redundancy}\n", env!("CARGO_PKG_VERSION"));
         let head = head
+            + &self
+                .suggestion
+                .as_ref()
+                .map(|command| format!("The disks allow a better erasure code: {command}\n"))
+                .unwrap_or_default()
             + &console
                 .as_ref()
                 .map(|url| format!("Console: {url} (log in with an access key and its secret)\n"))
                 .unwrap_or_default();
-        let invitation = join.map_or(String::new(), |(address, token)| {
+        let invitation = self.join.map_or(String::new(), |(address, token)| {
             format!(
                 "\nTo add a node, use this token within one day (`stonecrop admin token` creates more):\n\n  \
                  stonecrop server --node-address HOST:PORT --join {address} \\\n    --token {token} DISK...\n"
@@ -98,12 +104,20 @@ mod tests {
             has_tls: false,
             region: "us-east-1",
             redundancy: "1 disk".to_owned(),
+            suggestion: Some("stonecrop admin class set STANDARD --erasure 4+2".to_owned()),
             credentials: &credentials,
             origin,
             kept_in: "data/credentials.toml".to_owned(),
             join: None,
         };
         banner.text()
+    }
+
+    #[test]
+    fn the_suggested_command_follows_the_redundancy() {
+        let expected =
+            "1 disk\nThe disks allow a better erasure code: stonecrop admin class set STANDARD --erasure 4+2\n";
+        assert!(text(Origin::Configured).ends_with(expected));
     }
 
     #[test]
