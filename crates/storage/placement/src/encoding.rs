@@ -3,7 +3,7 @@
 //! The encoding is canonical: equal tables have equal bytes, and non-canonical bytes are rejected.
 
 use crate::error::{Error, Result};
-use crate::identity::{DiskId, Epoch, GroupId};
+use crate::identity::{DiskId, Epoch, GroupId, PoolId};
 use crate::profile::Profile;
 use crate::table::{Group, Move, Plan, Slot, Table, check_distinct};
 
@@ -36,12 +36,21 @@ impl Table {
         bytes
     }
 
-    /// Decodes the output of [`Table::encode`].
+    /// Decodes the table of [`PoolId::FIRST`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::decode_in`].
+    pub fn decode(bytes: &[u8]) -> Result<Self> {
+        Self::decode_in(PoolId::FIRST, bytes)
+    }
+
+    /// Decodes the output of [`Table::encode`] as the table of `pool`.
     ///
     /// # Errors
     ///
     /// [`Error::UnknownFormat`] for another format version, [`Error::Damaged`] for bytes that no table encodes to.
-    pub fn decode(bytes: &[u8]) -> Result<Self> {
+    pub fn decode_in(pool: PoolId, bytes: &[u8]) -> Result<Self> {
         let mut reader = Reader { bytes };
         reader.version()?;
         let profile = Profile::new(reader.u8()?, reader.u8()?).ok_or(damaged("invalid erasure code"))?;
@@ -59,7 +68,7 @@ impl Table {
         }
         let groups = (0..group_count).map(|_| reader.group(&disks, profile)).collect::<Result<Vec<_>>>()?;
         reader.finish()?;
-        let table = Self { version, profile, splits, groups };
+        let table = Self { pool, version, profile, splits, groups };
         table.check()?;
         if table.disks() != disks {
             return Err(damaged("a listed disk is not used by any group"));
@@ -69,8 +78,7 @@ impl Table {
 
     /// Returns all disks that the slots reference, in ascending order.
     pub fn disks(&self) -> Vec<DiskId> {
-        let slots = self.groups.iter().flat_map(|group| &group.slots);
-        sorted(slots.flat_map(|slot| slot.read_sources()).collect())
+        sorted(self.slots().flat_map(Slot::read_sources).collect())
     }
 
     fn check(&self) -> Result<()> {

@@ -5,6 +5,8 @@
 //! ordered list of disks. Reads never repeat the jump hash, so the table may change freely: [`plan`] computes changes,
 //! and [`Table::apply`] applies them.
 //!
+//! Each pool has its own table and profile. A [`GroupId`] contains its [`PoolId`].
+//!
 //! [`FaultTolerance`] computes how many more failures are tolerated while some disks are unreachable.
 //!
 //! Invariants:

@@ -79,6 +79,13 @@ impl FaultTolerance {
             writes: losses_of_writers(table, disks).map(|losses| losses.and(quorum)),
         }
     }
+
+    /// Returns the failures that both `self` and `other` tolerate.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        let both = |one: Option<Losses>, other: Option<Losses>| Some(one?.and(other?));
+        Self { reads: both(self.reads, other.reads), writes: both(self.writes, other.writes) }
+    }
 }
 
 /// Returns how many failures still leave a quorum of voters, or `None` if quorum is already lost.

@@ -23,7 +23,7 @@ use draft::Draft;
 use fleet::Fleet;
 
 use crate::fleet::DiskSpec;
-use crate::identity::{DiskId, Epoch, GroupId};
+use crate::identity::{DiskId, Epoch, GroupId, PoolId};
 use crate::table::{Move, Plan, Slot, Table};
 
 /// Computes the changes that balance `table` over `disks` while moving as little data as possible.
@@ -40,11 +40,13 @@ pub fn plan(table: &Table, disks: &[DiskSpec]) -> Plan {
 pub fn plan_early_replacement(table: &Table, disks: &[DiskSpec], wanted: &BTreeSet<(GroupId, DiskId)>) -> Plan {
     let fleet = Fleet::new(disks, table.profile());
     let splits = table.splits_wanted(fleet.in_service());
-    let mut split_table = table.clone();
+    // The draft uses group IDs as row numbers, which they are in the first pool.
+    let mut split_table = Table { pool: PoolId::FIRST, ..table.clone() };
+    let in_pool = |row: GroupId| GroupId::new(table.pool(), row.index());
     (0..splits).for_each(|_| split_table.double());
 
     let group_count = u32::try_from(table.groups().len()).expect("at most 65536 groups");
-    let is_wanted = |group: GroupId, disk| wanted.contains(&(GroupId(group.0 % group_count), disk));
+    let is_wanted = |group: GroupId, disk| wanted.contains(&(in_pool(GroupId(group.0 % group_count)), disk));
     let mut draft = Draft::new(&split_table, &fleet, is_wanted);
     let targets = targets::targets(&fleet, &draft);
     draft.set_targets(targets);
@@ -59,7 +61,7 @@ pub fn plan_early_replacement(table: &Table, disks: &[DiskSpec], wanted: &BTreeS
             let after = after(before, holder, table.version() == Epoch(0), &fleet);
             if after != before {
                 let index = u8::try_from(index).expect("a stripe has at most 256 shards");
-                moves.push(Move { group, index, before, after });
+                moves.push(Move { group: in_pool(group), index, before, after });
             }
         }
     }
@@ -88,5 +90,7 @@ fn mix(group: GroupId, index: usize, disk: usize) -> u64 {
     mixed ^ (mixed >> 31)
 }
 
+#[cfg(test)]
+mod pool_tests;
 #[cfg(test)]
 mod tests;

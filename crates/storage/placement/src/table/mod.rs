@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
-use crate::identity::{DiskId, Epoch, GroupId, StripeId};
+use crate::identity::{DiskId, Epoch, GroupId, PoolId, StripeId};
 use crate::profile::Profile;
 
 /// Bounds of the number of placement groups; powers of two.
@@ -88,9 +88,12 @@ pub struct Group {
     pub slots: Vec<Slot>,
 }
 
-/// The placement table, which maps every group to its disks.
+/// The placement table of one pool, which maps every group to its disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Table {
+    /// The pool is not part of any encoding, because the key under which a table is stored identifies it.
+    #[serde(skip)]
+    pub(crate) pool: PoolId,
     pub(crate) version: Epoch,
     pub(crate) profile: Profile,
     /// The table version at each doubling of the placement groups, ascending.
@@ -130,12 +133,22 @@ impl Plan {
 }
 
 impl Table {
-    /// Creates a table at version zero with all slots vacant. The number of groups is sized for `disks` disks.
+    /// Creates a vacant table for [`PoolId::FIRST`], as [`Table::vacant_in`] does.
     pub fn vacant(profile: Profile, disks: usize) -> Self {
+        Self::vacant_in(PoolId::FIRST, profile, disks)
+    }
+
+    /// Creates a table at version zero with all slots vacant. The number of groups is sized for `disks` disks.
+    pub fn vacant_in(pool: PoolId, profile: Profile, disks: usize) -> Self {
         let slots = vec![Slot::Vacant; profile.shards()];
         let group = Group { epoch: Epoch(0), slots };
         let group_count = group_count(disks, profile);
-        Self { version: Epoch(0), profile, splits: Vec::new(), groups: vec![group; group_count] }
+        Self { pool, version: Epoch(0), profile, splits: Vec::new(), groups: vec![group; group_count] }
+    }
+
+    /// Returns the pool that the table belongs to.
+    pub fn pool(&self) -> PoolId {
+        self.pool
     }
 
     /// Returns the table version, which every applied plan increments.
@@ -148,44 +161,53 @@ impl Table {
         self.profile
     }
 
-    /// Returns the row of `group`, or `None` if the table has no such group.
+    /// Returns the row of `group`, or `None` if the table has no such group or belongs to another pool.
     pub fn group(&self, group: GroupId) -> Option<&Group> {
-        self.groups.get(group.0 as usize)
+        self.groups.get(self.row_of(group)?)
     }
 
     /// Returns all groups in ascending order.
     pub fn groups(&self) -> impl ExactSizeIterator<Item = (GroupId, &Group)> {
-        let number = |index| GroupId(u32::try_from(index).expect("at most 65536 groups"));
-        self.groups.iter().enumerate().map(move |(index, group)| (number(index), group))
+        self.groups.iter().enumerate().map(|(row, group)| (group_id(self.pool, row), group))
+    }
+
+    /// Returns the slots of all groups.
+    pub fn slots(&self) -> impl Iterator<Item = Slot> {
+        self.groups.iter().flat_map(|group| &group.slots).copied()
+    }
+
+    fn row_of(&self, group: GroupId) -> Option<usize> {
+        (group.pool() == self.pool).then_some(usize::from(group.index()))
     }
 
     /// Returns the group that now holds a stripe that was written to `group` at `epoch`.
     ///
     /// A stripe stays in its group until the groups are split. Each split assigns half of a group's stripes to a new
-    /// group, based on the next bit of the stripe's hash.
+    /// group, based on the next bit of the stripe's hash. A group of another pool is returned unchanged.
     pub fn resolve(&self, stripe: StripeId, group: GroupId, epoch: Epoch) -> GroupId {
+        let Some(mut row) = self.row_of(group) else { return group };
         let hash = stripe.hash();
-        let mut current = group.0;
         let mut group_count = self.groups.len() >> self.splits.len();
         for &split in &self.splits {
             if epoch < split && hash & group_count as u64 != 0 {
-                current += u32::try_from(group_count).expect("at most 65536 groups");
+                row += group_count;
             }
             group_count *= 2;
         }
-        GroupId(current)
+        // Only a manifest that contradicts the table leads beyond the last row. It must not name another pool's group.
+        u16::try_from(row).map_or(group, |row| GroupId::new(self.pool, row))
     }
 
     /// Returns the groups that may hold stripes once written to `group`: the group itself and its descendants from
-    /// splits.
+    /// splits. A group of another pool has no heirs in this table.
     pub fn heirs(&self, group: GroupId) -> impl Iterator<Item = GroupId> {
+        let first = self.row_of(group).unwrap_or(self.groups.len());
         // Finds the number of groups that the table had when this group was created.
         let mut group_count = self.groups.len() >> self.splits.len();
-        while group_count <= group.0 as usize {
+        while group_count <= first {
             group_count *= 2;
         }
-        let heirs = (group.0 as usize..self.groups.len()).step_by(group_count);
-        heirs.map(|heir| GroupId(u32::try_from(heir).expect("at most 65536 groups")))
+        (first..self.groups.len()).step_by(group_count).map(|row| group_id(self.pool, row))
     }
 
     /// Applies `plan`, and raises the table version and the epoch of every affected group.
@@ -206,7 +228,9 @@ impl Table {
         }
         for step in &plan.moves {
             let illegal = Error::IllegalMove { group: step.group, index: step.index };
-            let Some(group) = next.groups.get_mut(step.group.0 as usize) else { return Err(illegal) };
+            let Some(group) = self.row_of(step.group).and_then(|row| next.groups.get_mut(row)) else {
+                return Err(illegal);
+            };
             let Some(slot) = group.slots.get_mut(usize::from(step.index)) else { return Err(illegal) };
             if *slot != step.before || !slot.may_become(step.after, unused) {
                 return Err(illegal);
@@ -215,7 +239,7 @@ impl Table {
             group.epoch = next.version;
         }
         for step in &plan.moves {
-            check_distinct(step.group, &next.groups[step.group.0 as usize])?;
+            check_distinct(step.group, &next.groups[usize::from(step.group.index())])?;
         }
         *self = next;
         Ok(())
@@ -250,6 +274,10 @@ impl Table {
         }
         splits
     }
+}
+
+fn group_id(pool: PoolId, row: usize) -> GroupId {
+    GroupId::new(pool, u16::try_from(row).expect("at most 65536 groups"))
 }
 
 /// Rejects a group that contains a disk twice, because one failure would then lose two shards of a stripe.

@@ -198,3 +198,20 @@ proptest! {
         let _ = Plan::decode(&bytes);
     }
 }
+
+#[test]
+fn a_table_knows_only_the_groups_of_its_pool() {
+    let mut table = Table::decode_in(PoolId(3), &table(6).encode()).unwrap();
+    let (own, foreign) = (GroupId::new(PoolId(3), 5), GroupId(5));
+    let stripe = (0..).map(|number| StripeId { write_id: 1, number }).find(|stripe| stripe.hash() & 256 != 0).unwrap();
+    let written_at = table.version();
+    table.apply(&Plan { based_on: written_at, splits: 1, moves: Vec::new() }).unwrap();
+    let heir = GroupId::new(PoolId(3), 261);
+    assert_eq!((table.resolve(stripe, own, written_at), table.resolve(stripe, foreign, written_at)), (heir, foreign));
+    assert_eq!((table.heirs(own).collect::<Vec<_>>(), table.heirs(foreign).count()), (vec![own, heir], 0));
+    assert_eq!(table.group(foreign), None);
+
+    let before = table.group(own).unwrap().slots[0];
+    let plan = Plan { based_on: table.version(), splits: 0, moves: vec![step(5, 0, before, Slot::Vacant)] };
+    assert_eq!(table.apply(&plan), Err(Error::IllegalMove { group: foreign, index: 0 }));
+}
