@@ -1,5 +1,6 @@
 //! [`Cluster`]: the handle of a running node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use futures_util::future::BoxFuture;
 use meta::{Consensus, View, query};
 use meta_engine::MetaEngine;
 use parking_lot::Mutex;
-use placement::{Epoch, GroupId, Move, Plan, Slot, Table};
+use placement::{Epoch, GroupId, Move, Plan, PoolId, Slot, Table};
 use tokio::sync::watch;
 
 use crate::config::ClusterConfig;
@@ -45,7 +46,7 @@ pub struct SlotSeen {
     pub epoch: Epoch,
 }
 
-/// A running node: its disks, the consensus on the metadata, and the placement table.
+/// A running node: its disks, the consensus on the metadata, and the placement tables.
 pub struct Cluster {
     pub(crate) cluster_id: u128,
     pub(crate) consensus: Arc<RaftConsensus>,
@@ -153,9 +154,20 @@ impl Cluster {
         self.consensus.engine()
     }
 
-    /// Returns the current placement table and disks. The call is cheap. Call it once per operation.
+    /// Returns the current pools and disks. The call is cheap. Call it once per operation.
     pub fn topology(&self) -> Arc<Topology> {
         self.publisher.current()
+    }
+
+    /// Publishes the classes, tables and disk kinds of the newest state that this node has applied, without waiting for
+    /// the background task that does so. After [`Consensus::read`], the topology then has every acknowledged change.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta) or [`Error::Placement`](crate::Error::Placement) when the state cannot be
+    /// read.
+    pub fn refresh_topology(&self) -> Result<()> {
+        self.publisher.refresh(self.consensus.as_ref())
     }
 
     /// Returns the confirmed time, which has certainly passed. Anything that is due by then may expire.
@@ -174,7 +186,7 @@ impl Cluster {
     }
 
     /// Completes the moves and rebuilds of `slots`, for which a shard audit found every shard on the write target.
-    /// Returns the number of slots that were settled. Durable on return.
+    /// The slots may belong to different pools. Returns the number of slots that were settled. Durable on return.
     ///
     /// A slot that has changed since the audit is skipped. So is a slot whose group has lost a write target since, even
     /// if the slot has its old state again: the audit did not cover the writes in between.
@@ -184,7 +196,14 @@ impl Cluster {
     /// [`Error::Meta`](crate::Error::Meta) when the metadata cannot be changed.
     pub async fn settle(&self, slots: &[SlotSeen]) -> Result<usize> {
         let slots: Arc<[SlotSeen]> = slots.into();
-        self.tables.change(move |view, table| Ok(settle(table, &still_counted(view, &slots)?))).await
+        let pools: BTreeSet<PoolId> = slots.iter().map(|seen| seen.group.pool()).collect();
+        let mut settled = 0;
+        for pool in pools {
+            let slots = slots.clone();
+            let plan = move |view: &dyn View, table: &Table| Ok(settle(table, &still_counted(view, pool, &slots)?));
+            settled += self.tables.change(pool, plan).await?;
+        }
+        Ok(settled)
     }
 
     /// Returns whether this node admitted new disks at its current start.
@@ -194,7 +213,7 @@ impl Cluster {
 
     /// Returns the health of this node.
     pub fn health(&self) -> Health {
-        Health::of(self.node(), &self.publisher.current(), &self.consensus, self.mirror_count)
+        Health::of(self.node(), &self.publisher.current(), &self.consensus, self.mirrors_wanted())
     }
 
     /// Waits until this node can no longer serve requests, typically because none of its disks accepts metadata.
@@ -256,10 +275,10 @@ impl Cluster {
     }
 }
 
-/// Returns the `slots` whose group still accepts commits from the epoch in which they were observed.
-fn still_counted(view: &dyn View, slots: &[SlotSeen]) -> Result<Vec<SlotSeen>> {
+/// Returns the `slots` of `pool` whose group still accepts commits from the epoch in which they were observed.
+fn still_counted(view: &dyn View, pool: PoolId, slots: &[SlotSeen]) -> Result<Vec<SlotSeen>> {
     let mut counted = Vec::new();
-    for seen in slots {
+    for seen in slots.iter().filter(|seen| seen.group.pool() == pool) {
         if query::group_fence(view, seen.group)?.is_some_and(|fence| fence.accepted_from <= seen.epoch) {
             counted.push(*seen);
         }

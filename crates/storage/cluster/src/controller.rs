@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
+use meta::record::DiskPool;
 use meta::{Consensus, View};
-use placement::{DiskId, DiskState, NodeId, RackId, Table};
+use placement::{DiskId, DiskState, NodeId, PoolId, RackId, Table};
 use tokio::sync::watch;
 
 use crate::disks::state::ObservedState;
@@ -20,6 +21,7 @@ use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, Nodes};
 use crate::membership::voters::{Candidate, choose_voters};
+use crate::pools::{Pools, is_of_kind};
 use crate::raft::RaftConsensus;
 use crate::rebuild_priority::early_replacements;
 use crate::tables::TableKeeper;
@@ -90,14 +92,16 @@ impl Controller {
     ///
     /// The metadata's errors.
     async fn work(&mut self) -> Result<()> {
-        let view = self.consensus.read().await?.view;
+        let (view, pools) = self.tables.read().await?;
         let fleet = Fleet::read(view.as_ref())?;
         let down = self.down.borrow().clone();
         self.note_silence(&fleet, &down);
         self.admit(&fleet).await?;
         self.choose_voters(&fleet).await?;
-        self.declare_lost(&fleet).await?;
-        self.plan(&down).await?;
+        self.declare_lost(&fleet, &pools).await?;
+        for (table, settings, _) in pools.on_disks() {
+            self.plan(table.pool(), settings, &down).await?;
+        }
         self.dismiss(&fleet, &down).await
     }
 
@@ -175,18 +179,15 @@ impl Controller {
         self.consensus.set_voters(voters).await
     }
 
-    /// Declares disks lost after the absence timeout, provided that enough working disks remain for a stripe.
-    async fn declare_lost(&mut self, fleet: &Fleet) -> Result<()> {
+    /// Declares disks lost after the absence timeout, provided that enough working disks remain for a stripe of each
+    /// pool that uses them.
+    async fn declare_lost(&mut self, fleet: &Fleet, pools: &Pools) -> Result<()> {
         let now = self.env.clock.monotonic();
-        let shards = self.tables.profile().shards();
-        let working = fleet.disks().filter(|(_, id, _)| !self.silent_disks.contains_key(id)).count();
-        if working < shards {
-            return Ok(());
-        }
+        let irreplaceable = irreplaceable(fleet, pools, |disk| !self.silent_disks.contains_key(&disk));
         for (node, id, _) in fleet.disks() {
             let expired =
                 self.silent_disks.get(&id).is_some_and(|since| self.absence_max <= now.saturating_sub(*since));
-            if expired {
+            if expired && !irreplaceable.contains(&id) {
                 tracing::error!(
                     disk = %id, node = node.0,
                     "disk is declared lost: its data will be rebuilt on other disks"
@@ -209,25 +210,25 @@ impl Controller {
         .await
     }
 
-    /// Runs the planner to adapt the placement table to the disks.
-    async fn plan(&self, down: &BTreeSet<NodeId>) -> Result<()> {
+    /// Runs the planner to adapt the placement table of `pool` to the disks.
+    async fn plan(&self, pool: PoolId, settings: &DiskPool, down: &BTreeSet<NodeId>) -> Result<()> {
         let now = self.env.clock.monotonic();
         let silent = self.silent_disks.iter().map(|(disk, since)| (*disk, now.saturating_sub(*since))).collect();
         let absence_max = self.absence_max;
-        let input: Arc<(BTreeSet<NodeId>, BTreeMap<DiskId, Duration>)> = Arc::new((down.clone(), silent));
+        let input: Arc<(_, _, BTreeMap<DiskId, Duration>)> = Arc::new((settings.clone(), down.clone(), silent));
         let planned = move |view: &dyn View, table: &Table| {
-            let (down, silent) = input.as_ref();
+            let (settings, down, silent) = input.as_ref();
             // The disks are read from the same state as the table. An older list could assign slots to a disk that is
             // being removed.
-            let specs = &Fleet::read(view)?.specs(down);
+            let specs = &Fleet::read(view)?.specs_for(settings, down);
             let is_there = |disk| specs.iter().any(|spec| spec.id == disk);
             let leaves = |disk| specs.iter().any(|spec| spec.id == disk && spec.state == DiskState::Draining);
             let wanted = early_replacements(table, silent, is_there, leaves, absence_max);
             Ok(placement::plan_early_replacement(table, specs, &wanted))
         };
-        let changed = self.tables.change(planned).await?;
+        let changed = self.tables.change(pool, planned).await?;
         if 0 < changed {
-            tracing::info!(slots = changed, "placement changed");
+            tracing::info!(pool = pool.0, slots = changed, "placement changed");
         }
         Ok(())
     }
@@ -286,14 +287,30 @@ impl Controller {
     }
 }
 
+/// Returns the disks that must not be declared lost, because a pool that uses them has too few working disks of its
+/// kind to rebuild their shards. Closed pools count too. `is_working` tests whether a disk responds.
+fn irreplaceable(fleet: &Fleet, pools: &Pools, is_working: impl Fn(DiskId) -> bool) -> BTreeSet<DiskId> {
+    let mut irreplaceable = BTreeSet::new();
+    for (table, settings, _) in pools.on_disks() {
+        let of_kind = fleet.disks().filter(|(_, _, entry)| is_of_kind(settings, entry.kind.as_deref()));
+        let of_kind: Vec<DiskId> = of_kind.map(|(_, id, _)| id).collect();
+        if of_kind.iter().filter(|id| is_working(**id)).count() < table.profile().shards() {
+            irreplaceable.extend(of_kind.into_iter().chain(table.disks()));
+        }
+    }
+    irreplaceable
+}
+
 #[cfg(test)]
 mod tests {
     use std::path::{Path, PathBuf};
 
     use env::SimFiles;
+    use meta::record::StorageClass;
 
     use super::*;
     use crate::membership::nodes::NodeRecord;
+    use crate::testing::{TestPool, opened_pools};
     use crate::{Cluster, ClusterConfig};
 
     /// Returns a controller for a single node whose own background tasks have stopped.
@@ -331,6 +348,23 @@ mod tests {
         documents::change(&consensus, NODES, |nodes: &mut Nodes| Ok(nodes.members.insert(2, record.clone())))
             .await
             .unwrap();
+    }
+
+    #[test]
+    fn a_disk_is_declared_lost_only_if_each_pool_that_uses_it_can_do_without_it() {
+        // Disks 0 and 1 are of the kind `ssd`.
+        let entry = |disk| (DiskId(disk), Entry { kind: (disk < 2).then(|| "ssd".to_owned()), ..Entry::default() });
+        let roster = Roster { disks: (0..6).map(entry).collect() };
+        let fleet = Fleet { nodes: Nodes::default(), rosters: [(NodeId(1), roster)].into() };
+        let is_kept = |pools: &[TestPool], silent| {
+            irreplaceable(&fleet, &opened_pools(pools, 6), |disk| disk != DiskId(silent)).contains(&DiskId(silent))
+        };
+        let narrow = || TestPool::standard((2, 2), 6);
+        assert!(!is_kept(&[narrow()], 0));
+        assert!(is_kept(&[TestPool::standard((4, 2), 6), narrow()], 0), "the closed pool needs six disks");
+        let on_ssds = TestPool { class: StorageClass::StandardIa, profile: (1, 1), disks: 2, disk_kind: Some("ssd") };
+        let pools = [narrow(), on_ssds];
+        assert!(is_kept(&pools, 0) && !is_kept(&pools, 5));
     }
 
     #[tokio::test]

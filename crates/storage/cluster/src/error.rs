@@ -78,13 +78,13 @@ pub enum Error {
         /// The store's erasure coding profile, which has no parity.
         profile: Profile,
     },
-    /// The requested erasure coding profile differs from the one that was fixed when the cluster was created.
+    /// The class STANDARD does not have the requested erasure coding profile, and has never had it.
     #[error(
-        "the cluster's erasure code is {existing} and cannot be changed to {wanted}: start without specifying a \
-         different erasure code"
+        "the cluster's erasure code is {existing}, not {wanted}: start without specifying a different erasure code, \
+         then change it with `stonecrop admin class set STANDARD --erasure {wanted}`"
     )]
     ProfileChanged {
-        /// The cluster's profile.
+        /// The profile of the class STANDARD.
         existing: Profile,
         /// The requested profile.
         wanted: Profile,
@@ -182,6 +182,15 @@ pub enum Error {
         /// The disk ID prefix that was given.
         disk: String,
     },
+    /// The name of a disk kind is malformed.
+    #[error(
+        "{kind:?} is not a valid disk kind: use 1 to 32 lowercase letters, digits, hyphens or underscores, other than \
+         \"any\""
+    )]
+    InvalidDiskKind {
+        /// The name that was given.
+        kind: String,
+    },
     /// A speed test failed.
     #[error("{reason}")]
     NotMeasured {
@@ -196,10 +205,16 @@ pub enum Error {
     },
     /// The command would leave fewer working disks than a stripe has shards.
     #[error(
-        "erasure code {profile} needs {} working disks, but only {left} would remain: add disks first",
-        profile.shards()
+        "erasure code {profile} needs {} working disks{}, but only {left} would remain: add disks first, or set a \
+         narrower code with `stonecrop admin class set {class} --erasure K+M`",
+        profile.shards(),
+        disk_kind.as_ref().map(|kind| format!(" of kind {kind}")).unwrap_or_default()
     )]
     TooFewLeft {
+        /// The storage class that needs the disks.
+        class: meta::record::StorageClass,
+        /// The kind of disks that the class is limited to.
+        disk_kind: Option<String>,
         /// The erasure coding profile.
         profile: Profile,
         /// The number of working disks that would be left.

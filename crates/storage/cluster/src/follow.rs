@@ -1,11 +1,10 @@
-//! Keeps this node's view of remote disks, peer addresses and the placement table in sync with the metadata.
+//! Keeps this node's view of remote disks, peer addresses and the pools in sync with the metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use env::Env;
-use meta::query;
-use placement::{DiskId, NodeId, Table};
+use placement::{DiskId, NodeId};
 use tokio::sync::watch;
 
 use crate::disks::Entry;
@@ -78,10 +77,7 @@ impl Follower {
         let paused: PausedWork = documents::read(view.as_ref(), PAUSED_WORK)?;
         self.paused.send_if_modified(|known| std::mem::replace(known, paused) != paused);
         self.publisher.set_remote_disks(self.node, self.remote_disks(&fleet, down));
-        if let Some(document) = query::placement_table(view.as_ref())? {
-            self.publisher.set_table(Arc::new(Table::decode(&document.value)?));
-        }
-        Ok(())
+        self.publisher.refresh(self.consensus.as_ref())
     }
 
     fn remote_disks(&self, fleet: &Fleet, down: &BTreeSet<NodeId>) -> BTreeMap<DiskId, ClusterDisk> {

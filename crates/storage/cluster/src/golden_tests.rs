@@ -75,7 +75,7 @@ fn release_of(method: Method) -> FeatureLevel {
     match method {
         Method::Addresses | Method::ReadClock => 2,
         Method::Introduce | Method::Measure => 3,
-        Method::RootSecret => 7,
+        Method::RootSecret | Method::Layouts | Method::AddDiskOfKind => 7,
         _ => level::FIRST,
     }
 }

@@ -1,8 +1,8 @@
-//! The cluster layer: the nodes and their disks, Raft consensus on the metadata, and the placement table.
+//! The cluster layer: the nodes and their disks, Raft consensus on the metadata, and the placement tables.
 //!
 //! [`Cluster::open`] inspects the storage directories, opens the metadata on them and starts Raft. It then reconciles
 //! the disks with the node's roster and lets the planner update the placement table (`start`). Readers and writers use
-//! a [`Topology`], an immutable view of the table and the disks. All metadata changes go through [`meta::Consensus`].
+//! a [`Topology`], an immutable view of the pools and the disks. All metadata changes go through [`meta::Consensus`].
 //!
 //! * `membership/`: bootstrap, discovery, joining, the choice of voters, and recovery from a lost quorum.
 //! * `disks/`: the roster, disk states and handles, adding disks, and the monitor that detects failed disks.
@@ -10,13 +10,15 @@
 //! * `raft/`: the consensus runtime. `timekeeping/` supplies its timestamps.
 //! * `rpc/`, `security/` and `shards/`: calls between nodes, their certificates, and access to remote disks.
 //! * `admin/`: operator queries and commands.
-//! * `controller` and `tables`: the leader's management of voters, lost disks and the placement table.
+//! * `controller` and `tables`: the leader's management of voters, lost disks and the placement tables.
+//! * `pools` and `topology/`: the storage classes, the table of each pool, and their publication on this node.
 //!
 //! Invariants:
 //!
 //! * Metadata is created only where it has never existed.
 //! * A disk joins in the order format, roster, table, so that the next start can resume after a crash.
 //! * A group's fence is raised whenever one of its slots gets a different write target.
+//! * A topology has a table for each pool on disks that its classes list, including closed pools.
 //! * No acknowledged change is lost while one mirror of the metadata survives.
 //!
 //! This crate is independent of the S3 API and does not handle objects.
@@ -38,6 +40,7 @@ mod local;
 mod membership;
 mod node_queries;
 mod paused_work;
+mod pools;
 mod raft;
 mod read_watermark;
 mod rebuild_priority;
@@ -45,6 +48,7 @@ mod rpc;
 mod security;
 mod shards;
 mod start;
+mod staying_nodes;
 mod tables;
 #[cfg(test)]
 mod testing;
@@ -52,13 +56,16 @@ mod timekeeping;
 mod topology;
 mod upgrade;
 
-pub use admin::{DiskCommand, DiskOverview, GroupOverview, NodeCommand, NodeOverview, Overview, Safety, TableOverview};
+pub use admin::{
+    DiskCommand, DiskOverview, FileSystemSpace, GroupOverview, NodeCommand, NodeOverview, Overview, PlannedPool,
+    Safety, TableOverview,
+};
 pub use cluster::{Cluster, SlotSeen};
-pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose};
-pub use disks::NO_PARITY_WARNING;
+pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose, profile_with_parity};
 pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
 pub use disks::state::{DesiredState, DiskState, ObservedState};
+pub use disks::{HDD, NO_PARITY_WARNING, SSD, check_disk_kind};
 pub use error::{Error, Result};
 pub use health::capacity::Capacity;
 pub use health::speed::{DiskSpeed, LinkSpeed};

@@ -1,4 +1,4 @@
-//! Queries to all nodes, about background work or the root secret. The crate that handles a query defines its meaning.
+//! Queries to all nodes, such as about background work. The crate that handles a query defines its meaning.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use placement::NodeId;
 use crate::cluster::Cluster;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response, Server};
 
-/// Timeout for a node to respond to a query about background work or the root secret.
+/// Timeout for a node to respond to a query.
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Handles a query from another node and returns the response, or `None` if the query is malformed.
@@ -24,6 +24,8 @@ pub enum Topic {
     Work,
     /// A rotation of the root secret.
     RootSecret,
+    /// The rewriting of layouts. The topic is used from feature level 7 on.
+    Layouts,
 }
 
 /// Sends and handles the queries between nodes for one topic.
@@ -38,6 +40,7 @@ pub struct Queries<'a> {
 pub(crate) struct NodeQueries {
     work: Arc<Responder>,
     root_secret: Arc<Responder>,
+    layouts: Arc<Responder>,
 }
 
 /// Responds to other nodes' queries once it has a handler. The arguments and the result of the RPC are opaque bytes.
@@ -49,6 +52,7 @@ impl NodeQueries {
     pub(crate) fn serve(&self, server: &Server) {
         server.register(&[Method::Work], self.work.clone());
         server.register(&[Method::RootSecret], self.root_secret.clone());
+        server.register(&[Method::Layouts], self.layouts.clone());
     }
 }
 
@@ -67,6 +71,7 @@ impl Cluster {
         let (method, responder) = match topic {
             Topic::Work => (Method::Work, &self.node_queries.work),
             Topic::RootSecret => (Method::RootSecret, &self.node_queries.root_secret),
+            Topic::Layouts => (Method::Layouts, &self.node_queries.layouts),
         };
         Queries { cluster: self, method, responder }
     }

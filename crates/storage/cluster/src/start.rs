@@ -38,13 +38,14 @@ use crate::membership::certificate_renewal::Renewal;
 use crate::membership::join::JoinHandler;
 use crate::membership::nodes::{NODES, NodeRecord, Nodes};
 use crate::paused_work::PausedWork;
+use crate::pools::Pools;
 use crate::raft::RaftConsensus;
 use crate::raft::peer_restore::restore_from_peers;
 use crate::read_watermark::ReadWatermarks;
 use crate::rpc::Method;
 use crate::security::NodeKey;
 use crate::shards::{RemoteDisks, ShardService};
-use crate::tables::{Kept, TableKeeper};
+use crate::tables::TableKeeper;
 use crate::timekeeping::{ClockHandler, ClockReader, Keeper};
 use crate::topology::Publisher;
 use crate::upgrade::Upgrader;
@@ -188,8 +189,9 @@ impl Parts {
         let mut members: BTreeMap<DiskId, ClusterDisk> = BTreeMap::new();
         let steps = reconcile(disks.roster(), &sites);
         let steps = if self.inspects() { without_admissions(steps)? } else { steps };
-        if let Some(kept) = Kept::load(consensus.as_ref()).await? {
-            confirm_new_disks(&self.env, &self.config, kept.table.profile(), &steps).await?;
+        let existing = Pools::read(consensus.read().await?.view.as_ref())?;
+        if let Some(pools) = existing {
+            confirm_new_disks(&self.env, &self.config, pools.standard().table.profile(), &steps).await?;
         }
         let mut admitted = Vec::new();
         for step in steps {
@@ -199,10 +201,11 @@ impl Parts {
             members.insert(id, cluster_disk);
         }
         self.leave_alone(open).await;
-        let kept = self.table(consensus.as_ref(), members.len()).await?;
-        let begins = kept.is_unborn();
-        let publisher = Arc::new(Publisher::new(kept.table.clone(), members.clone()));
-        let tables = Arc::new(TableKeeper::new(self.env.clone(), consensus, publisher.clone(), kept));
+        let pools = self.pools(consensus.as_ref(), members.len()).await?;
+        let begins = pools.standard().version == 0;
+        let publisher = Arc::new(Publisher::new(pools, members.clone()));
+        publisher.refresh(consensus.as_ref())?;
+        let tables = Arc::new(TableKeeper::new(self.env.clone(), consensus, publisher.clone()));
         let peers = self.links.peers.clone();
         let (additions, wanted) = Additions::queue();
         let cluster = Cluster {
@@ -252,6 +255,7 @@ impl Parts {
             reread_at: self.env.clock.monotonic() + self.config.log_reread_period,
             probes: DiskProbes::new(self.env.clone()),
             retries: BTreeMap::new(),
+            devices: BTreeMap::new(),
         };
         if let Some(clock) = clock {
             let keeping = clock.run(cluster.publisher.clone(), cluster.stopping.subscribe());
@@ -333,7 +337,7 @@ impl Parts {
             let capacities = CapacityHandler { env: self.env.clone(), publisher: cluster.publisher.clone() };
             cluster.node_queries.serve(&server);
             server.register(&[Method::Measure], cluster.speed_meter.clone());
-            server.register(&[Method::AddDisk], cluster.additions.clone());
+            server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());
             server.register(&[Method::DiskRooms], Arc::new(capacities));
             let join = JoinHandler {
                 env: Env { clock: cluster.clock(), ..self.env.clone() },
@@ -456,20 +460,18 @@ impl Parts {
         Ok(Some(renewal))
     }
 
-    /// Loads the placement table, or returns a vacant one for a new cluster.
-    async fn table(&self, consensus: &dyn Consensus, disks: usize) -> Result<Kept> {
+    /// Loads the pools, or returns a vacant first table for a new cluster.
+    async fn pools(&self, consensus: &dyn Consensus, disks: usize) -> Result<Pools> {
         loop {
-            match Kept::load(consensus).await? {
-                Some(kept) => {
-                    let existing = kept.table.profile();
-                    return match self.config.profile {
-                        Some(wanted) if wanted != existing => Err(Error::ProfileChanged { existing, wanted }),
-                        _ => Ok(kept),
-                    };
+            let pools = Pools::read(consensus.read().await?.view.as_ref())?;
+            match pools {
+                Some(pools) => {
+                    self.config.profile.map_or(Ok(()), |wanted| pools.check_profile(wanted))?;
+                    return Ok(pools);
                 }
                 None if self.node() == BOOTSTRAP_NODE => {
                     let profile = initial_profile(&self.config, disks)?;
-                    return Ok(Kept::unborn(Table::vacant(profile, disks.max(profile.shards()))));
+                    return Ok(Pools::first(Table::vacant(profile, disks.max(profile.shards()))));
                 }
                 // The bootstrap node was interrupted before it stored the first placement table, so this node waits for
                 // it.

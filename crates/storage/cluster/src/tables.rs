@@ -1,167 +1,189 @@
-//! Stores the placement table as a metadata document, and applies plans to it one at a time.
+//! Stores the placement table of each pool as a metadata document, and applies plans to the tables one at a time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use env::Env;
-use meta::command::SetTable;
-use meta::record::GroupFence;
+use meta::command::{SetPoolTable, SetTable};
+use meta::record::{DiskPool, GroupFence};
 use meta::{Command, Consensus, Refusal, Reply, View, query};
-use placement::{DiskId, Epoch, GroupId, Plan, Profile, Table};
+use placement::{DiskId, DiskState, Epoch, GroupId, NodeId, Plan, PoolId, Profile, Table};
 use tokio::sync::Mutex;
 
 use crate::error::{Error, Result};
+use crate::membership::fleet::Fleet;
+use crate::pools::{Pools, StoredTable};
 use crate::topology::Publisher;
 
-/// Maximum number of compare-and-swap attempts to change the placement table. Many nodes may mark slots as filled at
-/// the same time.
+/// Maximum number of compare-and-swap attempts to change a placement table. Many nodes may mark slots as filled at the
+/// same time.
 const ATTEMPTS_MAX: usize = 32;
 
-/// The placement table, and the version of the metadata document that holds it.
-#[derive(Clone)]
-pub(crate) struct Kept {
-    pub(crate) table: Arc<Table>,
-    version: u64,
+/// The description of a placement table in error messages.
+const WHAT: &str = "placement table";
+
+/// The outcome of one compare-and-swap of a placement table.
+enum Swap {
+    Stored,
+    /// Another change came first.
+    Outdated,
+    /// The pool no longer exists.
+    Dropped,
 }
 
-impl Kept {
-    /// Reads the placement table; `None` when there is none yet.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Meta`], [`Error::Placement`].
-    pub(crate) async fn load(consensus: &dyn Consensus) -> Result<Option<Self>> {
-        let reading = consensus.read().await?;
-        let Some(document) = query::placement_table(reading.view.as_ref())? else { return Ok(None) };
-        Ok(Some(Self { table: Arc::new(Table::decode(&document.value)?), version: document.version }))
-    }
-
-    pub(crate) fn is_unborn(&self) -> bool {
-        self.version == 0
-    }
-
-    /// Wraps a placement table that has not been stored yet.
-    pub(crate) fn unborn(table: Table) -> Self {
-        Self { table: Arc::new(table), version: 0 }
-    }
-}
-
-/// Changes the table.
+/// Changes the placement tables.
 pub(crate) struct TableKeeper {
     env: Env,
     consensus: Arc<dyn Consensus>,
     publisher: Arc<Publisher>,
-    /// The latest known placement table. The lock is held while a change is committed.
-    kept: Mutex<Kept>,
+    /// The lock is held while a change is planned and committed, so that this node's changes do not conflict.
+    changing: Mutex<()>,
 }
 
 impl TableKeeper {
-    pub(crate) fn new(env: Env, consensus: Arc<dyn Consensus>, publisher: Arc<Publisher>, kept: Kept) -> Self {
-        Self { env, consensus, publisher, kept: Mutex::new(kept) }
+    pub(crate) fn new(env: Env, consensus: Arc<dyn Consensus>, publisher: Arc<Publisher>) -> Self {
+        Self { env, consensus, publisher, changing: Mutex::new(()) }
     }
 
-    /// Applies the change that `plan` returns for the current placement table, and publishes the result. Durable on
-    /// return.
-    ///
-    /// Returns the number of slots that changed. `plan` also receives the state that contains the table, and is called
-    /// again after a concurrent change. It runs off the reactor, because planning a large cluster takes a second.
+    /// Returns the newest committed state and its pools. The published topology is then at least as new.
     ///
     /// # Errors
     ///
-    /// [`Error::Placement`] when the plan is illegal, [`Error::Meta`], [`Error::Refused`], and the errors of `plan`.
-    pub(crate) async fn change<P>(&self, plan: P) -> Result<usize>
+    /// [`Error::Meta`], [`Error::Placement`].
+    pub(crate) async fn read(&self) -> Result<(Arc<dyn View>, Pools)> {
+        let view = self.consensus.read().await?.view;
+        self.publisher.refresh(self.consensus.as_ref())?;
+        let pools = self.publisher.current().pools().read_again(view.as_ref())?;
+        Ok((view, pools))
+    }
+
+    /// Applies the change that `plan` returns for the current table of `pool`, and publishes the result. Durable on
+    /// return.
+    ///
+    /// Returns the number of slots that changed, which is 0 for a dropped pool. `plan` also receives the state that
+    /// contains the table, and is called again after a concurrent change. It runs off the reactor, because planning a
+    /// large cluster takes a second.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Placement`] when the plan is illegal, [`Error::Meta`], [`Error::Refused`], [`Error::Contended`], and
+    /// the errors of `plan`.
+    pub(crate) async fn change<P>(&self, pool: PoolId, plan: P) -> Result<usize>
     where
         P: Fn(&dyn View, &Table) -> Result<Plan> + Clone + Send + 'static,
     {
-        let mut kept = self.kept.lock().await;
+        let _changing = self.changing.lock().await;
         for _ in 0..ATTEMPTS_MAX {
-            let reading = self.consensus.read().await?;
-            self.refresh(&mut kept, reading.view.as_ref())?;
-            let (view, table, plan) = (reading.view.clone(), kept.table.clone(), plan.clone());
-            let plan = self.env.blocking(move || plan(view.as_ref(), &table)).await?;
+            let (view, pools) = self.read().await?;
+            let Some(stored) = pools.stored(pool) else { return Ok(0) };
+            let (state, table, plan) = (view.clone(), stored.table.clone(), plan.clone());
+            let plan = self.env.blocking(move || plan(state.as_ref(), &table)).await?;
             if plan.is_empty() {
                 return Ok(0);
             }
-            let mut next = kept.table.as_ref().clone();
+            let mut next = stored.table.as_ref().clone();
             next.apply(&plan)?;
-            let fences = fences(reading.view.as_ref(), &kept.table, &next)?;
-            match self.propose(SetTable { based_on: kept.version, table: next.encode(), fences }).await? {
-                Ok(version) => {
-                    *kept = Kept { table: Arc::new(next), version };
-                    self.publisher.set_table(kept.table.clone());
-                    return Ok(plan.moves.len());
-                }
-                Err(Refusal::VersionChanged { .. }) => {}
-                Err(refusal) => return Err(Error::Refused { what: "placement table", refusal }),
+            let fences = fences(view.as_ref(), &stored.table, &next)?;
+            match self.swap(stored.version, next, fences).await? {
+                Swap::Stored => return Ok(plan.moves.len()),
+                Swap::Dropped => return Ok(0),
+                Swap::Outdated => {}
             }
         }
-        Err(Error::Refused { what: "placement table", refusal: Refusal::VersionChanged { version: kept.version } })
+        Err(Error::Contended { what: WHAT })
     }
 
-    /// Makes the metadata refuse every commit that was prepared under an earlier placement table. Its writer then
-    /// prepares the commit again. Durable on return.
+    /// Makes the metadata refuse every commit that was prepared under an earlier placement table of any pool. Its
+    /// writer then prepares the commit again. Durable on return.
+    ///
+    /// A pool that is opened during the call needs no fence, because its writers have a topology from after the start
+    /// of the call. A first table that was planned before the call is refused once the table of STANDARD has changed
+    /// (see [`first_table`]). If it is stored before that, [`TableKeeper::slots_of`] counts its slots afterwards.
     ///
     /// # Errors
     ///
-    /// [`Error::Meta`], [`Error::Placement`], [`Error::Refused`].
+    /// [`Error::Meta`], [`Error::Placement`], [`Error::Refused`], [`Error::Contended`].
     pub(crate) async fn fence_all(&self) -> Result<()> {
-        let mut kept = self.kept.lock().await;
-        for _ in 0..ATTEMPTS_MAX {
-            self.refresh(&mut kept, self.consensus.read().await?.view.as_ref())?;
-            let mut next = kept.table.as_ref().clone();
-            next.raise_epochs();
-            let epoch = next.version();
-            let fences = next.groups().map(|(group, _)| GroupFence { group, epoch, accepted_from: epoch }).collect();
-            match self.propose(SetTable { based_on: kept.version, table: next.encode(), fences }).await? {
-                Ok(version) => {
-                    *kept = Kept { table: Arc::new(next), version };
-                    self.publisher.set_table(kept.table.clone());
-                    return Ok(());
-                }
-                Err(Refusal::VersionChanged { .. }) => {}
-                Err(refusal) => return Err(Error::Refused { what: "placement table", refusal }),
-            }
-        }
-        Err(Error::Contended { what: "placement table" })
-    }
-
-    /// Reloads the placement table from `view` if another node has stored a newer one.
-    fn refresh(&self, kept: &mut Kept, view: &dyn View) -> Result<()> {
-        if let Some(document) = query::placement_table(view)?.filter(|document| kept.version < document.version) {
-            *kept = Kept { table: Arc::new(Table::decode(&document.value)?), version: document.version };
-            self.publisher.set_table(kept.table.clone());
+        let _changing = self.changing.lock().await;
+        let (_, pools) = self.read().await?;
+        for table in pools.tables() {
+            self.fence(table.pool()).await?;
         }
         Ok(())
     }
 
-    /// Returns the erasure coding profile.
-    pub(crate) fn profile(&self) -> Profile {
-        self.publisher.current().table().profile()
+    async fn fence(&self, pool: PoolId) -> Result<()> {
+        for _ in 0..ATTEMPTS_MAX {
+            let (_, pools) = self.read().await?;
+            let Some(stored) = pools.stored(pool) else { return Ok(()) };
+            let mut next = stored.table.as_ref().clone();
+            next.raise_epochs();
+            let epoch = next.version();
+            let fences = next.groups().map(|(group, _)| GroupFence { group, epoch, accepted_from: epoch }).collect();
+            match self.swap(stored.version, next, fences).await? {
+                Swap::Stored | Swap::Dropped => return Ok(()),
+                Swap::Outdated => {}
+            }
+        }
+        Err(Error::Contended { what: WHAT })
     }
 
-    /// Returns the number of slots that reference any of `disks`.
+    /// Returns the number of slots of all pools that reference any of `disks`.
     ///
     /// # Errors
     ///
     /// [`Error::Meta`], [`Error::Placement`].
     pub(crate) async fn slots_of(&self, disks: &BTreeSet<DiskId>) -> Result<usize> {
-        let reading = self.consensus.read().await?;
-        let table = {
-            let mut kept = self.kept.lock().await;
-            self.refresh(&mut kept, reading.view.as_ref())?;
-            kept.table.clone()
-        };
-        let slots = table.groups().flat_map(|(_, group)| &group.slots);
+        let (_, pools) = self.read().await?;
+        let slots = pools.tables().flat_map(|table| table.slots());
         Ok(slots.filter(|slot| slot.read_sources().any(|disk| disks.contains(&disk))).count())
     }
 
-    async fn propose(&self, command: SetTable) -> Result<std::result::Result<u64, Refusal>> {
-        match self.consensus.propose(Command::SetTable(command)).await? {
-            Ok(Reply::Version(version)) => Ok(Ok(version)),
+    /// Stores and publishes the table `next`, if the document of its pool still has the version `based_on`.
+    async fn swap(&self, based_on: u64, next: Table, fences: Vec<GroupFence>) -> Result<Swap> {
+        let (pool, table) = (next.pool(), SetTable { based_on, table: next.encode(), fences });
+        let command = match pool {
+            PoolId::FIRST => Command::SetTable(table),
+            _ => Command::SetPoolTable(SetPoolTable { pool, table }),
+        };
+        match self.consensus.propose(command).await? {
+            Ok(Reply::Version(version)) => {
+                self.publisher.set_table(&StoredTable { table: Arc::new(next), version });
+                Ok(Swap::Stored)
+            }
             Ok(_) => Err(Error::Meta(meta::Error::Inconsistent("a placement table update returned no version"))),
-            Err(refusal) => Ok(Err(refusal)),
+            Err(Refusal::VersionChanged { .. }) => Ok(Swap::Outdated),
+            Err(Refusal::NoSuchPool) => Ok(Swap::Dropped),
+            Err(refusal) => Err(Error::Refused { what: WHAT, refusal }),
         }
     }
+}
+
+/// Plans the first table of the new `pool`, and returns it with the part of `SetClass` that stores it. Disks that are
+/// unavailable or draining get no slots. Planning a large cluster blocks for a second.
+///
+/// The command is based on the version of the table of STANDARD in `view`. The removal of a disk changes that table
+/// ([`TableKeeper::fence_all`]), so a plan that uses the removed disk is refused (decision 0039).
+///
+/// # Errors
+///
+/// [`Error::Meta`], [`Error::Placement`], and as [`Fleet::read`].
+pub(crate) fn first_table(
+    view: &dyn View,
+    down: &BTreeSet<NodeId>,
+    pool: PoolId,
+    profile: Profile,
+    settings: &DiskPool,
+) -> Result<(Table, SetTable)> {
+    let specs = Fleet::read(view)?.specs_for(settings, down);
+    let disks = specs.iter().filter(|spec| spec.state != DiskState::Draining).count();
+    let vacant = Table::vacant_in(pool, profile, disks);
+    let mut table = vacant.clone();
+    table.apply(&placement::plan(&vacant, &specs))?;
+    let standard = query::pool_table(view, query::classes(view)?.standard_pool())?;
+    let based_on = standard.map_or(0, |document| document.version);
+    let command = SetTable { based_on, table: table.encode(), fences: fences(view, &vacant, &table)? };
+    Ok((table, command))
 }
 
 /// Returns the epoch fence of each placement group that differs between two placement tables.

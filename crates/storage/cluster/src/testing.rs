@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use env::{Env, Task};
 use meta::level;
-use placement::{DiskId, DiskSpec, DiskState, NodeId, Profile, RackId, Table};
+use meta::query::Classes;
+use meta::record::{DiskPool, Medium, PoolRecord, PoolState, StorageClass};
+use placement::{DiskId, DiskSpec, DiskState, NodeId, PoolId, Profile, RackId, Table};
 use tokio::sync::watch;
 
+use crate::pools::Pools;
 use crate::rpc::{FeatureLevels, Peers, Server, Tls};
 use crate::security::{CertificateAuthority, NodeCredentials, NodeKey};
 
@@ -97,7 +100,12 @@ pub(crate) fn placed_table(profile: (u8, u8), disks: u64) -> Table {
 
 /// Returns a placement table of profile `(data, parity)` over `disks` disks, numbered from 0, `per_node` of them on
 /// each node.
-pub(crate) fn placed_table_on((data, parity): (u8, u8), disks: u64, per_node: u64) -> Table {
+pub(crate) fn placed_table_on(profile: (u8, u8), disks: u64, per_node: u64) -> Table {
+    placed_table_in(PoolId::FIRST, profile, disks, per_node)
+}
+
+/// Returns a placement table as [`placed_table_on`] does, for `pool`.
+fn placed_table_in(pool: PoolId, (data, parity): (u8, u8), disks: u64, per_node: u64) -> Table {
     let disk = |number: u64| DiskSpec {
         id: DiskId(number.into()),
         node: NodeId(number / per_node),
@@ -106,7 +114,38 @@ pub(crate) fn placed_table_on((data, parity): (u8, u8), disks: u64, per_node: u6
         state: DiskState::In,
     };
     let disks: Vec<DiskSpec> = (0..disks).map(disk).collect();
-    let mut table = Table::vacant(Profile::new(data, parity).expect("a profile"), disks.len());
+    let mut table = Table::vacant_in(pool, Profile::new(data, parity).expect("a profile"), disks.len());
     table.apply(&placement::plan(&table, &disks)).expect("the plan is legal");
     table
+}
+
+/// The settings with which a test opens a pool.
+pub(crate) struct TestPool {
+    pub(crate) class: StorageClass,
+    pub(crate) profile: (u8, u8),
+    /// The pool has slots on this many disks, numbered from 0.
+    pub(crate) disks: u64,
+    pub(crate) disk_kind: Option<&'static str>,
+}
+
+impl TestPool {
+    pub(crate) fn standard(profile: (u8, u8), disks: u64) -> Self {
+        Self { class: StorageClass::Standard, profile, disks, disk_kind: None }
+    }
+}
+
+/// Returns the pools after `opened` were opened in this order, with `per_node` disks on each node. A pool is closed if
+/// a later one has the same class.
+pub(crate) fn opened_pools(opened: &[TestPool], per_node: u64) -> Pools {
+    let (mut classes, mut tables) = (Classes::default(), Vec::new());
+    for (pool, id) in opened.iter().zip((0..).map(PoolId)) {
+        let earlier = classes.pools.values_mut().filter(|earlier| earlier.class == pool.class);
+        earlier.for_each(|earlier| earlier.state = PoolState::Closed);
+        let medium = Medium::Disks(DiskPool { disk_kind: pool.disk_kind.map(str::to_owned), ..DiskPool::default() });
+        classes.pools.insert(id, PoolRecord { class: pool.class, medium, ..PoolRecord::default() });
+        classes.classes.entry(pool.class).or_default().pool = id;
+        classes.next_pool = PoolId(id.0 + 1);
+        tables.push(placed_table_in(id, pool.profile, pool.disks, per_node));
+    }
+    Pools::of(classes, tables)
 }

@@ -24,7 +24,7 @@ pub struct Overview {
     pub capacity: Capacity,
     /// The cluster ID, in hexadecimal.
     pub cluster: String,
-    /// The erasure coding profile.
+    /// The erasure coding profile of the class STANDARD.
     pub profile: String,
     /// The largest further failure of disks or nodes that the cluster tolerates, as a phrase.
     pub survives: &'static str,
@@ -36,7 +36,7 @@ pub struct Overview {
     pub nodes: Vec<NodeOverview>,
     /// The disks.
     pub disks: Vec<DiskOverview>,
-    /// The number of placement groups.
+    /// The number of placement groups of all pools.
     pub groups: usize,
     /// The number of slots whose shards are being copied to another disk.
     pub slots_moving: usize,
@@ -79,11 +79,13 @@ pub struct DiskOverview {
     /// The disk's state: `in`, `suspect`, `absent`, `offline`, `draining`, `empty` (drained), `out` (declared lost) or
     /// `removed`.
     pub state: &'static str,
+    /// The disk's kind, such as `ssd` or `hdd`, if it has one.
+    pub kind: Option<String>,
     /// Whether the disk is too full to accept new shards.
     pub full: bool,
     /// The disk's relative share of the data: its size in GiB when it joined.
     pub weight: u64,
-    /// The number of slots that the disk holds or is receiving.
+    /// The number of slots that the disk holds or is receiving, in all pools.
     pub slots: usize,
 }
 
@@ -106,10 +108,9 @@ impl Cluster {
             let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
             (metrics.current_leader, voters)
         };
-        let table = topology.table();
-        let slots = || table.groups().flat_map(|(_, group)| &group.slots);
+        let slots = || topology.slots();
         let mut held: BTreeMap<DiskId, usize> = BTreeMap::new();
-        for disk in slots().flat_map(|slot| slot.read_sources()) {
+        for disk in slots().flat_map(Slot::read_sources) {
             *held.entry(disk).or_insert(0) += 1;
         }
         let disk = |(node, id, entry): (NodeId, DiskId, &Entry)| {
@@ -119,6 +120,7 @@ impl Cluster {
                 node: node.0,
                 path: entry.path.display().to_string(),
                 state: state.shown(slots),
+                kind: entry.kind.clone(),
                 full: state.is_full(),
                 weight: entry.weight,
                 slots,
@@ -141,7 +143,7 @@ impl Cluster {
         });
         Ok(Overview {
             cluster: format!("{:032x}", self.cluster_id),
-            profile: table.profile().to_string(),
+            profile: topology.standard_table().profile().to_string(),
             survives: survival(health_status.tolerance.reads),
             health_status,
             capacity,
@@ -149,7 +151,7 @@ impl Cluster {
             leader,
             nodes: nodes.collect(),
             disks: fleet.all_disks().map(disk).collect(),
-            groups: table.groups().len(),
+            groups: topology.tables().map(|table| table.groups().len()).sum(),
             slots_moving: slots().filter(|slot| matches!(slot, Slot::Moving { .. })).count(),
             slots_rebuilding: slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count(),
             slots_vacant: slots().filter(|slot| matches!(slot, Slot::Vacant)).count(),

@@ -50,9 +50,8 @@ impl Cluster {
         if let Some(shortfall) = self.evidence().without_node(NodeId(node)).shortfall() {
             safety.object(format!("without this node, {shortfall}"));
         }
-        let is_filled =
-            |slot: &&Slot| slot.settled().is_some() && slot.read_sources().any(|disk| disks.contains(&disk));
-        let filled = topology.table().groups().flat_map(|(_, group)| &group.slots).filter(is_filled).count();
+        let is_filled = |slot: &Slot| slot.settled().is_some() && slot.read_sources().any(|disk| disks.contains(&disk));
+        let filled = topology.slots().filter(is_filled).count();
         if 0 < filled {
             safety.object("data is being moved or rebuilt on this node's disks".to_owned());
         }

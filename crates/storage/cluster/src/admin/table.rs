@@ -1,26 +1,30 @@
-//! The placement table in a form that operators can inspect.
+//! The placement tables in a form that operators can inspect.
 
 use placement::Slot;
 use serde::Serialize;
 
 use crate::cluster::Cluster;
 
-/// The placement table.
+/// The placement tables of all pools.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TableOverview {
-    /// Its version.
+    /// The version of the table of the class STANDARD.
     pub version: u32,
-    /// The erasure coding profile.
+    /// The erasure coding profile of the class STANDARD.
     pub profile: String,
-    /// The placement groups in order of their numbers.
+    /// The placement groups of all pools, in order of their numbers.
     pub groups: Vec<GroupOverview>,
 }
 
 /// One group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GroupOverview {
-    /// Its number.
+    /// The group's number, whose upper 16 bits are the pool.
     pub group: u32,
+    /// The group's pool.
+    pub pool: u16,
+    /// The erasure coding profile of the group's pool.
+    pub profile: String,
     /// The version of the placement table at which the group last changed.
     pub epoch: u32,
     /// The placement group's slots, by shard index.
@@ -53,15 +57,23 @@ impl From<Slot> for SlotOverview {
 }
 
 impl Cluster {
-    /// Returns this node's copy of the placement table.
+    /// Returns this node's copy of the placement tables.
     pub fn table_overview(&self) -> TableOverview {
         let topology = self.topology();
-        let table = topology.table();
-        let groups = table.groups().map(|(group, row)| GroupOverview {
-            group: group.0,
-            epoch: row.epoch.0,
-            slots: row.slots.iter().map(|slot| SlotOverview::from(*slot)).collect(),
+        let groups = topology.tables().flat_map(|table| {
+            table.groups().map(|(group, row)| GroupOverview {
+                group: group.0,
+                pool: table.pool().0,
+                profile: table.profile().to_string(),
+                epoch: row.epoch.0,
+                slots: row.slots.iter().map(|slot| SlotOverview::from(*slot)).collect(),
+            })
         });
-        TableOverview { version: table.version().0, profile: table.profile().to_string(), groups: groups.collect() }
+        let standard = topology.standard_table();
+        TableOverview {
+            version: standard.version().0,
+            profile: standard.profile().to_string(),
+            groups: groups.collect(),
+        }
     }
 }

@@ -32,7 +32,7 @@ pub(crate) struct DiskCapacity {
 pub struct Capacity {
     /// Bytes stored.
     pub used: u64,
-    /// The bytes of objects that still fit on the disks that respond.
+    /// The bytes of objects of the class STANDARD that still fit on the disks that respond.
     pub available: u64,
 }
 
@@ -115,11 +115,16 @@ impl Cluster {
     }
 
     /// As [`Cluster::capacity`], but `used` is computed from the shards on the disks that respond, including garbage.
+    /// All shards are counted as if they had the profile of the class STANDARD.
     pub async fn shard_capacity(&self) -> Capacity {
         let capacities = self.capacities().await;
         let topology = self.topology();
         let open = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.state().is_open());
-        capacities.capacity(&open.map(|(disk, _)| *disk).collect(), topology.table().profile())
+        let mut disks: BTreeSet<DiskId> = open.map(|(disk, _)| *disk).collect();
+        let standard = topology.standard_table();
+        let used = capacities.capacity(&disks, standard.profile()).used;
+        disks.retain(|disk| topology.accepts(standard.pool(), *disk));
+        Capacity { used, ..capacities.capacity(&disks, standard.profile()) }
     }
 
     /// Returns the capacities of the disks of all nodes that respond.

@@ -37,11 +37,11 @@ pub struct DiskHealth {
 pub struct Health {
     /// The health of each disk, including absent disks.
     pub disks: Vec<DiskHealth>,
-    /// The erasure coding profile.
+    /// The erasure coding profile of the class STANDARD.
     pub profile: Profile,
-    /// The number of slots without a disk.
+    /// The number of slots without a disk, in all pools.
     pub vacant_slots: usize,
-    /// The number of slots that are being moved or rebuilt.
+    /// The number of slots that are being moved or rebuilt, in all pools.
     pub slots_in_flight: usize,
     /// The mirrors of the metadata.
     pub mirrors: Vec<MirrorHealth>,
@@ -58,7 +58,6 @@ impl Health {
     pub(crate) fn of(node: NodeId, topology: &Topology, consensus: &RaftConsensus, mirror_count: usize) -> Self {
         let own_disks = topology.disks().values().filter(|cluster_disk| cluster_disk.node == node).count();
         let mirrors_wanted = mirror_count.min(own_disks);
-        let table = topology.table();
         let disk = |(&id, cluster_disk): (&DiskId, &ClusterDisk)| DiskHealth {
             id,
             node: cluster_disk.node,
@@ -66,12 +65,11 @@ impl Health {
             state: cluster_disk.state(),
         };
         let disks: Vec<DiskHealth> = topology.disks().iter().map(disk).collect();
-        let slots = || table.groups().flat_map(|(_, row)| &row.slots);
         Self {
             disks,
-            profile: table.profile(),
-            vacant_slots: slots().filter(|slot| slot.write_target().is_none()).count(),
-            slots_in_flight: slots().filter(|slot| slot.settled().is_some()).count(),
+            profile: topology.standard_table().profile(),
+            vacant_slots: topology.slots().filter(|slot| slot.write_target().is_none()).count(),
+            slots_in_flight: topology.slots().filter(|slot| slot.settled().is_some()).count(),
             mirrors: consensus.engine().mirrors(),
             mirrors_wanted,
             log_reread_at: consensus.engine().log_reread_at(),

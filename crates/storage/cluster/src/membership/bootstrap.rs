@@ -92,7 +92,7 @@ pub(crate) async fn identify(
 pub(crate) fn initial_profile(config: &ClusterConfig, disks: usize) -> Result<Profile> {
     // Assume that every listed machine has as many disks as this one, because all are started with the same command.
     let nodes = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map_or(1, |all| all.listed.len().max(1));
-    let profile = config.profile.unwrap_or(Profile::default_for(disks * nodes, nodes));
+    let profile = config.first_profile(disks * nodes, nodes)?;
     let waits = config.node.is_some() && (config.profile.is_some() || 1 < nodes);
     if disks < profile.shards() && !waits { Err(Error::TooFewDisks { profile, disks }) } else { Ok(profile) }
 }

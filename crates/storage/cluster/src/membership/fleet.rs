@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meta::View;
+use meta::record::DiskPool;
 use placement::{DiskId, DiskSpec, NodeId, RackId};
 
 use crate::disks::state::{DiskState, ObservedState};
@@ -10,6 +11,8 @@ use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
 use crate::error::Result;
 use crate::membership::nodes::{NODES, Nodes};
+use crate::pools::is_of_kind;
+use crate::topology::Labels;
 
 /// The list of nodes, and the roster of each node.
 pub(crate) struct Fleet {
@@ -47,12 +50,26 @@ impl Fleet {
         if down.contains(&node) { state.also_seen(ObservedState::Unreachable { full }) } else { state }
     }
 
-    /// Returns the disks as input for the planner. Unavailable disks keep their slots until they are declared lost.
-    pub(crate) fn specs(&self, down: &BTreeSet<NodeId>) -> Vec<DiskSpec> {
+    /// Returns the kinds of the disks and the racks of the nodes.
+    pub(crate) fn labels(&self) -> Labels {
+        let disk_kinds = self.all_disks().filter_map(|(_, id, entry)| Some((id, entry.kind.clone()?))).collect();
+        Labels { disk_kinds, racks: self.nodes.racks() }
+    }
+
+    /// Returns the disks as the planner's input for a pool with `settings`.
+    ///
+    /// Unavailable disks keep their slots until they are declared lost. Disks of another kind are passed as draining,
+    /// because the planner treats a disk that is not listed as lost.
+    pub(crate) fn specs_for(&self, settings: &DiskPool, down: &BTreeSet<NodeId>) -> Vec<DiskSpec> {
         let racks = self.nodes.racks();
         let spec = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             let rack = racks.get(&node).copied().unwrap_or(RackId(0));
-            DiskSpec { id, node, rack, weight: entry.weight, state: self.state(node, entry, down).planned() }
+            let state = if is_of_kind(settings, entry.kind.as_deref()) {
+                self.state(node, entry, down).planned()
+            } else {
+                placement::DiskState::Draining
+            };
+            DiskSpec { id, node, rack, weight: entry.weight, state }
         };
         self.disks().map(spec).collect()
     }

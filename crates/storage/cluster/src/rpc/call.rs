@@ -69,11 +69,16 @@ pub(crate) enum Method {
     Measure,
     /// Prepares or finishes a rotation of the root secret. Not supported by releases up to 0.6.1.
     RootSecret,
+    /// Requests the node's progress in rewriting, and the layouts and pools that it may still need. Used from feature
+    /// level 7 on.
+    Layouts,
+    /// Adds a directory as a disk of a given kind. Used from feature level 7 on.
+    AddDiskOfKind,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 23] = [
+    pub(crate) const ALL: [Self; 25] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -97,6 +102,8 @@ impl Method {
         Self::ShardDelete,
         Self::Measure,
         Self::RootSecret,
+        Self::Layouts,
+        Self::AddDiskOfKind,
     ];
 
     /// Returns the method's name in the request path.
@@ -125,6 +132,8 @@ impl Method {
             Self::ShardDelete => "shard/delete",
             Self::Measure => "node/measure",
             Self::RootSecret => "node/root-secret",
+            Self::Layouts => "node/layouts",
+            Self::AddDiskOfKind => "node/add-disk-of-kind",
         }
     }
 
@@ -153,7 +162,8 @@ impl Method {
             Self::Join | Self::RaftVote | Self::Gossip | Self::EffectsMarks | Self::OldestReader => Class::Control,
             Self::Introduce | Self::Addresses | Self::ReadClock => Class::Control,
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
-            Self::AddDisk | Self::DiskRooms | Self::Work | Self::RootSecret => Class::Metadata,
+            Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
+            Self::Work | Self::RootSecret | Self::Layouts => Class::Metadata,
             Self::Measure => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk

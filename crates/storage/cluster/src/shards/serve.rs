@@ -162,9 +162,10 @@ impl Handler for ShardService {
     }
 }
 
-/// Refuses a shard for a slot that the disk no longer holds, according to this node's placement table.
+/// Refuses a shard for a slot that the disk no longer holds, according to this node's placement table. A writer
+/// whose pool or group this node does not know yet is trusted.
 fn check_epoch(topology: &Topology, head: &Append) -> Outcome<()> {
-    let table = topology.table();
+    let Some(table) = topology.table_of(head.group.pool()) else { return Ok(()) };
     let shard = ShardIdentity::from(head.shard);
     let stripe = StripeId { write_id: shard.write_id, number: shard.stripe };
     // A split of the placement group may have moved the stripe to another group.

@@ -13,6 +13,7 @@ use super::message::{Append, Lookup, Outcome, Read, ShardName};
 use super::*;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::handle::{Destination, DiskHandle, ShardError};
+use crate::pools::{Pools, StoredTable};
 use crate::rpc::{Call, Method, Peers};
 use crate::testing::{CLUSTER, Door, Listening};
 use crate::topology::Publisher;
@@ -50,7 +51,7 @@ impl Pair {
         let (disk, _) = Disk::open(&env, Path::new("/disk"), &DiskConfig::new(CLUSTER)).unwrap();
         let disk = Arc::new(disk);
         let cluster_disks = [(DISK, ClusterDisk::open(OWNER, disk.clone()))].into();
-        let publisher = Arc::new(Publisher::new(Arc::new(table()), cluster_disks));
+        let publisher = Arc::new(Publisher::new(Pools::first(table()), cluster_disks));
 
         let door = Door::open(env.clone());
         let listening = Listening::start(&door, OWNER).await;
@@ -123,7 +124,7 @@ async fn a_shard_for_a_slot_that_the_disk_has_lost_is_refused() {
     }];
     table.apply(&Plan { based_on: table.version(), splits: 0, moves }).unwrap();
     let epoch = table.version();
-    pair.publisher.set_table(Arc::new(table));
+    pair.publisher.set_table(&StoredTable { table: Arc::new(table), version: 1 });
     assert_eq!(pair.append(shard(1, 10)).await, Err(ShardError::StaleEpoch { epoch }));
     assert_eq!(pair.disk.lookup(&identity(1)).await.unwrap(), None);
     // Handoff writes skip the slot check, and a writer with a newer table than this node's is trusted.

@@ -7,7 +7,7 @@ use cluster::{Cluster, DiskCommand, NoGroup, ObservedState, SlotSeen, Topology};
 use disk::Shard;
 use env::Failure;
 use erasure::{FramedShard, ShardIdentity};
-use placement::{DiskId, Epoch, Slot, StripeId};
+use placement::{DiskId, Epoch, PoolId, Slot, StripeId};
 
 use crate::machines::wait_until;
 use crate::world::{World, config, config_of, create_bucket, disk_at, has_bucket, path, slots};
@@ -53,7 +53,7 @@ async fn full_disks_take_no_new_stripes_until_space_returns() {
     }
     let node = world.open(3).await;
     let stripe = StripeId { write_id: 7, number: 0 };
-    assert!(node.topology().choose(stripe).is_ok());
+    assert!(node.topology().choose(PoolId::FIRST, stripe).is_ok());
     for cluster_disk in node.topology().disks().values() {
         // With a capacity of zero, the disk stays full even if the metadata frees space.
         world.files.set_capacity(&cluster_disk.path, 0);
@@ -66,17 +66,17 @@ async fn full_disks_take_no_new_stripes_until_space_returns() {
     world
         .wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.state().is_full()))
         .await;
-    assert_eq!(node.topology().choose(stripe).err(), Some(NoGroup::DisksFull));
+    assert_eq!(node.topology().choose(PoolId::FIRST, stripe).err(), Some(NoGroup::DisksFull));
     for number in 1..=3 {
         world.files.set_capacity(&path(number), 64 << 20);
     }
-    world.wait_for(&node, |topology| topology.choose(stripe).is_ok()).await;
+    world.wait_for(&node, |topology| topology.choose(PoolId::FIRST, stripe).is_ok()).await;
     node.close().await.unwrap();
 }
 
 /// Returns all slots that wait for a shard audit.
 pub(crate) fn in_flight(topology: &Topology) -> Vec<SlotSeen> {
-    let rows = topology.table().groups();
+    let rows = topology.tables().flat_map(|table| table.groups());
     let slots = rows.flat_map(|(group, row)| {
         let slots = row.slots.iter().zip(0u8..);
         slots.map(move |(&slot, index)| SlotSeen { group, index, slot, epoch: row.epoch })
@@ -146,13 +146,13 @@ async fn metadata_survives_the_loss_of_every_pair_of_disks_one_after_the_other()
 async fn vanished_disk_that_returns_goes_on_as_before() {
     let world = World::new(23);
     let node = world.open(6).await;
-    let table = node.topology().table().clone();
+    let table = node.topology().standard_table().clone();
     let disk = disk_at(&node.topology(), 2);
     world.files.vanish(&path(2));
     world.wait_for(&node, |topology| is_absent(topology, disk)).await;
     world.files.reattach(&path(2));
     world.wait_for(&node, |topology| !is_absent(topology, disk)).await;
-    assert_eq!(node.topology().table(), &table);
+    assert_eq!(node.topology().standard_table(), &table);
     node.close().await.unwrap();
 }
 
@@ -313,6 +313,6 @@ async fn order_of_the_directories_does_not_matter() {
     let node = world.later().try_open(&config_of(vec![2, 4, 3, 1])).await.unwrap();
     assert!(node.health().is_whole());
     (1..=4).for_each(|number| assert_eq!(disk_at(&node.topology(), number), disk_at(&before, number)));
-    assert_eq!(node.topology().table(), before.table());
+    assert_eq!(node.topology().standard_table(), before.standard_table());
     node.close().await.unwrap();
 }

@@ -6,6 +6,7 @@ mod consensus;
 mod disks;
 mod levels;
 mod machines;
+mod pools;
 mod removal;
 mod start;
 mod time;

@@ -17,12 +17,12 @@ async fn restart_finds_everything_as_it_was() {
         assert!(first.health().is_whole(), "{:?}", first.health());
         assert_eq!(first.health().profile.to_string(), profile);
         create_bucket(&first, "photos").await.unwrap().unwrap();
-        let (id, table) = (first.id(), first.topology().table().clone());
+        let (id, table) = (first.id(), first.topology().standard_table().clone());
         first.close().await.unwrap();
 
         let second = world.later().open(disks).await;
         assert_eq!(second.id(), id);
-        assert_eq!(second.topology().table(), &table, "a restart changed the placement");
+        assert_eq!(second.topology().standard_table(), &table, "a restart changed the placement");
         assert!(second.health().is_whole());
         assert!(has_bucket(&second, "photos").await);
         second.close().await.unwrap();
@@ -369,7 +369,7 @@ async fn inspection_changes_nothing() {
     world.make_directory(4);
     let node = world.later().try_open(&inspect((1..=6).collect())).await.unwrap();
     let topology = node.topology();
-    assert_eq!(topology.table(), before.table());
+    assert_eq!(topology.standard_table(), before.standard_table());
     assert_eq!(topology.disks()[&disk_at(&before, 4)].state().observed(), ObservedState::Absent);
     node.close().await.unwrap();
     assert!(world.files.list(&path(4)).unwrap().is_empty());
@@ -401,7 +401,7 @@ async fn empty_directories_replace_lost_disks() {
     node.close().await.unwrap();
 
     let node = world.later().open(6).await;
-    assert_eq!(node.topology().table(), after.table(), "a restart goes on with the same rebuild");
+    assert_eq!(node.topology().standard_table(), after.standard_table(), "a restart goes on with the same rebuild");
     node.close().await.unwrap();
     assert!(world.files.exists(Path::new("/srv/d1/joined")).unwrap());
 }

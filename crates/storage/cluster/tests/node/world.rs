@@ -205,7 +205,7 @@ pub(crate) fn disk_at(topology: &Topology, number: usize) -> DiskId {
 }
 
 pub(crate) fn slots(topology: &Topology, wish: impl Fn(&Slot) -> bool) -> usize {
-    topology.table().groups().flat_map(|(_, row)| &row.slots).filter(|slot| wish(slot)).count()
+    topology.slots().filter(wish).count()
 }
 
 pub(crate) async fn create_bucket(cluster: &Cluster, name: &str) -> meta::Result<Outcome> {

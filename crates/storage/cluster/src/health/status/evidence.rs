@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use placement::{DiskId, FaultTolerance, LiveDisk, LiveVoter, NodeId, RackId, Slot, Voters};
+use env::Bug;
+use meta::record::{PoolState, StorageClass};
+use placement::{DiskId, FaultTolerance, LiveDisk, LiveVoter, NodeId, PoolId, RackId, Slot, Table, Voters};
 
-use super::words::{BEING_REBUILT, NAMED_MAX, count, since};
+use super::tolerances::{PoolTolerance, Tolerances};
+use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, count, since};
 use crate::cluster::Cluster;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::health::availability::Availability;
@@ -43,9 +46,39 @@ impl Evidence {
         self
     }
 
-    /// Computes how many further failures are tolerated.
-    pub(crate) fn tolerance(&self) -> FaultTolerance {
-        FaultTolerance::of(self.topology.table(), &self.live_disks(), &self.live_voters())
+    /// Returns these observations with `mirror_count` metadata mirrors assumed on each node, for a what-if check.
+    pub(crate) fn with_mirror_count(mut self, mirror_count: usize) -> Self {
+        self.mirror_count = mirror_count;
+        self
+    }
+
+    /// Computes how many further failures each pool tolerates.
+    pub(super) fn tolerances(&self) -> Tolerances {
+        let (standard, classes) = (self.topology.standard_table(), self.topology.classes());
+        let others = classes.disk_pools().filter(|(pool, _, _)| *pool != standard.pool());
+        let others = others
+            .filter(|(_, record, _)| record.state == PoolState::Open || !Bug::HealthByNewProfile.is_injected())
+            .filter_map(|(pool, record, _)| {
+                Some(self.assess(self.topology.table_of(pool)?, record.class, record.state))
+            });
+        Tolerances {
+            standard: self.assess(standard, StorageClass::Standard, PoolState::Open),
+            others: others.collect(),
+        }
+    }
+
+    fn assess(&self, table: &Table, class: StorageClass, state: PoolState) -> PoolTolerance {
+        let disks = self.live_disks_of(table.pool());
+        let takers = disks.values().filter(|disk| disk.takes_shards).count();
+        let tolerance = FaultTolerance::of(table, &disks, &self.live_voters());
+        PoolTolerance { class, state, profile: table.profile(), tolerance, takers }
+    }
+
+    /// Computes how many further failures a new pool would tolerate, given its `planned` first table.
+    pub(crate) fn tolerance_of(&self, planned: &Table) -> FaultTolerance {
+        let holders = planned.disks();
+        let disks = self.live_disks_writing_to(|disk| holders.binary_search(&disk).is_ok());
+        FaultTolerance::of(planned, &disks, &self.live_voters())
     }
 
     fn is_down(&self, node: NodeId) -> bool {
@@ -64,20 +97,32 @@ impl Evidence {
         self.availability.racks.values().collect::<BTreeSet<_>>().len()
     }
 
-    /// Returns the available disks. A disk whose file system is unknown is assumed to have its own.
+    /// Returns the available disks.
     fn live_disks(&self) -> BTreeMap<DiskId, LiveDisk> {
+        self.live_disks_writing_to(|_| true)
+    }
+
+    /// Returns the available disks. Only those that the writers of `pool` use count as accepting shards.
+    fn live_disks_of(&self, pool: PoolId) -> BTreeMap<DiskId, LiveDisk> {
+        let topology = &self.topology;
+        // Writers skip a disk without a slot. Before the first placement, every disk is about to get slots.
+        let is_placed = topology.disks().keys().any(|id| topology.has_slot(*id));
+        let is_eligible = |disk| topology.accepts(pool, disk) && (topology.has_slot(disk) || !is_placed);
+        self.live_disks_writing_to(|disk| topology.has_slot_in(pool, disk) || is_eligible(disk))
+    }
+
+    /// Returns the available disks, of which only those that pass `is_target` count as accepting shards. A disk whose
+    /// file system is unknown is assumed to have its own.
+    fn live_disks_writing_to(&self, is_target: impl Fn(DiskId) -> bool) -> BTreeMap<DiskId, LiveDisk> {
         let is_responsive = |(id, cluster_disk): &(&DiskId, &ClusterDisk)| {
             cluster_disk.is_responsive() && !self.is_down(cluster_disk.node) && !self.without_disks.contains(id)
         };
-        let is_placed = self.topology.disks().keys().any(|id| self.topology.has_slot(*id));
         let mut devices: BTreeMap<(NodeId, Result<u64, DiskId>), u64> = BTreeMap::new();
         let live = self.topology.disks().iter().filter(is_responsive).map(|(&id, cluster_disk)| {
             let file_system = self.availability.file_systems.get(&id).copied().ok_or(id);
             let next = devices.len() as u64;
             let device = *devices.entry((cluster_disk.node, file_system)).or_insert(next);
-            // Writers skip a disk without a slot. Before the first placement, every disk is about to get slots.
-            let is_skipped = is_placed && !self.topology.has_slot(id);
-            let (node, takes_shards) = (cluster_disk.node, cluster_disk.state().takes_shards() && !is_skipped);
+            let (node, takes_shards) = (cluster_disk.node, cluster_disk.state().takes_shards() && is_target(id));
             (id, LiveDisk { node, rack: self.rack(node), device, takes_shards })
         });
         live.collect()
@@ -107,10 +152,9 @@ impl Evidence {
         missing.extend(self.missing_disks());
         let full = self.topology.disks().values().filter(|cluster_disk| cluster_disk.state().is_full()).count();
         missing.extend((0 < full).then(|| format!("{} full", are(full, "disk"))));
-        let slots = || self.topology.table().groups().flat_map(|(_, group)| &group.slots);
-        let (known, shards) = (self.topology.disks().len(), self.topology.table().profile().shards());
-        let vacant = slots().filter(|slot| matches!(slot, Slot::Vacant)).count();
-        let rebuilt = slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count();
+        let (known, shards) = (self.topology.disks().len(), self.topology.standard_table().profile().shards());
+        let vacant = self.topology.slots().filter(|slot| matches!(slot, Slot::Vacant)).count();
+        let rebuilt = self.topology.slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count();
         if known < shards {
             missing.push(format!("only {} configured, but the erasure code needs {shards}", are(known, "disk")));
         } else if 0 < vacant {
@@ -162,7 +206,12 @@ impl Evidence {
 
     /// Describes which requests cannot be served, without naming nodes or disks. Returns `None` if all can be served.
     pub(crate) fn shortfall(&self) -> Option<String> {
-        let tolerance = self.tolerance();
+        self.shortfall_of(&self.tolerances())
+    }
+
+    /// Returns the result of [`Evidence::shortfall`] for `tolerances` that have already been computed.
+    pub(super) fn shortfall_of(&self, tolerances: &Tolerances) -> Option<String> {
+        let tolerance = tolerances.weakest();
         if tolerance.reads.is_some() && tolerance.writes.is_some() {
             return None;
         }
@@ -180,13 +229,14 @@ impl Evidence {
         if tolerance.reads.is_none() && !self.is_incomplete() {
             return Some("some objects cannot be read".to_owned());
         }
-        let takers = self.live_disks().values().filter(|disk| disk.takes_shards).count();
-        Some(too_few(takers, self.topology.table().profile().write_quorum()))
+        let pool = tolerances.unwritable().unwrap_or(&tolerances.standard);
+        let phrase = too_few(pool.takers, pool.profile.write_quorum());
+        Some(if pool.class == StorageClass::Standard { phrase } else { format!("in class {}, {phrase}", pool.class) })
     }
 
-    /// Returns whether the cluster has fewer disks in total than the write quorum.
+    /// Returns whether the cluster has fewer disks in total than the write quorum of the class STANDARD.
     pub(super) fn is_incomplete(&self) -> bool {
-        self.topology.disks().len() < self.topology.table().profile().write_quorum()
+        self.topology.disks().len() < self.topology.standard_table().profile().write_quorum()
     }
 
     /// Returns remarks on the configuration that are not faults.
@@ -195,8 +245,8 @@ impl Evidence {
         // Ignore disks whose file system is unknown, as it is briefly after startup and on nodes with earlier releases.
         live.retain(|id, _| self.availability.file_systems.contains_key(id));
         let file_systems: BTreeSet<u64> = live.values().map(|disk| disk.device).collect();
-        if self.topology.table().profile().parity() == 0 {
-            return vec!["objects have no parity, and adding disks does not add parity".to_owned()];
+        if self.topology.standard_table().profile().parity() == 0 {
+            return vec![NO_PARITY.to_owned()];
         }
         if file_systems.len() == live.len() {
             return Vec::new();
@@ -253,10 +303,22 @@ impl Cluster {
             now,
             voters,
             can_commit: self.consensus.can_commit(),
-            mirror_count: self.mirror_count,
+            mirror_count: self.mirrors_wanted(),
             without_nodes: BTreeSet::new(),
             without_disks: BTreeSet::new(),
         }
+    }
+
+    /// Returns the nodes that this node considers down.
+    pub(crate) fn down_nodes(&self) -> BTreeSet<NodeId> {
+        self.availability_tracker.current().down.into_keys().collect()
+    }
+
+    /// Returns the further failures that `pool` tolerates, or `None` if it has no placement table. Performs no I/O.
+    pub fn pool_tolerance(&self, pool: PoolId) -> Option<FaultTolerance> {
+        let evidence = self.evidence();
+        let table = evidence.topology.table_of(pool)?;
+        Some(FaultTolerance::of(table, &evidence.live_disks_of(pool), &evidence.live_voters()))
     }
 
     /// Returns the cluster's health status as this node sees it. Performs no I/O.

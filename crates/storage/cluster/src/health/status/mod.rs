@@ -1,9 +1,13 @@
 //! [`HealthStatus`]: the health status of the cluster, and its summary in one sentence.
 //!
-//! [`FaultTolerance`] computes how many more failures are tolerated, from the placement table and the disks and nodes
+//! [`FaultTolerance`] computes how many more failures are tolerated, from the placement tables and the disks and nodes
 //! that respond. Status output, health checks, metrics and the safety checks of commands all use that one result.
+//!
+//! The weakest pool determines the tolerance of reads, and the weakest open pool that of writes. Readiness depends only
+//! on the open pool of the class STANDARD.
 
 mod evidence;
+mod tolerances;
 mod unreadable;
 mod words;
 
@@ -12,7 +16,7 @@ use placement::{FaultTolerance, Losses};
 pub(crate) use evidence::Evidence;
 pub use evidence::too_few;
 pub use unreadable::UnreadableObjects;
-use words::{BEING_REBUILT, first_of, outlook};
+use words::{BEING_REBUILT, first_of, outlook, outlook_of_new};
 
 /// The health state of the cluster, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,8 +66,10 @@ impl HealthState {
 pub struct HealthStatus {
     /// The overall state.
     pub state: HealthState,
-    /// How many further failures are tolerated.
+    /// The further failures after which all pools can be read, and those after which all open pools can be written.
     pub tolerance: FaultTolerance,
+    /// The tolerance of the open pool of the class STANDARD, if it differs from `tolerance`.
+    pub tolerance_of_new: Option<FaultTolerance>,
     /// Descriptions of the unavailable nodes, disks and slots.
     pub missing: Vec<String>,
     /// Background work that fails while objects are served, as phrases.
@@ -74,6 +80,8 @@ pub struct HealthStatus {
     pub is_incomplete: bool,
     /// How many objects lack more shards than their parity, as a phrase.
     unreadable: String,
+    /// A phrase about the objects that are still in closed pools, or an empty string.
+    rewriting: String,
     /// Remarks on the configuration that are not faults.
     notes: Vec<String>,
     /// A description of the further failures that the cluster tolerates, as complete sentences.
@@ -83,19 +91,33 @@ pub struct HealthStatus {
 impl HealthStatus {
     /// Computes the health status from `evidence`.
     pub(crate) fn of(evidence: &Evidence) -> Self {
-        let tolerance = evidence.tolerance();
+        let tolerances = evidence.tolerances();
+        let (tolerance, standard) = (tolerances.weakest(), tolerances.standard.tolerance);
         let missing = evidence.missing();
+        let (nodes, racks) = (evidence.node_count(), evidence.rack_count());
+        let of_new = outlook_of_new(standard, nodes, racks).filter(|_| standard.reads != tolerance.reads);
+        let outlook = [outlook(tolerance, !missing.is_empty(), nodes, racks), of_new.unwrap_or_default()];
         Self {
             state: health_state(evidence, tolerance, missing.is_empty()),
-            outlook: outlook(tolerance, !missing.is_empty(), evidence.node_count(), evidence.rack_count()),
+            outlook: outlook.join(" ").trim().to_owned(),
             missing,
             warnings: Vec::new(),
-            shortfall: evidence.shortfall(),
+            shortfall: evidence.shortfall_of(&tolerances),
             is_incomplete: evidence.is_incomplete(),
             unreadable: String::new(),
-            notes: evidence.notes(),
+            rewriting: tolerances.weaker_closed_pools(),
+            notes: tolerances.weaker_classes().chain(evidence.notes()).collect(),
             tolerance,
+            tolerance_of_new: (standard != tolerance).then_some(standard),
         }
+    }
+
+    /// Replaces the remark about objects in closed pools with `progress`, a phrase that has the rewriter's figures. The
+    /// health state does not change.
+    #[must_use]
+    pub fn with_rewriting(mut self, progress: String) -> Self {
+        self.rewriting = progress;
+        self
     }
 
     /// Adds the number of `stripes` that wait for repair to the health status. Any such stripe makes the status at
@@ -140,10 +162,10 @@ impl HealthStatus {
         self
     }
 
-    /// Returns whether the node is ready for clients: objects can be read, and the cluster has enough disks for a write
-    /// quorum, whether or not they are available.
+    /// Returns whether the node is ready for clients: the open pool of the class STANDARD can be read, and the cluster
+    /// has enough disks for its write quorum, whether or not they are available.
     pub fn is_ready(&self) -> bool {
-        self.tolerance.reads.is_some() && !self.is_incomplete
+        self.tolerance_of_new.unwrap_or(self.tolerance).reads.is_some() && !self.is_incomplete
     }
 
     /// Returns the status as one line, such as `DEGRADED: node 3 has been down for 12 s. Tolerates the loss of 1 more
@@ -151,7 +173,8 @@ impl HealthStatus {
     pub fn sentence(&self) -> String {
         let shortfall = self.shortfall.clone().unwrap_or_default();
         let (missing, warnings) = (self.missing.join(", "), first_of(&self.warnings));
-        let parts = [self.unreadable.clone(), missing, shortfall, warnings, self.notes.join(", ")];
+        let parts =
+            [self.unreadable.clone(), missing, shortfall, warnings, self.rewriting.clone(), self.notes.join(", ")];
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         let findings = if parts.is_empty() { String::new() } else { format!("{}. ", parts.join("; ")) };
         format!("{}: {findings}{}", self.state.title(), self.outlook).trim_end().to_owned()

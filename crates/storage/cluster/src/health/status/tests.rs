@@ -5,14 +5,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use meta::record::StorageClass;
 use placement::{DiskId, NodeId, RackId};
 
 use super::*;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::{DiskState, ObservedState};
 use crate::health::availability::Availability;
-use crate::testing::placed_table_on;
-use crate::topology::Publisher;
+use crate::testing::{TestPool, opened_pools};
+use crate::topology::{Labels, Topology};
 
 const NOW: Duration = Duration::from_secs(10_000);
 
@@ -25,11 +26,13 @@ struct Scene {
     /// Nodes, and for how many seconds they have been down.
     down: Vec<(u64, u64)>,
     per_file_system: u64,
+    /// The number of disks, counted from the first, that have the kind `ssd`.
+    ssds: u64,
 }
 
 impl Scene {
     fn new(profile: (u8, u8), disks: u64, per_node: u64) -> Self {
-        Self { profile, disks, per_node, absent: Vec::new(), down: Vec::new(), per_file_system: 1 }
+        Self { profile, disks, per_node, absent: Vec::new(), down: Vec::new(), per_file_system: 1, ssds: 0 }
     }
 
     fn node(&self, disk: u64) -> NodeId {
@@ -37,6 +40,10 @@ impl Scene {
     }
 
     fn evidence(&self) -> Evidence {
+        self.evidence_with(&[TestPool::standard(self.profile, self.disks)])
+    }
+
+    fn evidence_with(&self, pools: &[TestPool]) -> Evidence {
         let cluster_disk = |disk: u64| {
             let state =
                 match (self.absent.contains(&disk), self.down.iter().any(|(node, _)| *node == self.node(disk).0)) {
@@ -47,7 +54,9 @@ impl Scene {
             let path = PathBuf::from(format!("/disk{disk}"));
             (DiskId(disk.into()), ClusterDisk::remote(self.node(disk), path, DiskState::default().seen(state), None))
         };
-        let table = placed_table_on(self.profile, self.disks, self.per_node);
+        let pools = opened_pools(pools, self.per_node);
+        let disk_kinds = (0..self.ssds).map(|disk| (DiskId(disk.into()), "ssd".to_owned())).collect();
+        let labels = Arc::new(Labels { disk_kinds, ..Labels::default() });
         let nodes: BTreeSet<NodeId> = (0..self.disks).map(|disk| self.node(disk)).collect();
         let long_ago = |seconds: u64| NOW - Duration::from_secs(seconds);
         let availability = Availability {
@@ -58,7 +67,7 @@ impl Scene {
         };
         let cluster_disks: BTreeMap<DiskId, ClusterDisk> = (0..self.disks).map(cluster_disk).collect();
         Evidence {
-            topology: Publisher::new(Arc::new(table), cluster_disks).current(),
+            topology: Arc::new(Topology::new(pools, labels, cluster_disks)),
             availability,
             now: NOW,
             voters: nodes.iter().copied().take(if nodes.len() < 3 { 1 } else { 3 }).collect(),
@@ -76,10 +85,9 @@ impl Scene {
 
 #[test]
 fn a_disk_without_a_slot_does_not_count_for_writes() {
-    let mut evidence = Scene { absent: vec![0, 1], ..Scene::new((4, 2), 7, 7) }.evidence();
-    assert!(evidence.tolerance().writes.is_some());
-    let cluster_disks = evidence.topology.disks().clone();
-    evidence.topology = Publisher::new(Arc::new(placed_table_on((4, 2), 6, 7)), cluster_disks).current();
+    let scene = Scene { absent: vec![0, 1], ..Scene::new((4, 2), 7, 7) };
+    assert!(HealthStatus::of(&scene.evidence()).tolerance.writes.is_some());
+    let evidence = scene.evidence_with(&[TestPool::standard((4, 2), 6)]);
     assert_eq!(HealthStatus::of(&evidence).state, HealthState::Unwritable);
 }
 
@@ -140,8 +148,8 @@ fn the_health_status_says_what_is_missing_and_what_may_fail_next() {
         ),
         (
             Scene::new((1, 0), 1, 1),
-            "AT RISK: objects have no parity, and adding disks does not add parity. Does not tolerate the loss of a \
-             disk.",
+            "AT RISK: objects have no parity (to add parity, add disks and run `stonecrop admin class set STANDARD \
+             --erasure K+M`). Does not tolerate the loss of a disk.",
         ),
     ];
     for (scene, expected) in cases {
@@ -181,4 +189,54 @@ fn warnings_end_health_but_not_readiness() {
         "DEGRADED: a site fails, and 1 more warning. Tolerates the loss of 4 disks or 1 node."
     );
     assert!(warned.is_ready());
+}
+
+#[test]
+fn a_closed_pool_limits_the_tolerance_of_reads_until_it_is_dropped() {
+    let pools = [TestPool::standard((1, 0), 6), TestPool::standard((4, 2), 6)];
+    let status = HealthStatus::of(&Scene::new((4, 2), 6, 6).evidence_with(&pools));
+    let outlook = "Does not tolerate the loss of a disk. New objects of class STANDARD tolerate the loss of 2 disks.";
+    assert_eq!(
+        status.sentence(),
+        format!("AT RISK: objects that have not been rewritten yet are stored as 1+0. {outlook}")
+    );
+    assert_eq!(status.tolerance_of_new.unwrap().reads.unwrap().disks, 2);
+    assert_eq!(
+        status.with_rewriting("3 GiB are left".to_owned()).sentence(),
+        format!("AT RISK: 3 GiB are left. {outlook}")
+    );
+
+    let status = HealthStatus::of(&Scene { absent: vec![0], ..Scene::new((4, 2), 6, 6) }.evidence_with(&pools));
+    assert_eq!(status.state, HealthState::Unavailable);
+    assert!(status.tolerance.writes.is_some() && status.is_ready(), "new objects are still served");
+}
+
+#[test]
+fn a_closed_pool_does_not_limit_writes() {
+    let scene = Scene { absent: vec![4, 5], ..Scene::new((1, 2), 6, 6) };
+    let status =
+        HealthStatus::of(&scene.evidence_with(&[TestPool::standard((4, 2), 6), TestPool::standard((1, 2), 3)]));
+    assert_eq!((status.state, status.shortfall), (HealthState::AtRisk, None));
+}
+
+#[test]
+fn a_stronger_closed_pool_does_not_change_the_status() {
+    let scene = Scene::new((1, 1), 6, 6);
+    let evidence = scene.evidence_with(&[TestPool::standard((4, 2), 6), TestPool::standard((1, 1), 6)]);
+    assert_eq!(HealthStatus::of(&evidence), HealthStatus::of(&scene.evidence()));
+}
+
+#[test]
+fn only_the_disks_of_its_kind_count_for_the_writes_of_a_class() {
+    let on_ssds = TestPool { class: StorageClass::OnezoneIa, profile: (1, 1), disks: 2, disk_kind: Some("ssd") };
+    let pools = [TestPool::standard((4, 2), 8), on_ssds];
+    let scene = || Scene { ssds: 2, ..Scene::new((4, 2), 8, 8) };
+    assert_eq!(
+        HealthStatus::of(&scene().evidence_with(&pools)).sentence(),
+        "HEALTHY: class ONEZONE_IA is stored as 1+1. Tolerates the loss of 1 disk. Writes stop after the loss of 1 \
+         disk. New objects of class STANDARD tolerate the loss of 2 disks."
+    );
+    let status = HealthStatus::of(&Scene { absent: vec![0], ..scene() }.evidence_with(&pools));
+    assert!(status.state == HealthState::Unwritable && status.is_ready());
+    assert_eq!(status.shortfall.unwrap(), format!("in class ONEZONE_IA, {}", too_few(1, 2)));
 }

@@ -10,6 +10,10 @@ pub(super) const NAMED_MAX: usize = 3;
 /// The phrase in the health status for slots whose shards are being rebuilt.
 pub(super) const BEING_REBUILT: &str = "missing data is being rebuilt";
 
+/// The remark in the health status for a class STANDARD without parity.
+pub(super) const NO_PARITY: &str =
+    "objects have no parity (to add parity, add disks and run `stonecrop admin class set STANDARD --erasure K+M`)";
+
 /// Formats a count: `1 disk`, `2 disks`.
 pub(super) fn count(number: usize, what: &str) -> String {
     if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
@@ -53,6 +57,14 @@ pub(super) fn outlook(tolerance: FaultTolerance, is_degraded: bool, node_count: 
     };
     let writes = end_of_writes(tolerance, is_degraded, node_count, rack_count);
     format!("Tolerates the loss of {}.{fatal}{writes}", borne.join(" or "))
+}
+
+/// Describes the further failures that new objects tolerate, as a sentence. Returns `None` if they tolerate none.
+pub(super) fn outlook_of_new(tolerance: FaultTolerance, node_count: usize, rack_count: usize) -> Option<String> {
+    let kinds = kinds(tolerance.reads?, node_count, rack_count).into_iter();
+    let borne: Vec<String> =
+        kinds.filter(|(_, number)| 0 < *number).map(|(what, number)| count(number, what)).collect();
+    (!borne.is_empty()).then(|| format!("New objects of class STANDARD tolerate the loss of {}.", borne.join(" or ")))
 }
 
 /// Describes the failure that stops writes, if writes stop before reads do.
