@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::etag::Etag;
 use crate::keys::ObjectEncryption;
 use crate::multipart::upload::{UploadId, Uploads};
+use crate::object::class_name;
 use crate::read::get::{ByteRange, ObjectBody, RESTARTS_MAX};
 use crate::version::VersionName;
 
@@ -104,11 +105,7 @@ impl Uploads<'_> {
                         checksum: part.checksum,
                         size,
                         range,
-                        storage_class: part
-                            .record
-                            .transitioned_to
-                            .map(|class| class.name().to_owned())
-                            .or(part.record.storage_class),
+                        storage_class: class_name(part.record.class()),
                         version: part.version,
                         encryption: encryption.map(|encryption| encryption.method),
                         body,
