@@ -7,7 +7,6 @@ use bytes::Bytes;
 use encryption::DataKey;
 use env::Env;
 use futures_util::stream;
-use meta::query;
 use meta::record::{Body, ObjectRecord, WriteId};
 use tokio::sync::mpsc;
 
@@ -15,10 +14,12 @@ use crate::active::{ActiveRead, ActiveWrite};
 use crate::budget::MemoryBudget;
 use crate::error::{Error, Result};
 use crate::metadata::Metadata;
-use crate::read::decrypt::{Sources, decrypt_small};
+use crate::read::decrypt::decrypt_small;
 use crate::read::download::Download;
 use crate::read::get::ObjectBody;
-use crate::shards::{Shards, Stripe};
+use crate::read::sources::Sources;
+use crate::shards::Shards;
+use crate::tier::Tiers;
 use crate::write::etag_hasher::EtagHasher;
 
 /// Stores and reads bodies within a shared memory budget. It knows nothing of keys and buckets. `write::body_writer`
@@ -26,6 +27,7 @@ use crate::write::etag_hasher::EtagHasher;
 pub(crate) struct BodyStore {
     pub(crate) metadata: Arc<Metadata>,
     pub(crate) shards: Shards,
+    pub(crate) tiers: Tiers,
     pub(crate) budget: MemoryBudget,
     pub(crate) etags: EtagHasher,
     /// Size of the data shards of a full stripe, in bytes.
@@ -44,14 +46,6 @@ impl BodyStore {
         self.metadata.begin_write()
     }
 
-    /// Returns the stripe as the current manifest describes it, if its shard locations differ from those in `stripe`.
-    pub(crate) async fn newer_stripe(&self, stripe: &Stripe) -> Result<Option<Stripe>> {
-        let write_id = stripe.write_id;
-        let segment = self.metadata.query(move |view| query::segment_of(view, write_id)).await?;
-        let newer = segment.map(|segment| Stripe::of(&segment, stripe.number));
-        Ok(newer.filter(|newer| !newer.is_where(stripe)))
-    }
-
     /// Queues the deletion of a write that will never be committed. If the queue is full, orphan collection finds the
     /// shards later.
     pub(crate) fn discard(&self, write_id: WriteId) {
@@ -60,8 +54,8 @@ impl BodyStore {
         }
     }
 
-    /// Starts to read `range` of the body of `record`. `keys` are its data keys if it is encrypted. The first stripe
-    /// has been read on return.
+    /// Starts to read `range` of the body of `record` from the present layouts of its writes. `keys` are its data keys
+    /// if it is encrypted. The first portion has been read on return.
     pub(crate) async fn open(
         self: &Arc<Self>,
         record: &ObjectRecord,
@@ -87,7 +81,8 @@ impl BodyStore {
         if range.is_empty() {
             return Ok(Box::pin(stream::empty()));
         }
-        let sources = Sources::new(record, keys, &range)?;
+        let mut sources = Sources::new(record, keys, &range)?;
+        self.follow_forwards(&mut sources).await?;
         Ok(Box::pin(Download::begin(self.clone(), sources, range, reading).await?))
     }
 }

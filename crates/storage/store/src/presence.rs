@@ -20,8 +20,16 @@ pub(crate) enum Presence {
     Present,
     /// All disks that may hold the shard respond, and none has an intact copy.
     Lost,
-    /// A disk that may hold the shard does not respond.
+    /// A disk that may hold the shard does not respond, or this node lacks the table of the shard's pool.
     Unknown,
+}
+
+/// The smallest failure domain that contains both this node and a disk.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Distance {
+    Node,
+    Rack,
+    Cluster,
 }
 
 /// Pending shard lookups by disk: the position of each lookup in the list of results, and the shard to look up.
@@ -59,8 +67,8 @@ impl Shards {
 
     /// Returns whether a shard appears to be present, without contacting another node.
     pub(crate) async fn seems_present(&self, topology: &Topology, stripe: &Stripe, index: u8) -> bool {
-        let slot = stripe.slot(topology.table(), index);
-        for disk in stripe.locations(topology.table(), index) {
+        let slot = stripe.slot(topology, index);
+        for disk in stripe.locations(topology, index) {
             let is_there = match topology.disk(disk) {
                 None => false,
                 Some(DiskHandle::Local(local)) => has_whole(local, stripe, index).await,
@@ -73,15 +81,21 @@ impl Shards {
         false
     }
 
-    /// Returns whether a shard's slot is on a disk of this node.
-    pub(crate) fn is_near(&self, topology: &Topology, stripe: &Stripe, index: u8) -> bool {
-        let target = stripe.target(topology.table(), index).and_then(|disk| topology.disk(disk));
-        target.is_some_and(|disk| disk.local().is_some())
+    /// Sorts the shards `indices` of a stripe: those on this node first, then those in its rack, then the others.
+    pub(crate) fn sort_by_distance(&self, stripe: &Stripe, indices: &mut [u8]) {
+        let topology = self.cluster().topology();
+        let own_disk = topology.local_disks().next().map(|disk| DiskId(disk.identity().disk_id));
+        let own_rack = own_disk.and_then(|disk| topology.rack(disk));
+        indices.sort_by_cached_key(|index| match stripe.target(&topology, *index) {
+            Some(disk) if topology.disk(disk).is_some_and(|disk| disk.local().is_some()) => Distance::Node,
+            Some(disk) if topology.rack(disk) == own_rack => Distance::Rack,
+            Some(_) | None => Distance::Cluster,
+        });
     }
 
     /// Returns whether a shard's slot is on a local disk whose index lists the shard as intact.
     pub(crate) async fn is_at_own_slot(&self, topology: &Topology, stripe: &Stripe, index: u8) -> bool {
-        match stripe.target(topology.table(), index).and_then(|disk| topology.disk(disk)?.local()) {
+        match stripe.target(topology, index).and_then(|disk| topology.disk(disk)?.local()) {
             Some(disk) => has_whole(disk, stripe, index).await,
             None => false,
         }
@@ -91,7 +105,7 @@ impl Shards {
     pub(crate) async fn are_at_slots(&self, topology: &Topology, shards: &[(Stripe, u8)]) -> Vec<bool> {
         let mut open = Open::new();
         for (position, (stripe, index)) in shards.iter().enumerate() {
-            if let Some(target) = stripe.target(topology.table(), *index) {
+            if let Some(target) = stripe.target(topology, *index) {
                 open.entry(target).or_default().push((position, stripe.identity(*index)));
             }
         }
@@ -114,10 +128,11 @@ impl Shards {
     }
 }
 
-/// Calls `query` for each reachable disk that may hold a shard. Returns `false` if any such disk is unreachable.
+/// Calls `query` for each reachable disk that may hold a shard. Returns `false` if any such disk is unreachable or
+/// unknown.
 fn query_disks(topology: &Topology, stripe: &Stripe, index: u8, mut query: impl FnMut(DiskId, &DiskHandle)) -> bool {
-    let mut all_respond = true;
-    for disk in stripe.locations(topology.table(), index) {
+    let mut all_respond = stripe.is_placed(topology);
+    for disk in stripe.locations(topology, index) {
         match topology.disk(disk) {
             Some(handle) => query(disk, handle),
             // A handoff disk that has since left the cluster or been declared lost cannot have the shard.

@@ -11,7 +11,7 @@ use encryption::{Method, Protection, SegmentName};
 use env::UnixMillis;
 use meta::command::{ANNOTATION_SIZE_MAX, DeleteAnnotation, NewAnnotation, PutAnnotation};
 use meta::query;
-use meta::record::{Body as RecordBody, ObjectRecord};
+use meta::record::{Body as RecordBody, ObjectRecord, StorageClass};
 use meta::{Command, Refusal, Reply};
 
 pub(crate) use self::copy::StoredAnnotations;
@@ -275,6 +275,7 @@ impl Annotations<'_> {
         let write = self.store.metadata().begin_write();
         let algorithm = expected.checksum.algorithm().unwrap_or(CHECKSUM_DEFAULT);
         let plan = BodyPlan {
+            class: StorageClass::Standard,
             expected,
             algorithms: &[algorithm],
             inline_size_max,

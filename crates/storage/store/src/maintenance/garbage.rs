@@ -193,14 +193,16 @@ impl GarbageCollector {
         let topology = self.store.cluster().topology();
         let id = DiskId(disk.identity().disk_id);
         let holds = |group: GroupId, index: u8| {
-            let group = topology.table().group(group);
-            let slot = group.and_then(|group| group.slots.get(usize::from(index)));
+            let slot = topology.group(group).and_then(|group| group.slots.get(usize::from(index)));
             slot.is_some_and(|slot| slot.read_sources().any(|source| source == id))
         };
         // Most shards need no manifest lookup, because this disk holds their slot in every group that can have
         // inherited the stripe.
         let expected = |shard: &InventoryEntry| {
-            let mut heirs = topology.table().heirs(GroupId(shard.entry.group)).peekable();
+            let group = GroupId(shard.entry.group);
+            // Without the table of its pool, a shard's location is unknown. Only the orphan rule can delete it.
+            let Some(table) = topology.table_of(group.pool()) else { return true };
+            let mut heirs = table.heirs(group).peekable();
             heirs.peek().is_some() && heirs.all(|group| holds(group, shard.identity.index))
         };
         let mut astray = Vec::new();
@@ -209,7 +211,7 @@ impl GarbageCollector {
             let segment = self.store.metadata().query(move |view| query::segment_of(view, write_id)).await?;
             let Some(segment) = segment.filter(|segment| shard.stripe < segment.stripe_count()) else { continue };
             let stripe = Stripe::of(&segment, shard.stripe);
-            if !stripe.locations(topology.table(), shard.index).contains(&id) {
+            if !stripe.locations(&topology, shard.index).contains(&id) {
                 astray.push((stripe, shard.index));
             }
         }
@@ -220,8 +222,8 @@ impl GarbageCollector {
         let _deleting = self.stray_deletion.begin().await;
         let now = self.store.cluster().topology();
         let is_unchanged = |stripe: &Stripe| {
-            let group = stripe.group(topology.table());
-            topology.table().group(group) == now.table().group(group)
+            let group = stripe.group(&topology);
+            topology.group(group) == now.group(group)
         };
         let strays = astray.iter().zip(there).filter(|((stripe, _), there)| *there && is_unchanged(stripe));
         let strays: Vec<ShardIdentity> = strays.map(|((stripe, index), _)| stripe.identity(*index)).collect();
@@ -233,7 +235,7 @@ impl GarbageCollector {
 
     /// Deletes all shards of `writes` from all reachable disks of the cluster concurrently, with one sync per disk.
     /// Shards that a disk fails to delete are collected later as orphans.
-    async fn delete_writes(&self, writes: &[WriteId]) {
+    pub(crate) async fn delete_writes(&self, writes: &[WriteId]) {
         let writes: Vec<u128> = writes.iter().map(|write_id| write_id.0).collect();
         let topology = self.store.cluster().topology();
         let disks = topology.disks().values().filter_map(|cluster_disk| cluster_disk.disk());

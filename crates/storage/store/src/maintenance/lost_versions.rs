@@ -5,13 +5,14 @@
 
 use std::fmt;
 
-use meta::query::{self, Annotations, ListVersions, Manifests, VersionEntry};
+use meta::query::{self, Annotations, ListVersions, VersionEntry};
 use meta::record::{Segment, VersionName, VersionRecord, WriteId};
 use meta::{BucketId, View};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
 use crate::maintenance::Maintenance;
+use crate::read::layouts::PresentLayouts;
 
 /// Versions and buckets that one page of the scan for lost versions reads.
 const PAGE_SIZE: usize = 4096;
@@ -75,8 +76,8 @@ impl Maintenance {
             if query::repair_queue(view, None, 1)?.first().is_none_or(|worst| 0 <= worst.spare_shards) {
                 return Ok((Vec::new(), None));
             }
-            let mut manifests = Manifests::of(view);
-            scan_page(view, after, &mut |write_id| Ok(manifests.find(write_id)?.is_some_and(is_unreadable)))
+            let mut layouts = PresentLayouts::of(view)?;
+            scan_page(view, after, &mut |write_id| Ok(layouts.find(write_id)?.as_ref().is_some_and(is_unreadable)))
         };
         self.shared.store.metadata().query(read).await
     }
@@ -86,7 +87,7 @@ fn is_unreadable(manifest: &Segment) -> bool {
     manifest.exceptions.keys().any(|stripe| manifest.spare_shards(*stripe) < 0)
 }
 
-/// A predicate that selects the writes to search for.
+/// A predicate that selects the writes to search for, by the ids that records have.
 type IsWanted<'a> = &'a mut dyn FnMut(WriteId) -> meta::Result<bool>;
 
 /// Reads one page of versions after `cursor`, and returns those that reference a wanted write.
@@ -110,8 +111,10 @@ pub(super) fn scan_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: I
     Ok((found, Some(cursor)))
 }
 
-/// Describes the object version or upload that references a write, without scanning all versions.
-pub(super) fn describe_write(view: &dyn View, write_id: WriteId) -> meta::Result<String> {
+/// Describes the object version or upload that references a write, without scanning all versions. `id` is the id of the
+/// write or of its present layout.
+pub(super) fn describe_write(view: &dyn View, id: WriteId) -> meta::Result<String> {
+    let write_id = query::write_of_layout(view, id)?.unwrap_or(id);
     let Some((id, key)) = query::object_of(view, write_id)? else {
         return Ok("(a part of an incomplete multipart upload)".to_owned());
     };

@@ -16,7 +16,7 @@ use placement::{GroupId, Slot};
 use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::maintenance::garbage::StrayDeletion;
-use crate::maintenance::repair::{RepairProgress, Repaired, Repairer, repair_size};
+use crate::maintenance::repair::{RepairProgress, Repaired, Repairer};
 use crate::maintenance::shard_audit::SegmentScan;
 use crate::maintenance::shard_work::{Reason, Tally};
 use crate::maintenance::work_progress::{OpenSlot, RemainingWork, WorkProgress};
@@ -77,11 +77,11 @@ impl Rebuilder {
         slots
     }
 
-    /// Returns the local slots that await shards.
+    /// Returns the local slots that await shards, in all pools.
     fn open_slots(&self) -> OpenSlots {
         let topology = self.store.cluster().topology();
         let mut open = OpenSlots::new();
-        for (group, row) in topology.table().groups() {
+        for (group, row) in topology.tables().flat_map(|table| table.groups()) {
             for (&slot, index) in row.slots.iter().zip(0..=u8::MAX) {
                 let settles = reason(slot).is_some();
                 let here = |disk| topology.disk(disk).is_some_and(|disk| disk.local().is_some());
@@ -105,7 +105,7 @@ impl Rebuilder {
         progress: &mut RepairProgress,
     ) -> Result<bool> {
         let mut left: BTreeMap<Reason, Tally> = BTreeMap::new();
-        let throttle = Arc::new(Throttle::new(self.store.env().clock.clone(), self.store.config().repair_rate));
+        let throttle = self.repairer.throttle();
         let mut scan = SegmentScan::new(&self.store);
         loop {
             let page = scan.next_page().await?;
@@ -146,7 +146,7 @@ impl Rebuilder {
         throttle: Arc<Throttle>,
     ) -> Result<Repaired> {
         if 0 < lacking.spare_shards {
-            throttle.pass(repair_size(&segment, lacking.number, lacking.indices.len()) as u64).await;
+            throttle.pass(self.store.shards().repair_charge(&segment, lacking.number, lacking.indices.len())).await;
         }
         let indices: BTreeSet<u8> = lacking.indices.keys().copied().collect();
         let repaired = self.repairer.repair_stripe(&segment, lacking.number, &indices).await;
@@ -183,7 +183,7 @@ impl Rebuilder {
         let mut lacking = Vec::new();
         for number in 0..segment.stripe_count() {
             let stripe = Stripe::of(segment, number);
-            let Some(slots) = open.get(&stripe.group(topology.table())) else { continue };
+            let Some(slots) = open.get(&stripe.group(&topology)) else { continue };
             let mut indices = BTreeMap::new();
             for (index, seen) in slots {
                 if !self.store.shards().is_at_own_slot(&topology, &stripe, *index).await {
@@ -213,7 +213,7 @@ impl Rebuilder {
             }
             for segment in &page {
                 for IncompleteStripe { number, indices, .. } in self.lacking(segment, &open).await {
-                    let group = Stripe::of(segment, number).group(self.store.cluster().topology().table());
+                    let group = Stripe::of(segment, number).group(&self.store.cluster().topology());
                     if let Some(slots) = open.get_mut(&group) {
                         slots.retain(|index, _| !indices.contains_key(index));
                     }

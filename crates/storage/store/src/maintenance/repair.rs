@@ -38,6 +38,10 @@ const PAGE_SIZE: usize = 256;
 /// stripes, and it delays reads more.
 const STRIPES_AT_ONCE: usize = 8;
 
+/// The default rate limit of a node's repair I/O for each of its disks, and its minimum, in bytes per second.
+const RATE_PER_DISK: u64 = 50 << 20;
+const RATE_MIN: u64 = 200 << 20;
+
 /// Up to this total size, the shards of a stripe are reconstructed and framed on the reactor, in less than 30 µs.
 const INLINE_SIZE_MAX: usize = 64 << 10;
 
@@ -134,8 +138,18 @@ fn repair_page(view: &dyn View, after: Option<&RepairEntry>) -> meta::Result<(Ve
 
 type Segments = BTreeMap<WriteId, Arc<Segment>>;
 
-/// Returns the bytes of I/O and of memory that the repair of `lost_count` shards of a stripe needs.
-pub(crate) fn repair_size(segment: &Segment, number: u32, lost_count: usize) -> usize {
+/// Returns the manifest of a layout, unless it is retired or unknown.
+fn live_manifest(view: &dyn View, layout: WriteId) -> meta::Result<Option<Segment>> {
+    if query::write_of_layout(view, layout)?.is_none() { Ok(None) } else { query::segment_of(view, layout) }
+}
+
+/// Returns the rate limit of repair I/O for a node with `disk_count` disks, if the operator has set none.
+fn default_rate(disk_count: usize) -> u64 {
+    (disk_count as u64 * RATE_PER_DISK).max(RATE_MIN)
+}
+
+/// Returns the bytes of memory that the repair of `lost_count` shards of a stripe needs.
+fn repair_size(segment: &Segment, number: u32, lost_count: usize) -> usize {
     (usize::from(segment.data) + lost_count) * Layout::of(segment).shard_size(number)
 }
 
@@ -150,6 +164,12 @@ pub struct Repairer {
 }
 
 impl Repairer {
+    /// Returns the rate limiter for one pass of repair, rebuild or rebalancing.
+    pub(crate) fn throttle(&self) -> Arc<Throttle> {
+        let rate = self.store.config().repair_rate.unwrap_or_else(|| default_rate(self.store.local_disks().len()));
+        Arc::new(Throttle::new(self.store.env().clock.clone(), rate))
+    }
+
     /// Records missing shards in the metadata, so that their repair survives a restart.
     pub(crate) async fn report_missing(&self, write_id: WriteId, stripes: BTreeMap<u32, BTreeSet<u8>>) -> Result<()> {
         let reported = self.store.metadata().propose(Command::ReportMissing(ReportMissing { write_id, stripes })).await;
@@ -169,9 +189,10 @@ impl Repairer {
     /// Adds a stripe that a read found damaged to the repair index, and repairs it immediately unless repair is paused.
     pub(crate) async fn repair_faulty(&self, faulty: &FaultyStripe) -> Result<()> {
         let FaultyStripe { write_id, number, .. } = *faulty;
-        let segment = self.store.metadata().query(move |view| query::segment_of(view, write_id)).await?;
-        // A write that was deleted in the meantime needs no repair.
+        let segment = self.store.metadata().query(move |view| live_manifest(view, write_id)).await?;
+        // A layout that was deleted or replaced in the meantime needs no repair, and its missing shards are no fault.
         let Some(segment) = segment else { return Ok(()) };
+        metrics::counter!("stonecrop_faulty_shards_read_total").increment(faulty.indices.len() as u64);
         let indices = self.still_faulty(&segment, faulty).await;
         if indices.is_empty() {
             return Ok(());
@@ -211,7 +232,7 @@ impl Repairer {
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn run(&self) -> Result<RepairProgress> {
-        let throttle = Arc::new(Throttle::new(self.store.env().clock.clone(), self.store.config().repair_rate));
+        let throttle = self.throttle();
         let mut progress = RepairProgress::default();
         let mut after: Option<RepairEntry> = None;
         loop {
@@ -246,7 +267,7 @@ impl Repairer {
     ) -> Result<Repaired> {
         // A stripe without a spare shard is not throttled, because the next failure would lose data.
         if 0 < entry.spare_shards {
-            throttle.pass(repair_size(&segment, entry.stripe, entry.missing.len()) as u64).await;
+            throttle.pass(self.store.shards().repair_charge(&segment, entry.stripe, entry.missing.len())).await;
         }
         self.repair_noted(&segment, entry.stripe, &entry.missing).await
     }
@@ -258,11 +279,15 @@ impl Repairer {
         Ok(repaired)
     }
 
-    /// Returns those of the shards `lost` that this node is responsible for.
+    /// Returns those of the shards `lost` that this node is responsible for. There are none until the table of their
+    /// pool has arrived, which starts another repair pass.
     fn own_among(&self, segment: &Segment, number: u32, lost: &BTreeSet<u8>) -> BTreeSet<u8> {
         let topology = self.store.cluster().topology();
         let stripe = Stripe::of(segment, number);
-        let is_own = |index: &u8| self.store.shards().cares_for(&topology, stripe.target(topology.table(), *index));
+        if !stripe.is_placed(&topology) {
+            return BTreeSet::new();
+        }
+        let is_own = |index: &u8| self.store.shards().cares_for(&topology, stripe.target(&topology, *index));
         lost.iter().copied().filter(is_own).collect()
     }
 
@@ -312,9 +337,8 @@ impl Repairer {
     /// including the absent ones. A disk that was declared lost and has returned can still hold them.
     async fn gather(&self, stripe: &Stripe, size: usize, absent: &[u8]) -> Result<Vec<(u8, Bytes)>> {
         let needed = stripe.geometry.data_count();
-        let topology = self.store.cluster().topology();
         let mut sources: Vec<u8> = stripe.indices().filter(|index| !absent.contains(index)).collect();
-        sources.sort_by_key(|index| !self.store.shards().is_near(&topology, stripe, *index));
+        self.store.shards().sort_by_distance(stripe, &mut sources);
         let mut sources = sources.into_iter();
         let mut present: Vec<(u8, Bytes)> = Vec::with_capacity(needed);
         let mut pending = FuturesUnordered::new();
@@ -372,5 +396,15 @@ impl Repairer {
             Ok(_) | Err(ProposeError::Refused(Refusal::NoSuchWrite)) => Ok(()),
             Err(error) => Err(error.into()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_rate_grows_with_the_disks_beyond_the_fourth() {
+        assert_eq!([0, 1, 4, 5, 24].map(|disk_count| default_rate(disk_count) >> 20), [200, 200, 200, 250, 1200]);
     }
 }

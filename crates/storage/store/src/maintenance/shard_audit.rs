@@ -12,10 +12,9 @@ use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use meta::query;
 use meta::record::{Segment, WriteId};
-use placement::Epoch;
 
 use crate::error::Result;
-use crate::maintenance::repair::{RepairProgress, Repairer, repair_size};
+use crate::maintenance::repair::{RepairProgress, Repairer};
 use crate::maintenance::work_progress::WorkProgress;
 use crate::presence::Presence;
 use crate::shards::Stripe;
@@ -32,7 +31,7 @@ const REPORTS_AT_ONCE: usize = 64;
 const RECOUNT_INTERVAL_MIN: Duration = Duration::from_secs(60);
 const RECOUNT_INTERVAL_FACTOR: u32 = 10;
 
-/// A paginated scan of all manifests, in write id order.
+/// A paginated scan of the manifests of all live layouts on disks, in the order of their ids.
 pub(crate) struct SegmentScan<'a> {
     store: &'a Store,
     after: Option<WriteId>,
@@ -53,6 +52,9 @@ impl<'a> SegmentScan<'a> {
         let page = self.store.metadata().query(move |view| query::segments(view, after, PAGE_SIZE)).await?;
         self.ended = page.len() < PAGE_SIZE;
         self.after = page.last().map(|segment| segment.write_id).or(after);
+        if let Some(newest) = page.iter().filter_map(Segment::pool).max() {
+            self.store.shards().wait_for_pool(newest).await;
+        }
         Ok(page)
     }
 }
@@ -80,8 +82,8 @@ struct AuditBasis {
     damage_noticed: u64,
     /// Number of shards that this node had repaired, rebuilt or moved when the audit started.
     placed_shards: u64,
-    /// Version of the placement table.
-    table: Epoch,
+    /// Sum of the versions of all placement tables.
+    table_versions: u64,
     /// Whether this node was the leader, which also audits the shards of unreachable disks.
     leads: bool,
 }
@@ -123,7 +125,7 @@ impl ShardAuditor {
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn run(&self) -> Result<ShardAudit> {
-        let throttle = Arc::new(Throttle::new(self.store.env().clock.clone(), self.store.config().repair_rate));
+        let throttle = self.repairer.throttle();
         let mut audit = ShardAudit::default();
         let (basis, begun) = (self.basis(), self.store.env().clock.monotonic());
         let mut scan = SegmentScan::new(&self.store);
@@ -136,12 +138,12 @@ impl ShardAuditor {
                 return Ok(audit);
             }
             let counts = self.count_page(&page).await;
-            let doubtful = page.iter().zip(&counts).filter(|(_, counted)| 0 < counted.audit.lost);
+            let doubtful = page.iter().zip(&counts).filter(|(_, counted)| counted.is_doubtful());
             let live = self.live_among(doubtful.map(|(segment, _)| segment.write_id).collect()).await?;
             let (mut reports, mut astray) = (Vec::new(), Vec::new());
             for (segment, counted) in page.into_iter().zip(counts) {
-                // A write that is no longer live was freed during the audit, so its shards are not lost.
-                if counted.audit.lost == 0 || live.contains(&segment.write_id) {
+                // A layout that is no longer live was freed or replaced during the audit, so its shards are not lost.
+                if !counted.is_doubtful() || live.contains(&segment.write_id) {
                     audit.add(counted.audit);
                     if !counted.lost.is_empty() {
                         reports.push(self.repairer.report_missing(segment.write_id, counted.lost));
@@ -166,7 +168,7 @@ impl ShardAuditor {
             stripes.take_while(|_| !self.store.cluster().paused_work().rebalance).map(|(segment, number, indices)| {
                 let (repairer, throttle) = (self.repairer.clone(), throttle.clone());
                 let repair = async move {
-                    throttle.pass(repair_size(&segment, number, indices.len()) as u64).await;
+                    throttle.pass(repairer.store.shards().repair_charge(&segment, number, indices.len())).await;
                     repairer.repair_noted(&segment, number, &indices).await
                 };
                 repair.boxed()
@@ -217,7 +219,7 @@ impl ShardAuditor {
         AuditBasis {
             damage_noticed: self.store.local_disks().iter().map(|disk| disk.stats().corrupt_blocks).sum(),
             placed_shards: self.progress.placed_shards(),
-            table: self.store.cluster().topology().table().version(),
+            table_versions: self.store.cluster().topology().tables().map(|table| u64::from(table.version().0)).sum(),
             leads: self.store.cluster().is_leader(),
         }
     }
@@ -238,7 +240,7 @@ impl ShardAuditor {
         let mut positions = Vec::new();
         for (position, stripe) in &stripes {
             for index in stripe.indices() {
-                let target = stripe.target(topology.table(), index);
+                let target = stripe.target(&topology, index);
                 if self.store.shards().cares_for(&topology, target) {
                     counts[*position].audit.stripes += u64::from(index == 0);
                     asked.push((stripe, index));
@@ -272,6 +274,11 @@ struct Counted {
 }
 
 impl Counted {
+    /// Returns whether any shard was not found.
+    fn is_doubtful(&self) -> bool {
+        0 < self.audit.lost + self.audit.unknown
+    }
+
     fn add(&mut self, topology: &Topology, stripe: &Stripe, index: u8, presence: Presence) {
         self.audit.shards += 1;
         match presence {
@@ -279,7 +286,7 @@ impl Counted {
             Presence::Unknown => self.audit.unknown += 1,
             Presence::Lost => {
                 self.audit.lost += 1;
-                if !stripe.is_missing(index) && !stripe.is_being_rebuilt(topology.table(), index) {
+                if !stripe.is_missing(index) && !stripe.is_being_rebuilt(topology, index) {
                     self.lost.entry(stripe.number).or_default().insert(index);
                 }
             }

@@ -26,7 +26,7 @@ pub struct Status {
     pub disks_in_service: usize,
     /// Known disks that are not in service.
     pub disks_out_of_service: usize,
-    /// Slots of the placement table that still wait for shards.
+    /// Slots of all placement tables that still wait for shards.
     pub open_slots: usize,
     /// The end time and the result of this node's last complete shard audit.
     pub audit: Option<(UnixMillis, ShardAudit)>,
@@ -43,8 +43,7 @@ impl Maintenance {
     /// Returns the status of the store. Does no I/O.
     pub fn status(&self) -> Status {
         let topology = self.shared.store.cluster().topology();
-        let slots = topology.table().groups().flat_map(|(_, group)| &group.slots);
-        let open_slots = slots.filter(|slot| slot.settled().is_some()).count();
+        let open_slots = topology.slots().filter(|slot| slot.settled().is_some()).count();
         let disks_in_service = self.shared.store.disks_in_service();
         Status {
             disks_in_service,

@@ -6,6 +6,9 @@
 //!
 //! Data that is buffered for a stalled client is dropped as soon as other requests need the memory, and is read again
 //! when the client resumes. A download can therefore stall indefinitely and hold almost no memory.
+//!
+//! When a read fails because the rewriter has replaced its layout, the download drops its read-ahead and plans the
+//! remaining bytes in the new layout.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -15,16 +18,18 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use env::Bug;
 use futures_util::future::{BoxFuture, MaybeDone};
 use futures_util::stream::Stream;
+use meta::record::Segment;
 use parking_lot::Mutex;
 
 use crate::active::ActiveRead;
 use crate::body_store::BodyStore;
-use crate::budget::{Reclaimable, Reservation};
+use crate::budget::{MemoryBudget, Reclaimable, Reservation};
 use crate::error::Result;
-use crate::read::decrypt::{Portion, Sources};
-use crate::read::stripe_reader::read_stripe;
+use crate::read::sources::{Portion, Sources};
+use crate::read::stored::{CacheUse, memory_size, read_range};
 
 /// The initial and the maximum read-ahead window of a download, in portions (reads within one stripe).
 const WINDOW_MIN: usize = 2;
@@ -46,6 +51,15 @@ const IDLE_TIME: Duration = Duration::from_millis(100);
 /// The stream of an object's bytes to a client.
 pub(crate) struct Download {
     reader: Arc<Mutex<Reader>>,
+    /// Whether the memory budget of the tiers can reclaim the download's buffers.
+    is_known_to_tiers: bool,
+}
+
+/// The result of one read (portion) of a download.
+enum Outcome {
+    Read(Pieces),
+    /// The read failed, and the write at this position among the sources now has this layout.
+    Replaced(usize, Box<Segment>),
 }
 
 /// The data of one read (portion) of a download, and its memory reservation.
@@ -57,7 +71,7 @@ struct Pieces {
 
 struct Reader {
     store: Arc<BodyStore>,
-    sources: Arc<Sources>,
+    sources: Sources,
     /// The range that has not been passed to the client yet.
     left: Range<u64>,
     /// The offset in the object at which the download's next read starts.
@@ -65,7 +79,7 @@ struct Reader {
     portion_size_max: usize,
     current: Option<Pieces>,
     current_since: Duration,
-    ahead: VecDeque<MaybeDone<BoxFuture<'static, Result<Pieces>>>>,
+    ahead: VecDeque<MaybeDone<BoxFuture<'static, Result<Outcome>>>>,
     /// The current read-ahead window: the maximum number of reads in `ahead`.
     window: usize,
     /// The time at which the client's connection last polled the download.
@@ -73,6 +87,7 @@ struct Reader {
     /// Whether the client is waiting for a read.
     is_awaited: bool,
     has_begun: bool,
+    has_read_tier: bool,
     /// Keeps garbage collection from freeing the object's shards during the download.
     _reading: ActiveRead,
 }
@@ -91,7 +106,7 @@ impl Download {
     ) -> Result<Self> {
         let now = store.env().clock.monotonic();
         let reader = Reader {
-            sources: Arc::new(sources),
+            sources,
             next: range.start,
             left: range,
             portion_size_max: usize::MAX,
@@ -102,29 +117,39 @@ impl Download {
             requested_at: now,
             is_awaited: false,
             has_begun: false,
+            has_read_tier: false,
             store: store.clone(),
             _reading: reading,
         };
-        let download = Self { reader: Arc::new(Mutex::new(reader)) };
+        let mut download = Self { reader: Arc::new(Mutex::new(reader)), is_known_to_tiers: false };
         std::future::poll_fn(|context| download.reader.lock().poll_ready(context)).await?;
-        let reclaimable: Arc<dyn Reclaimable> = download.reader.clone();
-        store.budget.add_reclaimable(Arc::downgrade(&reclaimable));
+        download.register_with(&store.budget);
+        download.register_with_tiers();
         Ok(download)
+    }
+
+    fn register_with(&self, budget: &MemoryBudget) {
+        let reclaimable: Arc<dyn Reclaimable> = self.reader.clone();
+        budget.add_reclaimable(Arc::downgrade(&reclaimable));
+    }
+
+    /// Makes the buffers reclaimable for the memory budget of the tiers, once the download has used that budget.
+    fn register_with_tiers(&mut self) {
+        let reader = self.reader.lock();
+        if reader.has_read_tier && !self.is_known_to_tiers {
+            self.register_with(&reader.store.tiers.budget);
+            self.is_known_to_tiers = true;
+        }
     }
 }
 
 impl Stream for Download {
     type Item = Result<Bytes>;
 
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Bytes>>> {
-        let mut reader = self.reader.lock();
-        if let Err(error) = ready!(reader.poll_ready(context)) {
-            // An error ends the download, so nothing is left to send.
-            reader.left.start = reader.left.end;
-            reader.ahead.clear();
-            return Poll::Ready(Some(Err(error)));
-        }
-        Poll::Ready(reader.take().map(Ok))
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Bytes>>> {
+        let next = self.reader.lock().poll_next(context);
+        self.register_with_tiers();
+        next
     }
 }
 
@@ -139,26 +164,47 @@ impl Reclaimable for Mutex<Reader> {
 }
 
 impl Reader {
+    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Bytes>>> {
+        if let Err(error) = ready!(self.poll_ready(context)) {
+            // An error ends the download, so nothing is left to send.
+            self.left.start = self.left.end;
+            self.ahead.clear();
+            return Poll::Ready(Some(Err(error)));
+        }
+        Poll::Ready(self.take().map(Ok))
+    }
+
     /// Polls until data is available for the client or the download is complete.
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<()>> {
         self.requested_at = self.store.env().clock.monotonic();
-        let needs_more = self.current.is_none() && !self.left.is_empty();
-        if needs_more {
-            if self.portion_size_max < usize::MAX || !self.store.budget.is_plentiful() {
-                self.window = WINDOW_MIN;
-            }
-            while self.ahead.len() < self.window && self.next < self.left.end && self.read_next() {}
-        }
-        // Always poll all reads of the read-ahead window: an unpolled read neither starts nor receives data from
-        // another node.
-        for portion in &mut self.ahead {
-            let _ = Pin::new(portion).poll(context);
-        }
-        if !needs_more {
+        if self.current.is_some() || self.left.is_empty() {
+            self.poll_ahead(context);
             return Poll::Ready(Ok(()));
         }
+        loop {
+            match ready!(self.poll_first(context))? {
+                Outcome::Read(pieces) => {
+                    self.current = Some(pieces);
+                    self.current_since = self.store.env().clock.monotonic();
+                    return Poll::Ready(Ok(()));
+                }
+                Outcome::Replaced(position, layout) => {
+                    self.sources.set_layout(position, *layout)?;
+                    self.drop_buffers();
+                }
+            }
+        }
+    }
+
+    /// Fills the read-ahead window, and polls until its first read has ended.
+    fn poll_first(&mut self, context: &mut Context<'_>) -> Poll<Result<Outcome>> {
+        if self.portion_size_max < usize::MAX || !self.budget_at(self.left.start).is_plentiful() {
+            self.window = WINDOW_MIN;
+        }
+        while self.ahead.len() < self.window && self.next < self.left.end && self.read_next() {}
+        self.poll_ahead(context);
         let first = self.ahead.front_mut().expect("an unread stripe remains");
-        let Some(pieces) = Pin::new(first).take_output() else {
+        let Some(outcome) = Pin::new(first).take_output() else {
             self.is_awaited = true;
             return Poll::Pending;
         };
@@ -166,25 +212,40 @@ impl Reader {
         if std::mem::take(&mut self.is_awaited) {
             self.window = WINDOW_MAX.min(self.window + 1);
         }
-        self.current = Some(pieces?);
-        self.current_since = self.store.env().clock.monotonic();
-        Poll::Ready(Ok(()))
+        Poll::Ready(outcome)
+    }
+
+    /// Polls all reads of the read-ahead window. An unpolled read neither starts nor receives data from another node.
+    fn poll_ahead(&mut self, context: &mut Context<'_>) {
+        for portion in &mut self.ahead {
+            let _ = Pin::new(portion).poll(context);
+        }
+    }
+
+    /// Returns the memory budget for a read at `offset` of the object. Tiers have their own, so that a tier that does
+    /// not respond holds no memory that the objects on disks need.
+    fn budget_at(&self, offset: u64) -> &MemoryBudget {
+        if self.sources.layout_at(offset).is_at_tier() { &self.store.tiers.budget } else { &self.store.budget }
     }
 
     /// Starts the download's next read if memory allows. Returns whether read-ahead may continue.
     fn read_next(&mut self) -> bool {
-        let budget = self.store.budget.clone();
+        // A tier is read only while the client waits. A request would otherwise time out while the client pauses.
+        if !self.ahead.is_empty() && self.sources.layout_at(self.next).is_at_tier() {
+            return false;
+        }
+        let budget = self.budget_at(self.next).clone();
         let size_max =
             if budget.is_short() { self.portion_size_max.min(PORTION_SIZE_MAX) } else { self.portion_size_max };
         let portion = self.sources.portion(&(self.next..self.left.end), size_max);
-        // During decryption, both ciphertext and plaintext are in memory.
-        let needed = portion.range.bytes.len() * if portion.decryptor.is_some() { 2 } else { 1 };
+        let needed = memory_of(&portion);
         let reserved = budget.try_reserve(needed);
         // To avoid deadlock, a download waits for memory only while it holds none.
         if reserved.is_none() && !self.ahead.is_empty() {
             return false;
         }
         self.next += portion.size;
+        self.has_read_tier |= portion.layout.is_at_tier();
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let goes_on = reserved.is_some() && self.portion_size_max == usize::MAX;
         let store = self.store.clone();
@@ -234,36 +295,59 @@ impl Reader {
     /// Drops the buffered data of a download. It is read again later, starting with small reads.
     fn give_up(&mut self) {
         if self.current.is_some() || !self.ahead.is_empty() {
-            self.current = None;
-            self.ahead.clear();
-            self.next = self.left.start;
+            self.drop_buffers();
             self.portion_size_max = PORTION_SIZE_MIN;
             metrics::counter!("stonecrop_downloads_reread_total").increment(1);
         }
     }
+
+    /// Drops all data that the client has not received, so that the next read starts at the client's position.
+    fn drop_buffers(&mut self) {
+        self.current = None;
+        self.ahead.clear();
+        self.next = self.left.start;
+    }
 }
 
-/// Reads one range of a stripe for a download, and decrypts it if it is encrypted.
-async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> Result<Pieces> {
-    let Portion { stripe, range, size, decryptor } = portion;
-    let mut pieces = match read_stripe(&store.shards, &stripe, &range).await {
-        // Retry with the current manifest: the object's record has the shard locations from the time of the commit, and
-        // they may have changed since.
-        Err(error) => match store.newer_stripe(&stripe).await? {
-            Some(newer) => read_stripe(&store.shards, &newer, &range).await?,
-            None => return Err(error),
-        },
-        read => read?,
+/// Returns the bytes of memory that a read needs. During decryption, both ciphertext and plaintext are in memory.
+fn memory_of(portion: &Portion) -> usize {
+    let size = usize::try_from(portion.stored.end - portion.stored.start).expect("a portion fits into memory");
+    memory_size(&portion.layout, &portion.stored).max(if portion.decryptor.is_some() { 2 * size } else { size })
+}
+
+/// Reads one portion for a download, and decrypts it if it is encrypted.
+async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> Result<Outcome> {
+    let Portion { position, write_id, layout, stored, size, decryptor } = portion;
+    let mut pieces = match read_range(store, &layout, stored.clone(), CacheUse::Cached).await {
+        Ok(pieces) => pieces,
+        Err(error) if Bug::ReaderTrustsRecord.is_injected() || Bug::ReaderResolvesOnce.is_injected() => {
+            return Err(error);
+        }
+        Err(error) => {
+            let Some(present) = store.replacement(write_id, layout.write_id).await? else { return Err(error) };
+            match kept_range(&layout, &stored, &present) {
+                Some(kept) => Box::pin(read_range(store, &present, kept, CacheUse::Cached)).await?,
+                None => return Ok(Outcome::Replaced(position, Box::new(present))),
+            }
+        }
     };
     if let Some(decryptor) = decryptor {
         let buffers = store.env().buffers.clone();
-        let decrypt = move || decryptor.decrypt(&buffers, &range, &pieces);
+        let decrypt = move || decryptor.decrypt(&buffers, &pieces);
         pieces = vec![store.env().blocking(decrypt).await.inspect_err(|error| {
-            let write_id = format_args!("{:032x}", stripe.write_id.0);
-            tracing::error!(%error, %write_id, stripe = stripe.number, "cannot decrypt object data");
+            let write_id = format_args!("{:032x}", write_id.0);
+            tracing::error!(%error, %write_id, offset = stored.start, "cannot decrypt object data");
         })?];
     }
-    Ok(Pieces { pieces: pieces.into(), size, _reservation: reservation })
+    Ok(Outcome::Read(Pieces { pieces: pieces.into(), size, _reservation: reservation }))
+}
+
+/// Returns the range of `present` with the stripe number and the offsets that `stored` has in `old`, if the bug
+/// [`Bug::PortionKept`] is injected. In another geometry, that range holds other bytes with valid checksums.
+fn kept_range(old: &Segment, stored: &Range<u64>, present: &Segment) -> Option<Range<u64>> {
+    let start = stored.start / old.stripe_size() * present.stripe_size() + stored.start % old.stripe_size();
+    Some(start..start + (stored.end - stored.start))
+        .filter(|kept| Bug::PortionKept.is_injected() && kept.end <= present.size)
 }
 
 /// Bytes that were passed to the connection. Their reservation lasts until they have been sent.

@@ -19,6 +19,8 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::error::{Error, Result};
 use crate::layout::{ShardRange, StripeRange};
+use crate::read::shard_cache::ShardCache;
+use crate::read::stored::CacheUse;
 use crate::shards::{Effort, ShardFault, Shards, Stripe};
 
 /// Up to this size in bytes, erasure decoding runs on the async reactor, where it takes less than 20 µs.
@@ -31,8 +33,13 @@ const INLINE_DECODE_SIZE_MAX: usize = 64 * 1024;
 /// # Errors
 ///
 /// `Unavailable` when fewer than `k` shards can be read in time.
-pub(crate) async fn read_stripe(shards: &Shards, stripe: &Stripe, range: &StripeRange) -> Result<Vec<Bytes>> {
-    let mut read = StripeRead::new(shards, stripe, range);
+pub(crate) async fn read_stripe(
+    shards: &Shards,
+    stripe: &Stripe,
+    range: &StripeRange,
+    cache_use: CacheUse,
+) -> Result<Vec<Bytes>> {
+    let mut read = StripeRead::new(shards, stripe, range, cache_use);
     if read.running.is_empty() {
         return Ok(read.pieces());
     }
@@ -56,10 +63,12 @@ struct StripeRead<'a> {
     /// Shards whose reads exceeded a hedge delay. They no longer count toward the `k` shards that are expected.
     slow: BTreeSet<u8>,
     effort: Effort,
+    /// The shard cache, unless the read bypasses it.
+    cache: Option<&'a ShardCache>,
 }
 
 impl<'a> StripeRead<'a> {
-    fn new(shards: &'a Shards, stripe: &'a Stripe, range: &StripeRange) -> Self {
+    fn new(shards: &'a Shards, stripe: &'a Stripe, range: &StripeRange, cache_use: CacheUse) -> Self {
         let blocks = |bytes: &Range<usize>| {
             let start = bytes.start / BLOCK_SIZE * BLOCK_SIZE;
             start..(bytes.end.div_ceil(BLOCK_SIZE) * BLOCK_SIZE).min(range.shard_size)
@@ -79,10 +88,11 @@ impl<'a> StripeRead<'a> {
             faults: Vec::new(),
             slow: BTreeSet::new(),
             effort: Effort::Normal,
+            cache: (cache_use == CacheUse::Cached).then(|| shards.cache()),
         };
         for shard in read.wanted.clone() {
             let bytes = blocks(&shard.bytes);
-            match shards.cache().find(&stripe.identity(shard.index), &bytes) {
+            match read.cache.and_then(|cache| cache.find(&stripe.identity(shard.index), &bytes)) {
                 Some(payload) => drop(read.arrived.insert(shard.index, (bytes, payload))),
                 None => read.start(shard.index, bytes),
             }
@@ -92,7 +102,7 @@ impl<'a> StripeRead<'a> {
     }
 
     async fn run(&mut self) -> Result<Vec<Bytes>> {
-        let mut hedge = self.shards.hedge_delay();
+        let mut hedge = self.shards.hedge_delay(self.stripe);
         let mut deadline = self.shards.stripe_deadline();
         let (mut hedged, mut is_late) = (false, false);
         loop {
@@ -113,12 +123,12 @@ impl<'a> StripeRead<'a> {
                     None if self.retry_unreachable() => {}
                     None => return Err(self.unavailable()),
                 },
-                () = &mut hedge, if !self.spare_indices().is_empty() => {
+                () = &mut hedge, if self.stripe.indices().any(|index| self.is_spare(index)) => {
                     // If most disks are late, they are probably overloaded, so hedge only after a second delay.
                     let late_together = 1 < self.wanted.len() && self.arrived.len() * 2 < self.wanted.len();
                     hedged |= (!late_together || is_late) && self.hedge();
                     is_late = true;
-                    hedge = self.shards.hedge_delay();
+                    hedge = self.shards.hedge_delay(self.stripe);
                 }
                 () = &mut deadline => return Err(self.unavailable()),
             }
@@ -146,7 +156,7 @@ impl<'a> StripeRead<'a> {
         }
         let topology = self.shards.cluster().topology();
         for (index, fault) in std::mem::take(&mut self.faults) {
-            let disks = self.stripe.locations(topology.table(), index);
+            let disks = self.stripe.locations(&topology, index);
             if fault == ShardFault::Unreachable && disks.into_iter().any(|disk| topology.last_resort(disk).is_some()) {
                 self.start(index, self.span.clone());
             } else {
@@ -172,11 +182,17 @@ impl<'a> StripeRead<'a> {
             Ok(payload) => {
                 // Parity is not cached. It is read only for reconstruction, whose result is cached instead.
                 if usize::from(index) < self.geometry_data() {
-                    self.shards.cache().learn(self.stripe.identity(index), bytes.start, &payload);
+                    self.offer_to_cache(index, bytes.start, &payload);
                 }
                 self.arrived.insert(index, (bytes, payload));
             }
             Err(fault) => self.faults.push((index, fault)),
+        }
+    }
+
+    fn offer_to_cache(&self, index: u8, start: usize, payload: &Bytes) {
+        if let Some(cache) = self.cache {
+            cache.learn(self.stripe.identity(index), start, payload);
         }
     }
 
@@ -193,16 +209,19 @@ impl<'a> StripeRead<'a> {
         self.geometry_data().saturating_sub(self.covering() + timely.count())
     }
 
-    /// Returns the shards that can still be tried: local ones first, and those that the manifest marks as missing last.
+    /// Returns the shards that can still be tried: near ones first, and those that the manifest marks as missing last.
     fn spare_indices(&self) -> Vec<u8> {
-        let failed = |index: &u8| self.faults.iter().any(|(faulty, _)| faulty == index);
-        let covers = |index: &u8| self.arrived.get(index).is_some_and(|(bytes, _)| *bytes == self.span);
-        let spare = |index: &u8| !failed(index) && !covers(index) && !self.running.contains_key(index);
-        let mut indices: Vec<u8> = self.stripe.indices().filter(spare).collect();
-        let topology = self.shards.cluster().topology();
-        let is_near = |index| self.shards.is_near(&topology, self.stripe, index);
-        indices.sort_by_key(|index| (self.stripe.is_missing(*index), !is_near(*index)));
+        let mut indices: Vec<u8> = self.stripe.indices().filter(|index| self.is_spare(*index)).collect();
+        self.shards.sort_by_distance(self.stripe, &mut indices);
+        indices.sort_by_key(|index| self.stripe.is_missing(*index));
         indices
+    }
+
+    /// Returns whether a shard can still be tried.
+    fn is_spare(&self, index: u8) -> bool {
+        let has_failed = self.faults.iter().any(|(faulty, _)| *faulty == index);
+        let covers = self.arrived.get(&index).is_some_and(|(bytes, _)| *bytes == self.span);
+        !has_failed && !covers && !self.running.contains_key(&index)
     }
 
     /// Returns the number of shards that have arrived with the whole byte range that decoding needs.
@@ -244,7 +263,7 @@ impl<'a> StripeRead<'a> {
             self.shards.env().blocking(move || reconstruct(&codec, &buffers, &present, &missing, size)).await
         };
         for (index, payload) in decoded? {
-            self.shards.cache().learn(self.stripe.identity(index), self.span.start, &payload);
+            self.offer_to_cache(index, self.span.start, &payload);
             self.arrived.insert(index, (self.span.clone(), payload));
         }
         metrics::counter!("stonecrop_degraded_reads_total").increment(1);

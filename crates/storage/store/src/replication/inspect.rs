@@ -1,14 +1,13 @@
 //! Finds the versions of a bucket that cannot be read, a bounded page at a time (decision 0036).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use encryption::{Envelope, Method};
 use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
-use meta::query::{self, Manifests};
-use meta::record::{Body, EncryptionRecord, ObjectRecord, Segment, VersionRecord};
-use meta::{BucketId, View};
+use meta::record::{EncryptionRecord, ObjectRecord, Segment, VersionRecord, WriteId};
+use meta::{BucketId, View, query};
 use replication_wire::readability::{Cause, Depth, Inspection, Position};
 use replication_wire::{Name, Piece};
 
@@ -18,6 +17,7 @@ use crate::error::{Error, Result};
 use crate::keys::ObjectEncryption;
 use crate::layout::Layout;
 use crate::presence::Presence;
+use crate::read::layouts::PresentLayouts;
 use crate::shards::{ShardFault, Stripe};
 
 /// Maximum number of versions in one page of an inspection.
@@ -29,13 +29,28 @@ const READ_STRIPES_MAX: usize = 128;
 const READS_AT_ONCE: usize = 4;
 
 /// The body and the annotations of a version, as they are stored.
-pub(super) type StoredPieces = BTreeMap<Piece, ObjectRecord>;
+pub(super) type StoredPieces = BTreeMap<Piece, StoredPiece>;
+
+/// The record of a body or an annotation, and the present layout of each of its segments.
+pub(super) struct StoredPiece {
+    pub(super) record: ObjectRecord,
+    pub(super) layouts: Vec<Segment>,
+}
 
 /// A stripe to inspect.
-struct Selected {
+pub(crate) struct SelectedStripe {
     name: Name,
+    /// The id that the version's record has for the stripe's write.
+    write_id: WriteId,
     stripe: Stripe,
     shard_size: usize,
+}
+
+impl SelectedStripe {
+    /// Selects stripe `number` of `layout`, which is the present layout of a write of the version `name`.
+    pub(crate) fn new(name: Name, write_id: WriteId, layout: &Segment, number: u32) -> Self {
+        Self { name, write_id, stripe: Stripe::of(layout, number), shard_size: Layout::of(layout).shard_size(number) }
+    }
 }
 
 /// The encryption keys that the key service has refused during one page of an inspection. A success is never reused: a
@@ -69,7 +84,7 @@ impl Records<'_> {
         let mut refused = RefusedKeys::new();
         for (name, pieces) in &versions {
             for piece in pieces.values() {
-                let Some(encryption) = &piece.encryption else { continue };
+                let Some(encryption) = &piece.record.encryption else { continue };
                 if let Some(cause) = self.inspect_key(bucket, encryption, &mut refused).await? {
                     causes.insert(name.clone(), cause);
                     break;
@@ -88,13 +103,9 @@ impl Records<'_> {
     }
 
     /// Looks up the shards of `stripes`. Returns the key of a stripe that cannot be read, and the cause.
-    pub(crate) async fn first_unreadable(self, stripes: &[(String, Stripe)]) -> Result<Option<(String, Cause)>> {
+    pub(crate) async fn first_unreadable(self, stripes: &[SelectedStripe]) -> Result<Option<(String, Cause)>> {
         for batch in stripes.chunks(LOOKED_UP_STRIPES_MAX) {
-            let mut selected = Vec::new();
-            for (key, stripe) in batch.iter().cloned() {
-                selected.push(Selected { name: Name { key, id: None }, stripe, shard_size: 0 });
-            }
-            if let Some((name, cause)) = self.inspect_stripes(&selected, Depth::Index).await?.pop_first() {
+            if let Some((name, cause)) = self.inspect_stripes(batch, Depth::Index).await?.pop_first() {
                 return Ok(Some((name.key, cause)));
             }
         }
@@ -111,9 +122,10 @@ impl Records<'_> {
         read
     }
 
-    async fn inspect_stripes(self, stripes: &[Selected], depth: Depth) -> Result<BTreeMap<Name, Cause>> {
+    async fn inspect_stripes(self, stripes: &[SelectedStripe], depth: Depth) -> Result<BTreeMap<Name, Cause>> {
         let mut shards = Vec::new();
-        for Selected { stripe, .. } in stripes {
+        for SelectedStripe { stripe, .. } in stripes {
+            self.store.shards().wait_for_pool(stripe.pool()).await;
             shards.extend(stripe.indices().map(|index| (stripe, index)));
         }
         let mut presences = self.store.shards().presences(&self.store.cluster().topology(), &shards).await;
@@ -128,17 +140,36 @@ impl Records<'_> {
                 };
             }
         }
-        let (mut causes, mut rest) = (BTreeMap::new(), presences.as_slice());
-        for Selected { name, stripe, .. } in stripes {
-            let own = rest.split_off(..stripe.geometry.shard_count()).expect("each shard has a lookup result");
-            if let Some(cause) = self.cause(stripe, own) {
-                causes.entry(name.clone()).or_insert(cause);
+        let (mut unreadable, mut rest) = (Vec::new(), presences.as_slice());
+        for selected in stripes {
+            let own = rest.split_off(..selected.stripe.geometry.shard_count()).expect("each shard has a lookup result");
+            unreadable.extend(self.cause(&selected.stripe, own).map(|cause| (selected, cause)));
+        }
+        self.without_replaced(unreadable).await
+    }
+
+    /// Returns the first cause for each version, except for stripes whose layout the rewriter has replaced since they
+    /// were selected. Their shards are deleted without waiting for readers, and the new layout was verified.
+    async fn without_replaced(self, unreadable: Vec<(&SelectedStripe, Cause)>) -> Result<BTreeMap<Name, Cause>> {
+        let mut causes = BTreeMap::new();
+        if unreadable.is_empty() {
+            return Ok(causes);
+        }
+        let layouts: BTreeSet<(WriteId, WriteId)> =
+            unreadable.iter().map(|(selected, _)| (selected.write_id, selected.stripe.write_id)).collect();
+        let replaced = self.store.bodies().replaced_among(layouts).await?;
+        for (selected, cause) in unreadable {
+            if !replaced.contains(&selected.stripe.write_id) {
+                causes.entry(selected.name.clone()).or_insert(cause);
             }
         }
         Ok(causes)
     }
 
-    async fn faults(self, Selected { stripe, shard_size, .. }: &Selected) -> Result<Vec<Option<ShardFault>>> {
+    async fn faults(
+        self,
+        SelectedStripe { stripe, shard_size, .. }: &SelectedStripe,
+    ) -> Result<Vec<Option<ShardFault>>> {
         let _memory = self.store.bodies().budget.reserve(shard_size * stripe.geometry.shard_count()).await?;
         Ok(self.read_shards(stripe, *shard_size).await.into_iter().map(Result::err).collect())
     }
@@ -182,15 +213,14 @@ impl Records<'_> {
     }
 }
 
-/// Returns the body and the annotations of an object, with the current manifests from the write index. Returns none for
-/// SSE-C.
+/// Returns the body and the annotations of an object, with their present layouts. Returns none for SSE-C.
 pub(super) fn stored_pieces(
     view: &dyn View,
-    bucket: BucketId,
-    key: &str,
+    layouts: &mut PresentLayouts<'_>,
+    (bucket, key): (BucketId, &str),
     object: ObjectRecord,
 ) -> Result<StoredPieces> {
-    let mut pieces = StoredPieces::new();
+    let (mut pieces, mut records) = (StoredPieces::new(), Vec::new());
     if let Some(record) = &object.encryption
         && Envelope::decode(&record.envelope)?.method == Method::Customer
     {
@@ -200,17 +230,12 @@ pub(super) fn stored_pieces(
         let version = object.version.into();
         let all = query::Annotations { key, version, prefix: "", after: None, limit: usize::MAX };
         let annotations = query::list_annotations(view, bucket, &all)?;
-        pieces.extend(annotations.into_iter().map(|(name, record)| (Piece::Annotation(name), record)));
+        records.extend(annotations.into_iter().map(|(name, record)| (Piece::Annotation(name), record)));
     }
-    pieces.insert(Piece::Body, object);
-    let mut manifests = Manifests::of(view);
-    for piece in pieces.values_mut() {
-        let Body::Striped(segments) = &mut piece.body else { continue };
-        for segment in segments {
-            if let Some(manifest) = manifests.find(segment.write_id)? {
-                segment.clone_from(manifest);
-            }
-        }
+    records.push((Piece::Body, object));
+    for (piece, record) in records {
+        let layouts = record.segments().iter().map(|segment| layouts.resolve(segment)).collect::<meta::Result<_>>()?;
+        pieces.insert(piece, StoredPiece { record, layouts });
     }
     Ok(pieces)
 }
@@ -220,13 +245,13 @@ fn page(view: &dyn View, bucket: BucketId, after: Option<Name>) -> Result<(Vec<(
     query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?;
     let after = after.as_ref().map(convert::version_key);
     let found = query::changed_versions(view, [NO_BUCKET, bucket], [after.as_ref(), None], VERSIONS_MAX)?;
-    let (mut versions, mut piece_count) = (Vec::new(), 0);
+    let (mut versions, mut piece_count, mut layouts) = (Vec::new(), 0, PresentLayouts::of(view)?);
     for ((key, version), [_, placed]) in found.changes {
         if PAGE_ANNOTATIONS_MAX <= piece_count {
             return Ok((versions, true));
         }
         let pieces = match placed.map(|placed| placed.record) {
-            Some(VersionRecord::Object(object)) => stored_pieces(view, bucket, &key, object)?,
+            Some(VersionRecord::Object(object)) => stored_pieces(view, &mut layouts, (bucket, &key), object)?,
             Some(VersionRecord::Marker(_)) | None => StoredPieces::new(),
         };
         piece_count += pieces.len();
@@ -241,22 +266,23 @@ fn select(
     versions: &[(Name, StoredPieces)],
     position: &Position,
     limit: usize,
-) -> (Vec<Selected>, Option<(Name, u64)>) {
+) -> (Vec<SelectedStripe>, Option<(Name, u64)>) {
     let mut selected = Vec::new();
     for (name, pieces) in versions {
         let skipped = position.partial.as_ref().filter(|(partial, _)| partial == name).map_or(0, |(_, count)| *count);
-        let stripes = pieces.values().flat_map(ObjectRecord::segments).flat_map(stripes_of);
-        for ((segment, number), count) in stripes.zip(0..).filter(|(_, count)| skipped <= *count) {
+        let stripes = pieces.values().flat_map(stripes_of);
+        for ((write_id, layout, number), count) in stripes.zip(0..).filter(|(_, count)| skipped <= *count) {
             if selected.len() == limit {
                 return (selected, Some((name.clone(), count)));
             }
-            let (stripe, shard_size) = (Stripe::of(segment, number), Layout::of(segment).shard_size(number));
-            selected.push(Selected { name: name.clone(), stripe, shard_size });
+            selected.push(SelectedStripe::new(name.clone(), write_id, layout, number));
         }
     }
     (selected, None)
 }
 
-fn stripes_of(segment: &Segment) -> impl Iterator<Item = (&Segment, u32)> {
-    (0..segment.stripe_count()).map(move |number| (segment, number))
+/// Returns the write, the present layout and the number of each stripe of `piece`. A layout at a tier has none.
+fn stripes_of(piece: &StoredPiece) -> impl Iterator<Item = (WriteId, &Segment, u32)> {
+    let writes = piece.record.segments().iter().map(|segment| segment.write_id).zip(&piece.layouts);
+    writes.flat_map(|(write_id, layout)| (0..layout.stripe_count()).map(move |number| (write_id, layout, number)))
 }

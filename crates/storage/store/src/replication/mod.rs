@@ -22,6 +22,7 @@ use meta::{View, level, query};
 use replication_wire::protocol::{Description, Excerpt, FencingToken, SnapshotPin, Versioning};
 use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span};
 
+pub(crate) use self::inspect::SelectedStripe;
 pub use self::payload::Payload;
 pub(crate) use self::scan::Scans;
 use crate::annotation::AnnotationTarget;

@@ -8,7 +8,7 @@ use meta::Command;
 use meta::command::{
     ANNOTATION_SIZE_MAX, BindBucket, NewAnnotation, ReceiveVersion, Received, ReceivedObject, SwapVersion,
 };
-use meta::record::{Body, Hlc, ObjectRecord};
+use meta::record::{Body, Hlc, ObjectRecord, StorageClass, WriteId};
 use replication_wire::protocol::{Acquire, FencingToken, Versioning, Write};
 use replication_wire::{Annotation, Encryption, Object, Piece, Record};
 
@@ -22,6 +22,7 @@ use crate::error::Result;
 use crate::store::Store;
 use crate::write::body_writer::{BodyPlan, Content, DiscardOnDrop, store_body};
 use crate::write::encrypt::ObjectEncryptor;
+use crate::write::pool::hint_if_tiered;
 use crate::write::put::{ExpectedBody, OBJECT_SIZE_MAX};
 use crate::write::retarget::WrittenTargets;
 
@@ -39,6 +40,8 @@ pub(super) struct PieceWriter<'a> {
     writes: Vec<ActiveWrite>,
     discards: Vec<DiscardOnDrop<'a>>,
     targets: WrittenTargets,
+    /// The striped writes, with their storage classes.
+    striped: Vec<(StorageClass, WriteId)>,
 }
 
 impl Records<'_> {
@@ -130,6 +133,7 @@ impl Records<'_> {
             None => Command::ReceiveVersion(Box::new(version)),
         };
         store.bodies().commit_all(writer.writes, command, &writer.targets).await?;
+        writer.striped.into_iter().for_each(|(class, write_id)| hint_if_tiered(store, class, write_id));
         Ok(())
     }
 }
@@ -137,7 +141,7 @@ impl Records<'_> {
 impl<'a> PieceWriter<'a> {
     pub(super) fn new(store: &'a Store, bucket: &'a Bucket, protection: Option<Protection>, payload: Payload) -> Self {
         let (writes, discards, targets) = (Vec::new(), Vec::new(), WrittenTargets::new());
-        Self { store, bucket, protection, payload, writes, discards, targets }
+        Self { store, bucket, protection, payload, writes, discards, targets, striped: Vec::new() }
     }
 
     async fn object(&mut self, record: &Record, object: &Object, pieces: &[(Piece, u64)]) -> Result<ReceivedObject> {
@@ -180,13 +184,14 @@ impl<'a> PieceWriter<'a> {
     pub(super) async fn fill(&mut self, record: &mut ObjectRecord) -> Result<()> {
         let encryptor = self.store.keys().new_encryptor(self.protection.as_ref(), self.bucket.origin).await?;
         record.encryption = encryptor.as_ref().map(ObjectEncryptor::record);
+        let class = record.class();
         if record.parts.is_empty() {
-            record.body = self.write(encryptor.as_ref(), None, record.size, record.checksum.clone()).await?;
+            record.body = self.write(encryptor.as_ref(), (class, None), record.size, record.checksum.clone()).await?;
             return Ok(());
         }
         let mut segments = Vec::new();
         for part in &record.parts {
-            match self.write(encryptor.as_ref(), Some(part.number), part.size, part.checksum.clone()).await? {
+            match self.write(encryptor.as_ref(), (class, Some(part.number)), part.size, part.checksum.clone()).await? {
                 Body::Striped(segment) => segments.extend(segment),
                 Body::Inline(_) | Body::Apart => unreachable!("parts are never inline"),
             }
@@ -195,11 +200,11 @@ impl<'a> PieceWriter<'a> {
         Ok(())
     }
 
-    /// Stores the whole body of a received version or annotation, or the part with this number.
+    /// Stores the whole body of a received version or annotation, or the part with this number, in a storage class.
     async fn write(
         &mut self,
         encryptor: Option<&ObjectEncryptor>,
-        part: Option<u16>,
+        (class, part): (StorageClass, Option<u16>),
         size: u64,
         checksum: Option<Checksum>,
     ) -> Result<Body> {
@@ -211,6 +216,7 @@ impl<'a> PieceWriter<'a> {
         let checksum = checksum.map(ChecksumRequest::Expect).unwrap_or_default();
         let may_be_inline = part.is_none() && self.writes.len() < INLINE_COUNT_MAX;
         let plan = BodyPlan {
+            class,
             expected: &ExpectedBody { size: Some(size), md5: None, checksum },
             algorithms: algorithm.as_slice(),
             inline_size_max: if may_be_inline { self.store.config().inline_size_max } else { 0 },
@@ -224,6 +230,7 @@ impl<'a> PieceWriter<'a> {
             Content::Striped(segment, targets) => {
                 self.discards.push(DiscardOnDrop::new(self.store.bodies(), write_id));
                 self.targets.extend(targets);
+                self.striped.push((class, write_id));
                 Body::Striped(vec![segment])
             }
         })

@@ -1,7 +1,7 @@
 //! Repairs the lost shards of a version in place, from the bytes of a good copy (decision 0036).
 //!
-//! Encryption and encoding are deterministic, so the same bytes give the shards that were lost. The bytes are first
-//! stored as a temporary write, because their checksum is known only at their end.
+//! Encryption, compression and encoding are deterministic, so the same bytes give the shards that were lost. The bytes
+//! are first stored as a temporary write, because their checksum is known only at their end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -11,21 +11,24 @@ use encryption::{CHUNK_SIZE, DataKeys, Ending, Protection};
 use erasure::FramedShard;
 use futures_util::TryStreamExt;
 use meta::command::{RepairDone, RepairedStripe};
-use meta::record::{ObjectRecord, Segment, VersionRecord};
+use meta::record::{ObjectRecord, Segment, VersionRecord, WriteId};
 use meta::{BucketId, Command, View, query};
 use replication_wire::{Encryption, Piece, Record};
 
 use super::convert::{self, INVALID};
-use super::inspect::{StoredPieces, stored_pieces};
+use super::inspect::{StoredPiece, StoredPieces, stored_pieces};
 use super::receive::PieceWriter;
 use super::{Payload, Records};
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::keys::ObjectEncryption;
 use crate::layout::Layout;
+use crate::read::compressed::is_compressed;
 use crate::read::decrypt::name_of;
+use crate::read::layouts::PresentLayouts;
 use crate::shards::{ShardFault, Stripe};
 use crate::write::encrypt::SegmentEncryptor;
+use crate::write::stripe_data::StripeData;
 use crate::write::stripe_writer::frame;
 
 /// The verified bytes of a body or an annotation, stored in a temporary write as the source for a repair.
@@ -34,10 +37,16 @@ struct GoodCopy {
     keys: Option<DataKeys>,
 }
 
-/// A segment to repair.
+/// The error for a good copy that does not give the shards of the original write.
+const MISMATCH: Error = Error::InvalidRequest("The received data does not match the remaining shards");
+
+/// A write to repair.
 struct Damaged<'a> {
-    segment: &'a Segment,
-    /// The segment's plaintext range within the body or annotation.
+    /// The id that the record has for the write.
+    write_id: WriteId,
+    /// The write's present layout.
+    layout: &'a Segment,
+    /// The write's plaintext range within the body or annotation.
     plain: Range<u64>,
     encryptor: Option<SegmentEncryptor>,
 }
@@ -54,11 +63,11 @@ impl Records<'_> {
     ) -> Result<()> {
         let (id, wanted) = (bucket.id, record.clone());
         let mut stored = self.store.metadata().query(move |view| Ok(find(view, id, &wanted))).await??;
-        let protection = stored.values().any(|piece| piece.encryption.is_some()).then_some(Protection::S3);
+        let protection = stored.values().any(|piece| piece.record.encryption.is_some()).then_some(Protection::S3);
         let (mut writer, mut received) = (PieceWriter::new(self.store, bucket, protection, payload), Vec::new());
         for (piece, size) in pieces {
-            let original = stored.remove(piece).filter(|original| original.size == *size).ok_or(INVALID)?;
-            let mut copy = ObjectRecord { was_whole: false, ..original.clone() };
+            let original = stored.remove(piece).filter(|original| original.record.size == *size).ok_or(INVALID)?;
+            let mut copy = ObjectRecord { was_whole: false, ..original.record.clone() };
             writer.fill(&mut copy).await?;
             received.push((original, copy));
         }
@@ -75,18 +84,19 @@ impl Records<'_> {
         Ok(())
     }
 
-    async fn repair_piece(self, bucket: &Bucket, original: &ObjectRecord, copy: &GoodCopy) -> Result<()> {
+    async fn repair_piece(self, bucket: &Bucket, piece: &StoredPiece, copy: &GoodCopy) -> Result<()> {
+        let original = &piece.record;
         let keys = self.store.keys().part_encryptor(original.encryption.as_ref(), bucket.origin, None).await?;
         let mut start = 0;
-        for (position, segment) in original.segments().iter().enumerate() {
+        for (position, (segment, layout)) in original.segments().iter().zip(&piece.layouts).enumerate() {
             let size = original.parts.get(position).map_or(original.size, |part| part.size);
             let encryptor = keys.as_ref().map(|keys| keys.for_segment(name_of(original, position))).transpose()?;
             let stored_size = encryptor.as_ref().map_or(size, |encryptor| encryptor.stored_size(size));
-            if stored_size != segment.size || original.size < start + size {
+            if stored_size != layout.size || original.size < start + size {
                 return Err(INVALID);
             }
-            let damaged = Damaged { segment, plain: start..start + size, encryptor };
-            for number in 0..segment.stripe_count() {
+            let damaged = Damaged { write_id: segment.write_id, layout, plain: start..start + size, encryptor };
+            for number in 0..layout.stripe_count() {
                 self.repair_stripe(&damaged, number, copy).await?;
             }
             start += size;
@@ -96,10 +106,14 @@ impl Records<'_> {
 
     /// Restores the lost shards of an unreadable stripe. A readable stripe is left to the ordinary repair.
     async fn repair_stripe(self, damaged: &Damaged<'_>, number: u32, copy: &GoodCopy) -> Result<()> {
-        let (shards, stripe) = (self.store.shards(), Stripe::of(damaged.segment, number));
-        let found = self.read_shards(&stripe, Layout::of(damaged.segment).shard_size(number)).await;
+        let (shards, stripe) = (self.store.shards(), Stripe::of(damaged.layout, number));
+        let found = self.read_shards(&stripe, Layout::of(damaged.layout).shard_size(number)).await;
         let (present, needed) = (found.iter().flatten().count(), stripe.geometry.data_count());
         if needed <= present {
+            return Ok(());
+        }
+        // The rewriter may have replaced the layout and deleted its shards while the good copy was being received.
+        if self.store.bodies().replacement(damaged.write_id, stripe.write_id).await?.is_some() {
             return Ok(());
         }
         let mut placed = BTreeSet::new();
@@ -121,12 +135,12 @@ impl Records<'_> {
         if is_readable { Ok(()) } else { Err(Error::Unavailable { reason: reason.to_owned() }) }
     }
 
-    /// Computes all shards of a stripe as the original write did.
+    /// Computes all shards of a stripe as the writer of its layout did.
     async fn encode(self, damaged: &Damaged<'_>, stripe: &Stripe, copy: &GoodCopy) -> Result<Vec<FramedShard>> {
-        let (Damaged { segment, plain, encryptor }, chunk_size) = (damaged, CHUNK_SIZE as u64);
+        let (Damaged { layout, plain, encryptor, .. }, chunk_size) = (damaged, CHUNK_SIZE as u64);
         let capacity = match encryptor {
-            Some(encryptor) => segment.stripe_size() / encryptor.stored_size(chunk_size) * chunk_size,
-            None => segment.stripe_size(),
+            Some(encryptor) => layout.stripe_size() / encryptor.stored_size(chunk_size) * chunk_size,
+            None => layout.stripe_size(),
         };
         let offset = u64::from(stripe.number) * capacity;
         let range = plain.start + offset..plain.end.min(plain.start + offset + capacity);
@@ -139,15 +153,22 @@ impl Records<'_> {
         let (codec, buffers) = (self.store.shards().codec(stripe.geometry), self.store.env().buffers.clone());
         let (encryptor, write_id, number) = (encryptor.clone(), stripe.write_id.0, stripe.number);
         let data_count = stripe.geometry.data_count();
+        let compressed_size = is_compressed(layout, number).then(|| Layout::of(layout).stored_size(number));
         let encode = move || {
-            let data = match encryptor {
-                Some(encryptor) => encryptor.encrypt_stripe(&buffers, offset, (&bytes, ending), data_count),
-                None => {
-                    bytes.resize(bytes.len().next_multiple_of(data_count), 0);
-                    Bytes::from(bytes)
+            let mut data = match encryptor {
+                Some(encryptor) => {
+                    let padded = encryptor.encrypt_stripe(&buffers, offset, (&bytes, ending), data_count);
+                    StripeData { padded, size: encryptor.encrypted_size(bytes.len()) }
                 }
+                None => StripeData::join(&buffers, &[Bytes::from(bytes)], data_count),
             };
-            frame(&codec, &buffers, write_id, number, &data)
+            if let Some(compressed_size) = compressed_size {
+                data = data.compress(&buffers, data_count);
+                if data.size != compressed_size {
+                    return Err(MISMATCH);
+                }
+            }
+            frame(&codec, &buffers, write_id, number, &data.padded)
         };
         self.store.env().blocking(encode).await
     }
@@ -165,7 +186,7 @@ fn find(view: &dyn View, bucket: BucketId, wanted: &Record) -> Result<StoredPiec
     if own.local.encryption == Encryption::Customer {
         return Err(INVALID);
     }
-    let mut pieces = stored_pieces(view, bucket, &key, object)?;
+    let mut pieces = stored_pieces(view, &mut PresentLayouts::of(view)?, (bucket, &key), object)?;
     for (piece, _) in own.pieces_beyond(Some(wanted)) {
         pieces.remove(&piece);
     }
@@ -178,7 +199,7 @@ fn lacking(computed: Vec<FramedShard>, found: Vec<Result<Bytes, ShardFault>>) ->
     for (shard, found) in computed.into_iter().zip(found) {
         match found {
             Ok(payload) if payload == *shard.payload() => {}
-            Ok(_) => return Err(Error::InvalidRequest("The received data does not match the remaining shards")),
+            Ok(_) => return Err(MISMATCH),
             Err(_) => lacking.push(shard),
         }
     }

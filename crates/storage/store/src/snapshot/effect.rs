@@ -11,6 +11,7 @@ use meta::{View, query};
 use super::Snapshots;
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
+use crate::object::class_name;
 
 /// Versions that are compared in one step to find the effects of a restore.
 pub(super) const VERSION_COUNT_MAX: usize = 1000;
@@ -265,8 +266,8 @@ fn new_object(
         striped: (!object.segments().is_empty() || 0 < object.annotations).then(|| (source, object.version.into())),
         encryption: envelope_of(&object).map(|envelope| envelope.method),
         replaces: replaced.map(|replaced| replaced.etag.to_string()),
+        storage_class: class_name(object.class()),
         tags: object.tags,
-        storage_class: object.storage_class,
     })
 }
 

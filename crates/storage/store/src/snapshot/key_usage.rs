@@ -15,6 +15,7 @@ use super::Snapshots;
 use super::effect::{VERSION_COUNT_MAX, envelopes, format_cursor, parse_cursor};
 use crate::bucket::BucketId;
 use crate::error::Result;
+use crate::tier;
 
 /// A page of the encryption key usage scan ends after about this many versions.
 const PAGE_COST_MAX: usize = 50_000;
@@ -96,14 +97,20 @@ impl Snapshots<'_> {
 impl Scan<'_> {
     /// Counts the encryption key usage in one range of object keys, and returns the next cursor. A cursor is the name
     /// of a finished bucket, or the name of an unfinished bucket followed by the last version that was counted.
+    /// The tiers follow the last bucket.
     async fn step(&mut self, cursor: &str) -> Result<Option<String>> {
+        if cursor.starts_with(tier::KEY_USAGE_CURSOR) {
+            return self.step_through_tiers(cursor).await;
+        }
         let (name, after) = match cursor.split_once('/') {
             Some((name, version)) => (name.to_owned(), Some(parse_cursor(version)?)),
             None => (cursor.to_owned(), None),
         };
         let metadata = self.store_snapshots.metadata;
         let range = metadata.query_on(self.reading.clone(), move |view| Range::next(view, &name, after)).await?;
-        let Some(Range { bucket, snapshots, after, until }) = range else { return Ok(None) };
+        let Some(Range { bucket, snapshots, after, until }) = range else {
+            return Ok(Some(tier::KEY_USAGE_CURSOR.to_owned()));
+        };
         let origin = bucket.record.origin.unwrap_or(bucket.id);
         let (mut counts, mut previous) = (Counts::new(), NO_BUCKET);
         for state in snapshots.iter().chain([&bucket]) {
@@ -125,6 +132,13 @@ impl Scan<'_> {
         }
         self.add_rows(&bucket, &counts);
         Ok(Some(bucket.record.name))
+    }
+
+    /// Counts one page of the layouts at tiers, whose keys the master key wraps, and returns the next cursor.
+    async fn step_through_tiers(&mut self, cursor: &str) -> Result<Option<String>> {
+        let (rows, next) = tier::key_usage(self.store_snapshots.store, self.store_snapshots.keys, cursor).await?;
+        rows.into_iter().for_each(|row| self.add_row(row));
+        Ok(next)
     }
 
     async fn count(&mut self, counts: &mut Counts, origin: BucketId, deltas: Vec<Delta>) -> Result<()> {
@@ -149,11 +163,17 @@ impl Scan<'_> {
         };
         for (key, [versions, unreadable]) in counts.iter().filter(|(_, [versions, _])| 0 < *versions) {
             let (key, bucket) = (key.clone(), state.record.name.clone());
-            let entry = self.rows.entry((key.clone(), bucket.clone()));
-            let row = entry.or_insert(KeyUsage { key, bucket, kind, versions: 0, unreadable: 0 });
-            row.versions += versions.unsigned_abs();
-            row.unreadable += unreadable.unsigned_abs();
+            let (versions, unreadable) = (versions.unsigned_abs(), unreadable.unsigned_abs());
+            self.add_row(KeyUsage { key, bucket, kind, versions, unreadable });
         }
+    }
+
+    fn add_row(&mut self, row: KeyUsage) {
+        let (versions, unreadable) = (row.versions, row.unreadable);
+        let entry = self.rows.entry((row.key.clone(), row.bucket.clone()));
+        let sum = entry.or_insert(KeyUsage { versions: 0, unreadable: 0, ..row });
+        sum.versions += versions;
+        sum.unreadable += unreadable;
     }
 }
 

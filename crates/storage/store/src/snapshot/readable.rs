@@ -4,16 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use encryption::{Envelope, KeyCheck};
 use futures_util::future::try_join_all;
-use meta::View;
-use meta::query::{self, Manifests};
 use meta::record::{ObjectRecord, VersionName, VersionRecord};
+use meta::{View, query};
+use replication_wire::Name;
 use replication_wire::readability::Cause;
 
 use super::effect::annotations;
 use super::{Effect, NewObject, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::Result;
-use crate::shards::Stripe;
+use crate::read::layouts::PresentLayouts;
+use crate::replication::SelectedStripe;
 
 /// Versions whose encryption keys are checked concurrently. Each may need a request to the key service.
 const KEY_CHECKS_AT_ONCE: usize = 16;
@@ -101,18 +102,19 @@ fn new_objects(effects: &[Effect]) -> Vec<(&str, &NewObject)> {
 ///
 /// Stripes of one placement group and epoch are on the same disks, and the manifest records the shards that are known
 /// to be missing. One stripe for each group, epoch and number of missing shards therefore represents a version of any
-/// size.
-fn sample(view: &dyn View, versions: &[(String, (BucketId, VersionName))]) -> meta::Result<Vec<(String, Stripe)>> {
-    let (mut manifests, mut stripes) = (Manifests::of(view), Vec::new());
+/// size. A layout at a tier has no stripes, and counts as readable.
+fn sample(view: &dyn View, versions: &[(String, (BucketId, VersionName))]) -> meta::Result<Vec<SelectedStripe>> {
+    let (mut layouts, mut stripes) = (PresentLayouts::of(view)?, Vec::new());
     for (key, (bucket, version)) in versions {
         let found = query::version_without_body(view, *bucket, key, *version)?;
         let Some(object) = found.and_then(VersionRecord::object) else { continue };
         let (annotations, mut seen) = (annotations(view, *bucket, key, &object)?, BTreeSet::new());
         for segment in std::iter::once(&object).chain(&annotations).flat_map(ObjectRecord::segments) {
-            let segment = manifests.find(segment.write_id)?.unwrap_or(segment);
-            for (slot, number) in segment.slots.iter().zip(0..) {
-                if seen.insert((slot.group, slot.epoch, segment.spare_shards(number))) {
-                    stripes.push((key.clone(), Stripe::of(segment, number)));
+            let layout = layouts.resolve(segment)?;
+            for (slot, number) in layout.slots.iter().zip(0..) {
+                if seen.insert((slot.group, slot.epoch, layout.spare_shards(number))) {
+                    let name = Name { key: key.clone(), id: None };
+                    stripes.push(SelectedStripe::new(name, segment.write_id, &layout, number));
                 }
             }
         }

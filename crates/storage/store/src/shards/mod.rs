@@ -1,5 +1,8 @@
 //! Reads and writes the shards of a stripe on the disks that hold them.
 
+mod charge;
+mod stripe;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -11,20 +14,20 @@ use bytes::Bytes;
 use cluster::{Cluster, Destination, DiskHandle, NoGroup, ShardError, Topology};
 use disk::Shard;
 use env::{CoveragePoint, Env};
-use erasure::{Codec, FramedShard, Geometry, ShardIdentity};
-use meta::record::{Hlc, IntentEpoch, Segment, StripeException, WriteId};
+use erasure::{Codec, FramedShard, Geometry};
+use meta::record::{IntentEpoch, WriteId};
 use parking_lot::Mutex;
-use placement::{DiskId, Epoch, GroupId, Slot, StripeId, Table};
+use placement::{DiskId, Epoch, GroupId, PoolId, StripeId, Table};
 use tokio::sync::mpsc;
 
+pub(crate) use self::stripe::Stripe;
 use crate::active::ActiveWrite;
 use crate::error::{Error, Result};
 use crate::hedge::HedgeBudget;
-use crate::latency::Latency;
+use crate::latency::KindLatencies;
 use crate::read::shard_cache::ShardCache;
 use crate::store::StoreConfig;
 use crate::write::shard_targets::ShardTargets;
-use crate::write::stripe_writer::WrittenStripe;
 
 /// Minimum hedge delay for reads. Scheduler noise would trigger a shorter one.
 const HEDGE_DELAY_MIN: Duration = Duration::from_millis(20);
@@ -41,22 +44,12 @@ const TABLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A future that resolves after a delay.
 pub(crate) type Timer = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// One stripe as its manifest describes it.
-#[derive(Clone, Debug)]
-pub(crate) struct Stripe {
-    pub(crate) write_id: WriteId,
-    pub(crate) number: u32,
-    pub(crate) geometry: Geometry,
-    group: GroupId,
-    epoch: Epoch,
-    exception: StripeException,
-}
-
 /// The parameters that all stripes of one write share.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteTicket {
     pub(crate) write_id: WriteId,
     pub(crate) intent_epoch: IntentEpoch,
+    pub(crate) pool: PoolId,
     pub(crate) geometry: Geometry,
     pub(crate) quorum: usize,
 }
@@ -117,8 +110,8 @@ pub(crate) struct Shards {
     env: Env,
     cluster: Arc<Cluster>,
     codecs: Mutex<BTreeMap<Geometry, Codec>>,
-    reads: Latency,
-    appends: Latency,
+    reads: KindLatencies,
+    appends: KindLatencies,
     cache: ShardCache,
     read_hedges: HedgeBudget,
     write_hedges: HedgeBudget,
@@ -126,89 +119,19 @@ pub(crate) struct Shards {
     faults: mpsc::Sender<FaultyStripe>,
 }
 
-impl Stripe {
-    /// Returns stripe `number` of `segment`.
-    pub(crate) fn of(segment: &Segment, number: u32) -> Self {
-        let slot = segment.slots[number as usize];
-        Self {
-            write_id: segment.write_id,
-            number,
-            geometry: Geometry::new(segment.data, segment.parity).expect("the metadata checked the manifest"),
-            group: slot.group,
-            epoch: slot.epoch,
-            exception: segment.exceptions.get(&number).cloned().unwrap_or_default(),
-        }
-    }
-
-    /// Returns stripe `number` of an uncommitted write, with the locations where its shards were stored.
-    pub(crate) fn written(ticket: &WriteTicket, number: u32, written: WrittenStripe) -> Self {
-        let WrittenStripe { group, epoch, missing, overrides, .. } = written;
-        let exception = StripeException { missing, since: Hlc::ZERO, overrides };
-        Self { write_id: ticket.write_id, number, geometry: ticket.geometry, group, epoch, exception }
-    }
-
-    /// Returns the indices of the stripe's shards.
-    pub(crate) fn indices(&self) -> impl Iterator<Item = u8> + use<> {
-        indices(self.geometry.shard_count())
-    }
-
-    /// Returns whether the manifest marks the shard as missing.
-    pub(crate) fn is_missing(&self, index: u8) -> bool {
-        self.exception.missing.contains(&index)
-    }
-
-    /// Returns the identity of a shard.
-    pub(crate) fn identity(&self, index: u8) -> ShardIdentity {
-        ShardIdentity { write_id: self.write_id.0, stripe: self.number, index }
-    }
-
-    /// Returns the placement group that currently holds the stripe.
-    pub(crate) fn group(&self, table: &Table) -> GroupId {
-        let stripe = StripeId { write_id: self.write_id.0, number: self.number };
-        table.resolve(stripe, self.group, self.epoch)
-    }
-
-    /// Returns whether the manifest places the shard on a disk other than its slot's (a handoff disk).
-    pub(crate) fn is_elsewhere(&self, index: u8) -> bool {
-        self.exception.overrides.contains_key(&index)
-    }
-
-    /// Returns whether both descriptions of a stripe give the same shard locations.
-    pub(crate) fn is_where(&self, other: &Self) -> bool {
-        (&self.exception, self.group, self.epoch) == (&other.exception, other.group, other.epoch)
-    }
-
-    /// Returns whether the manifest records `disk` as the shard's handoff disk.
-    pub(crate) fn is_at(&self, index: u8, disk: DiskId) -> bool {
-        self.exception.overrides.get(&index) == Some(&disk)
-    }
-
-    /// Returns the slot of a shard.
-    pub(crate) fn slot(&self, table: &Table, index: u8) -> Option<Slot> {
-        table.group(self.group(table))?.slots.get(usize::from(index)).copied()
-    }
-
-    /// Returns whether the shard's slot is being rebuilt. The rebuild finds missing shards itself, so they need not be
-    /// reported.
-    pub(crate) fn is_being_rebuilt(&self, table: &Table, index: u8) -> bool {
-        matches!(self.slot(table, index), Some(Slot::Rebuilding(_)))
-    }
-
-    /// Returns the disk of a shard's slot.
-    pub(crate) fn target(&self, table: &Table, index: u8) -> Option<DiskId> {
-        self.slot(table, index)?.write_target()
-    }
-
-    /// Returns the disks that may hold a shard, in the order in which to try them.
-    pub(crate) fn locations(&self, table: &Table, index: u8) -> Vec<DiskId> {
-        let elsewhere = self.exception.overrides.get(&index).copied();
-        let at_slot = self.slot(table, index).into_iter().flat_map(Slot::read_sources);
-        elsewhere.into_iter().chain(at_slot).collect()
+impl WriteTicket {
+    /// Returns the placement table of the write's pool.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the pool was dropped.
+    pub(crate) fn table<'a>(&self, topology: &'a Topology) -> Result<&'a Arc<Table>> {
+        topology.table_of(self.pool).ok_or_else(|| no_table(self.pool))
     }
 }
 
-fn indices(count: usize) -> impl Iterator<Item = u8> {
-    (0..count).map(|index| u8::try_from(index).expect("a stripe has at most 256 shards"))
+fn no_table(pool: PoolId) -> Error {
+    Error::Unavailable { reason: format!("this node has no placement table for {pool}") }
 }
 
 impl Shards {
@@ -224,8 +147,8 @@ impl Shards {
             env,
             cluster,
             codecs: Mutex::default(),
-            reads: Latency::new(0.95, HEDGE_DELAY_MIN),
-            appends: Latency::new(0.99, Duration::from_millis(10)),
+            reads: KindLatencies::new(0.95, HEDGE_DELAY_MIN),
+            appends: KindLatencies::new(0.99, Duration::from_millis(10)),
             cache: ShardCache::new(config.cache_size_max),
             read_hedges: HedgeBudget::default(),
             write_hedges: HedgeBudget::default(),
@@ -252,9 +175,11 @@ impl Shards {
         self.env.clock.sleep(STRIPE_DEADLINE)
     }
 
-    /// Returns a timer for hedging reads: twice the recent 95th percentile latency, within limits.
-    pub(crate) fn hedge_delay(&self) -> Timer {
-        let delay = (self.reads.quantile() * 2).clamp(HEDGE_DELAY_MIN, HEDGE_DELAY_MAX);
+    /// Returns a timer for hedging the reads of a stripe: twice the recent 95th percentile latency, within limits.
+    pub(crate) fn hedge_delay(&self, stripe: &Stripe) -> Timer {
+        let topology = self.cluster.topology();
+        let delay = (self.reads.slowest(kinds_in(&topology, stripe.group(&topology))) * 2)
+            .clamp(HEDGE_DELAY_MIN, HEDGE_DELAY_MAX);
         self.env.clock.sleep(delay)
     }
 
@@ -275,35 +200,48 @@ impl Shards {
 
     /// Returns a timer for hedging writes: four times the recent 99th percentile latency, within limits. It is longer
     /// than for reads, because a hedged shard is written twice.
-    pub(crate) fn write_hedge_delay(&self) -> Timer {
-        let delay = (self.appends.quantile() * 4).min(HEDGE_DELAY_MAX).max(self.timeout * 4);
+    pub(crate) fn write_hedge_delay(&self, group: GroupId) -> Timer {
+        let delay = (self.append_latency(group) * 4).min(HEDGE_DELAY_MAX).max(self.timeout * 4);
         self.env.clock.sleep(delay)
     }
 
     /// Returns a timer for the remaining shards once a write quorum is durable: twice the recent 99th percentile
     /// latency, but at least `timeout`.
-    pub(crate) fn straggler_timeout(&self) -> Timer {
-        self.env.clock.sleep((self.appends.quantile() * 2).max(self.timeout))
+    pub(crate) fn straggler_timeout(&self, group: GroupId) -> Timer {
+        self.env.clock.sleep((self.append_latency(group) * 2).max(self.timeout))
     }
 
-    /// Picks the group of a new stripe by jump hash over the writable groups.
+    fn append_latency(&self, group: GroupId) -> Duration {
+        self.appends.slowest(kinds_in(&self.cluster.topology(), group))
+    }
+
+    /// Picks the group of a new stripe by jump hash over the writable groups of the write's pool.
     ///
     /// # Errors
     ///
-    /// `DiskFull` or `TooFewDisks` when there is none. `Unavailable` when the table lacks the chosen group.
+    /// `DiskFull` or `TooFewDisks` when there is none. `Unavailable` when the pool was dropped.
     pub(crate) fn choose_targets(&self, ticket: &WriteTicket, number: u32) -> Result<ShardTargets> {
-        let topology = self.cluster.topology();
-        let stripe = StripeId { write_id: ticket.write_id.0, number };
-        let (id, _) = topology.choose(stripe).map_err(|reason| match reason {
-            NoGroup::DisksFull => Error::DiskFull,
-            NoGroup::TooFewDisks => Error::TooFewDisks {
-                taking: topology.disks().values().filter(|cluster_disk| cluster_disk.state().takes_shards()).count(),
-                needed: topology.table().profile().write_quorum(),
-            },
-        })?;
-        ShardTargets::new(topology.clone(), id, stripe).ok_or_else(|| Error::Unavailable {
-            reason: "a placement group is missing from the placement table".to_owned(),
-        })
+        let (topology, stripe) = (self.cluster.topology(), StripeId { write_id: ticket.write_id.0, number });
+        let chosen = topology.choose(ticket.pool, stripe).map(|(group, _)| group);
+        let group = chosen.map_err(|reason| no_group(&topology, ticket.pool, reason, ticket.quorum))?;
+        targets_in(topology, group, stripe)
+    }
+
+    /// Like [`Shards::choose_targets`], but picks only among the groups in which every slot accepts shards.
+    pub(crate) fn choose_complete_targets(&self, ticket: &WriteTicket, number: u32) -> Result<ShardTargets> {
+        let (topology, stripe) = (self.cluster.topology(), StripeId { write_id: ticket.write_id.0, number });
+        let chosen = topology.choose_complete(ticket.pool, stripe).map(|(group, _)| group);
+        let group = chosen.map_err(|reason| no_group(&topology, ticket.pool, reason, ticket.geometry.shard_count()))?;
+        targets_in(topology, group, stripe)
+    }
+
+    /// Waits, with a timeout, until this node's topology is as new as the opening of `pool`. The topology is published
+    /// shortly after the metadata has changed, so a manifest can name a pool whose table has not arrived.
+    pub(crate) async fn wait_for_pool(&self, pool: PoolId) {
+        let has_arrived = |topology: &Topology| pool < topology.classes().next_pool;
+        if pool != PoolId::FIRST && !has_arrived(&self.cluster.topology()) {
+            Box::pin(self.wait_for_topology(has_arrived)).await;
+        }
     }
 
     /// Waits, with a timeout, until this node's topology satisfies `wanted`. Used when another node has a newer table.
@@ -325,11 +263,12 @@ impl Shards {
         destination: Destination,
         effort: Effort,
     ) -> Result<(), AppendFault> {
-        let disk = effort.handle(&self.cluster.topology(), disk).ok_or(AppendFault::Unavailable)?.into_owned();
+        let topology = self.cluster.topology();
+        let handle = effort.handle(&topology, disk).ok_or(AppendFault::Unavailable)?;
         let started = self.env.clock.monotonic();
-        match disk.append(shard, destination).await {
+        match handle.append(shard, destination).await {
             Ok(()) => {
-                self.appends.record(self.env.clock.monotonic().saturating_sub(started));
+                self.appends.record(topology.disk_kind(disk), self.env.clock.monotonic().saturating_sub(started));
                 Ok(())
             }
             Err(ShardError::Full) => Err(AppendFault::Full),
@@ -363,7 +302,8 @@ impl Shards {
                 // Check for a newer placement table: the shard may have been moved in the meantime, and deleted from
                 // its old disk.
                 let newer = self.cluster.topology();
-                let moved = newer.table().version() != topology.table().version();
+                let version = |topology: &Topology| topology.table_of(stripe.pool()).map(|table| table.version());
+                let moved = version(&newer) != version(&topology);
                 if moved { self.read_by(&newer, stripe, index, &bytes, effort).await } else { Err(ShardFault::Absent) }
             }
             read => read,
@@ -379,12 +319,12 @@ impl Shards {
         effort: Effort,
     ) -> Result<Bytes, ShardFault> {
         let mut fault = ShardFault::Unreachable;
-        for disk in stripe.locations(topology.table(), index) {
-            let Some(disk) = effort.handle(topology, disk) else { continue };
+        for disk in stripe.locations(topology, index) {
+            let Some(handle) = effort.handle(topology, disk) else { continue };
             let started = self.env.clock.monotonic();
-            match disk.read(&stripe.identity(index), bytes.start as u64..bytes.end as u64).await {
+            match handle.read(&stripe.identity(index), bytes.start as u64..bytes.end as u64).await {
                 Ok(payload) => {
-                    self.reads.record(self.env.clock.monotonic().saturating_sub(started));
+                    self.reads.record(topology.disk_kind(disk), self.env.clock.monotonic().saturating_sub(started));
                     return Ok(payload);
                 }
                 Err(ShardError::NotFound) if fault == ShardFault::Unreachable => fault = ShardFault::Absent,
@@ -422,7 +362,7 @@ impl Shards {
     /// Returns whether the disk of a shard's slot is writable.
     pub(crate) fn can_write_at_slot(&self, stripe: &Stripe, index: u8) -> bool {
         let topology = self.cluster.topology();
-        stripe.target(topology.table(), index).is_some_and(|disk| topology.is_writable(disk))
+        stripe.target(&topology, index).is_some_and(|disk| topology.is_writable(disk))
     }
 
     /// Stores a rebuilt shard on its slot's disk. Durable on return.
@@ -433,10 +373,10 @@ impl Shards {
         intent_epoch: IntentEpoch,
     ) -> Result<(), AppendFault> {
         let topology = self.cluster.topology();
-        let target = stripe.target(topology.table(), framed.identity().index);
+        let target = stripe.target(&topology, framed.identity().index);
         let disk = target.and_then(|disk| topology.disk(disk)).ok_or(AppendFault::Unavailable)?;
-        let id = stripe.group(topology.table());
-        let epoch = topology.table().group(id).map_or(stripe.epoch, |group| group.epoch);
+        let id = stripe.group(&topology);
+        let epoch = topology.group(id).map_or(stripe.epoch, |group| group.epoch);
         let shard = Shard { framed, group: id.0, epoch: epoch.0, intent_epoch: intent_epoch.0 };
         disk.append(shard, Destination::Slot).await.map_err(|error| match error {
             ShardError::Full => AppendFault::Full,
@@ -446,35 +386,63 @@ impl Shards {
 
     fn disk_at_slot(&self, stripe: &Stripe, index: u8) -> Option<DiskHandle> {
         let topology = self.cluster.topology();
-        topology.disk(stripe.target(topology.table(), index)?).cloned()
+        topology.disk(stripe.target(&topology, index)?).cloned()
     }
 
-    /// Returns the shared stripe parameters for a write that starts now.
-    pub(crate) fn ticket(&self, write: &ActiveWrite) -> WriteTicket {
-        let profile = self.cluster.topology().table().profile();
-        WriteTicket {
+    /// Returns the shared stripe parameters for a write to `pool` that starts now.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the pool was dropped, or its table has not arrived ([`Shards::wait_for_pool`]).
+    pub(crate) fn ticket(&self, write: &ActiveWrite, pool: PoolId) -> Result<WriteTicket> {
+        let profile = self.cluster.topology().table_of(pool).ok_or_else(|| no_table(pool))?.profile();
+        Ok(WriteTicket {
             write_id: write.write_id(),
             intent_epoch: write.intent_epoch(),
+            pool,
             geometry: Geometry::new(profile.data(), profile.parity()).expect("an erasure profile is a valid geometry"),
             quorum: profile.write_quorum(),
-        }
+        })
     }
 
     /// Queues for repair the corrupt shards that a read found, and the missing ones that were not already known.
     pub(crate) fn report_faults(&self, stripe: &Stripe, faults: &[(u8, ShardFault)]) {
         let topology = self.cluster.topology();
         let new = faults.iter().filter(|(index, fault)| {
-            let known = stripe.is_missing(*index) || stripe.is_being_rebuilt(topology.table(), *index);
+            let known = stripe.is_missing(*index) || stripe.is_being_rebuilt(&topology, *index);
             *fault == ShardFault::Corrupt || (*fault == ShardFault::Absent && !known)
         });
         let indices: BTreeSet<u8> = new.map(|(index, _)| *index).collect();
         if indices.is_empty() {
             return;
         }
-        metrics::counter!("stonecrop_faulty_shards_read_total").increment(indices.len() as u64);
         let faulty = FaultyStripe { write_id: stripe.write_id, number: stripe.number, indices };
         if self.faults.try_send(faulty).is_err() {
             metrics::counter!("stonecrop_heal_requests_dropped_total").increment(1);
         }
+    }
+}
+
+/// Returns the kinds of the disks in a placement group.
+fn kinds_in(topology: &Topology, group: GroupId) -> impl Iterator<Item = Option<&str>> {
+    let slots = topology.group(group).into_iter().flat_map(|row| &row.slots);
+    slots.flat_map(|slot| slot.read_sources()).map(|disk| topology.disk_kind(disk))
+}
+
+fn targets_in(topology: Arc<Topology>, group: GroupId, stripe: StripeId) -> Result<ShardTargets> {
+    ShardTargets::new(topology, group, stripe).ok_or_else(|| Error::Unavailable {
+        reason: "a placement group is missing from the placement table".to_owned(),
+    })
+}
+
+/// Returns the error for a stripe that needs `needed` disks and finds no placement group in `pool`.
+fn no_group(topology: &Topology, pool: PoolId, reason: NoGroup, needed: usize) -> Error {
+    let is_taking = |disk: &&DiskId| topology.is_writable(**disk) && topology.accepts(pool, **disk);
+    match reason {
+        NoGroup::DisksFull => Error::DiskFull,
+        NoGroup::TooFewDisks => {
+            Error::TooFewDisks { taking: topology.disks().keys().filter(is_taking).count(), needed }
+        }
+        NoGroup::NoPool => no_table(pool),
     }
 }

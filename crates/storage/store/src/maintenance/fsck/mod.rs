@@ -1,7 +1,9 @@
 //! The full consistency check: verifies every shard of every manifest, and looks up the manifest of every stored shard.
 //!
 //! It is meant for an idle store. On a busy store, objects that are created or deleted meanwhile are reported as
-//! problems.
+//! problems. Layouts at tiers are counted and not read.
+
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,11 +11,12 @@ use std::sync::Arc;
 use disk::Disk;
 use erasure::ShardIdentity;
 use futures_util::{FutureExt, StreamExt, stream};
-use meta::query::{self, Annotations, ListVersions, ListedVersion, Manifests, ReferenceScan, VersionEntry};
-use meta::record::{ObjectRecord, Segment, VersionName, VersionRecord, WriteId};
+use meta::query::{self, Manifests, ReferenceScan};
+use meta::record::{Segment, WriteId};
 use meta::{BucketId, View};
 use serde::Serialize;
 
+use self::versions::check_versions;
 use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::maintenance::lost_versions::{VersionCursor, describe_write, scan_page};
@@ -52,6 +55,8 @@ pub struct FsckReport {
     pub object_bytes: u64,
     /// Manifests of objects and of parts.
     pub segments: u64,
+    /// Writes whose data is at a tier. The check does not read them, and does not count them as manifests.
+    pub tier_writes: u64,
     /// Stripes that the manifests reference.
     pub stripes: u64,
     /// Shards that the referenced stripes should have.
@@ -91,7 +96,7 @@ pub struct FsckReport {
 pub enum Problem {
     /// A stripe lacks shards.
     Stripe {
-        /// The id of the write that contains the stripe, in hexadecimal.
+        /// The id of the layout that contains the stripe, in hexadecimal.
         write_id: String,
         /// Stripe number.
         stripe: u32,
@@ -155,13 +160,13 @@ pub(crate) struct Fsck {
     report: FsckReport,
     /// Whether every disk of the cluster is available to this check. Otherwise no stripe counts as lost.
     has_all_disks: bool,
-    /// The writes that have a lost stripe, limited to the first `PROBLEMS_MAX`.
-    lost_writes: BTreeSet<WriteId>,
+    /// The layouts that have a lost stripe, limited to the first `PROBLEMS_MAX`.
+    lost_layouts: BTreeSet<WriteId>,
 }
 
 impl Fsck {
     pub(crate) fn new(store: Store) -> Self {
-        Self { store, report: FsckReport::default(), has_all_disks: false, lost_writes: BTreeSet::new() }
+        Self { store, report: FsckReport::default(), has_all_disks: false, lost_layouts: BTreeSet::new() }
     }
 
     /// Reads and verifies every shard that a manifest references, and searches for unreferenced shards.
@@ -179,8 +184,9 @@ impl Fsck {
         self.check_objects().await?;
         self.check_names().await?;
         self.check_shards().await?;
-        let writes = std::mem::take(&mut self.lost_writes);
-        self.report.lost_objects = self.store.metadata().query(move |view| lost_objects(view, &writes)).await?;
+        self.count_tier_writes().await?;
+        let layouts = std::mem::take(&mut self.lost_layouts);
+        self.report.lost_objects = self.store.metadata().query(move |view| lost_objects(view, &layouts)).await?;
         for disk in self.store.local_disks() {
             self.check_inventory(&disk).await?;
         }
@@ -252,6 +258,20 @@ impl Fsck {
         }
     }
 
+    /// Counts the writes at tiers. Skips the scan if there is no tier.
+    async fn count_tier_writes(&mut self) -> Result<()> {
+        let classes = self.store.metadata().query(query::classes).await?;
+        let has_tier = classes.pools.keys().any(|pool| classes.tier(*pool).is_some());
+        let mut cursor = has_tier.then_some(None);
+        while let Some(after) = cursor {
+            let (writes, next) =
+                self.store.metadata().query(move |view| query::live_writes(view, after, PAGE_SIZE)).await?;
+            self.report.tier_writes += writes.iter().filter(|write| write.layout.is_at_tier()).count() as u64;
+            cursor = next.map(Some);
+        }
+        Ok(())
+    }
+
     /// Reads every shard of every manifest.
     async fn check_shards(&mut self) -> Result<()> {
         let store = self.store.clone();
@@ -292,8 +312,8 @@ impl Fsck {
             let write_id = segment.write_id;
             let is_lost = !readable && self.has_all_disks && self.is_lost(&segment, number, &faults).await;
             self.report.lost_stripes += u64::from(is_lost);
-            if is_lost && self.lost_writes.len() < PROBLEMS_MAX {
-                self.lost_writes.insert(write_id);
+            if is_lost && self.lost_layouts.len() < PROBLEMS_MAX {
+                self.lost_layouts.insert(write_id);
             }
             let object = self.store.metadata().query(move |view| query::object_of(view, write_id)).await?;
             let problem = Problem::Stripe {
@@ -349,7 +369,7 @@ impl Fsck {
                 match segments.get(&shard.write_id).filter(|segment| shard.stripe < segment.stripe_count()) {
                     None => self.report.orphaned_shards += 1,
                     Some(segment) => {
-                        let locations = Stripe::of(segment, shard.stripe).locations(topology.table(), shard.index);
+                        let locations = Stripe::of(segment, shard.stripe).locations(&topology, shard.index);
                         let here = locations.iter().any(|location| location.0 == disk.identity().disk_id);
                         self.report.stray_shards += u64::from(!here);
                     }
@@ -359,8 +379,13 @@ impl Fsck {
     }
 }
 
-/// Describes the versions that reference one of `writes`, and the writes that no version in a bucket references.
-fn lost_objects(view: &dyn View, writes: &BTreeSet<WriteId>) -> meta::Result<Vec<String>> {
+/// Describes the versions that reference the write of one of `layouts`, and the writes that no version in a bucket
+/// references.
+fn lost_objects(view: &dyn View, layouts: &BTreeSet<WriteId>) -> meta::Result<Vec<String>> {
+    let mut writes = BTreeSet::new();
+    for layout in layouts {
+        writes.extend(query::write_of_layout(view, *layout)?);
+    }
     let (mut names, mut cursor) = (BTreeSet::new(), (!writes.is_empty()).then(VersionCursor::default));
     while let Some(after) = cursor.take().filter(|_| names.len() < PROBLEMS_MAX) {
         let (found, next) = scan_page(view, after, &mut |write_id| Ok(writes.contains(&write_id)))?;
@@ -368,7 +393,7 @@ fn lost_objects(view: &dyn View, writes: &BTreeSet<WriteId>) -> meta::Result<Vec
         cursor = next;
     }
     for write_id in writes {
-        names.insert(describe_write(view, *write_id)?);
+        names.insert(describe_write(view, write_id)?);
     }
     Ok(names.into_iter().collect())
 }
@@ -392,93 +417,6 @@ async fn read_shards(store: Store, segment: Arc<Segment>, number: u32) -> (u32, 
         }
     }
     (number, faults)
-}
-
-/// The result of checking one version.
-struct VersionCheck {
-    key: String,
-    name: VersionName,
-    listed: ListedVersion,
-    is_latest: bool,
-    annotations: u64,
-    /// Whether a lookup by version id matches the listing.
-    is_found: bool,
-    /// Writes whose manifest differs in the write index.
-    inconsistent: Vec<WriteId>,
-}
-
-impl VersionCheck {
-    fn count(self, report: &mut FsckReport) {
-        let Self { key, name, listed, is_latest, annotations, is_found, inconsistent } = self;
-        report.annotations += annotations;
-        match listed {
-            ListedVersion::Marker { .. } => report.delete_markers += 1,
-            ListedVersion::Object(head) => {
-                report.object_bytes += head.size;
-                *if is_latest { &mut report.objects } else { &mut report.noncurrent_versions } += 1;
-            }
-        }
-        for write_id in inconsistent {
-            report.inconsistent_manifests += 1;
-            report.add_problem(Problem::Manifest { write_id: hex(write_id), key: key.clone() });
-        }
-        if !is_found {
-            report.inconsistent_versions += 1;
-            report.add_problem(Problem::Version { key, version: name.to_string() });
-        }
-    }
-}
-
-/// Key marker and version marker of a listing.
-type Marker = (String, Option<VersionName>);
-
-/// Checks a page of versions. Returns the marker of the next page and the results.
-fn check_versions(
-    view: &dyn View,
-    bucket: BucketId,
-    (key_marker, version_marker): &Marker,
-) -> meta::Result<(Option<Marker>, Vec<VersionCheck>)> {
-    let (version_marker, limit) = (*version_marker, PAGE_SIZE);
-    let request = ListVersions { key_marker, version_marker, limit, ..ListVersions::default() };
-    let page = query::list_versions(view, bucket, &request)?;
-    let (mut checks, mut manifests) = (Vec::new(), Manifests::of(view));
-    for entry in page.entries {
-        let VersionEntry::Version { key, name, is_latest, version: listed } = entry else { continue };
-        let found = query::version_without_body(view, bucket, &key, name)?;
-        let is_found = match (&found, &listed) {
-            (Some(VersionRecord::Object(object)), ListedVersion::Object(head)) => object.etag == head.etag,
-            (Some(VersionRecord::Marker(marker)), ListedVersion::Marker { modified }) => marker.modified == *modified,
-            _ => false,
-        };
-        let annotations = match &found {
-            Some(VersionRecord::Object(_)) => annotations_of(view, bucket, (&key, name))?,
-            Some(VersionRecord::Marker(_)) | None => Vec::new(),
-        };
-        let counted = match &found {
-            Some(VersionRecord::Object(object)) => object.annotations,
-            Some(VersionRecord::Marker(_)) | None => 0,
-        };
-        let is_found = is_found && counted == annotations.len() as u64;
-        let of_annotations = annotations.iter().flat_map(|(_, annotation)| annotation.segments());
-        let mut inconsistent = Vec::new();
-        for segment in found.iter().flat_map(VersionRecord::segments).chain(of_annotations) {
-            if !manifests.find(segment.write_id)?.is_some_and(|manifest| manifest.is_same_write(segment)) {
-                inconsistent.push(segment.write_id);
-            }
-        }
-        let annotations = annotations.len() as u64;
-        checks.push(VersionCheck { key, name, listed, is_latest, annotations, is_found, inconsistent });
-    }
-    Ok((page.next, checks))
-}
-
-/// Lists the annotations of a version, even if its annotation count is zero.
-fn annotations_of(
-    view: &dyn View,
-    bucket: BucketId,
-    (key, version): (&str, VersionName),
-) -> meta::Result<Vec<(String, ObjectRecord)>> {
-    query::list_annotations(view, bucket, &Annotations { key, version, prefix: "", after: None, limit: usize::MAX })
 }
 
 fn hex(write_id: WriteId) -> String {

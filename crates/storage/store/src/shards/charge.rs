@@ -1,0 +1,39 @@
+//! The cost of background reads for a rate limit. A hard disk spends a seek on each read, however small it is.
+
+use meta::record::Segment;
+
+use super::Shards;
+use crate::layout::Layout;
+
+/// Minimum bytes that a rate limit charges for one read from a hard disk. The seek takes about as long as their transfer.
+const HDD_READ_SIZE_MIN: usize = 1 << 20;
+
+impl Shards {
+    /// Returns the bytes to charge to a rate limit for reading all of `layout`.
+    pub(crate) fn read_charge(&self, layout: &Segment) -> u64 {
+        if layout.is_at_tier() {
+            return layout.size;
+        }
+        let size_min = self.read_size_min(layout);
+        (0..layout.stripe_count()).map(|number| stripe_charge(layout, number, size_min)).sum()
+    }
+
+    /// Returns the bytes to charge to a rate limit for the repair of `lost_count` shards of stripe `number`.
+    pub(crate) fn repair_charge(&self, layout: &Segment, number: u32, lost_count: usize) -> u64 {
+        let written = lost_count * Layout::of(layout).shard_size(number);
+        stripe_charge(layout, number, self.read_size_min(layout)) + written as u64
+    }
+
+    /// Returns the minimum charge for one read of `layout`. The kind of the pool decides, because an operator has chosen
+    /// it. The detected kind of a disk does not, because virtual disks often report that they rotate.
+    fn read_size_min(&self, layout: &Segment) -> usize {
+        let topology = self.cluster.topology();
+        let pool = layout.pool().and_then(|pool| topology.classes().disk_pool(pool));
+        if pool.is_some_and(|pool| pool.disk_kind.as_deref() == Some(cluster::HDD)) { HDD_READ_SIZE_MIN } else { 0 }
+    }
+}
+
+/// Returns the charge for reading `k` shards of a stripe, each of which counts at least `size_min` bytes.
+fn stripe_charge(layout: &Segment, number: u32, size_min: usize) -> u64 {
+    u64::from(layout.data) * Layout::of(layout).shard_size(number).max(size_min) as u64
+}
