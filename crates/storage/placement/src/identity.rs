@@ -23,7 +23,7 @@ impl PoolId {
 
 impl fmt::Display for PoolId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "pool {}", self.0)
+        write!(formatter, "{}", self.0)
     }
 }
 
