@@ -7,10 +7,11 @@ use bytes::Bytes;
 use encryption::{CHUNK_SIZE, SegmentCipher};
 use env::Env;
 use meta::record::Segment;
+use tokio::sync::oneshot;
 
 use super::connection::Connection;
 use super::connection_of;
-use super::objects::{OBJECT_SIZE, Objects, chunk_format, in_memory};
+use super::objects::{OBJECT_SIZE, ObjectName, Objects, chunk_format, in_memory};
 use crate::body_store::BodyStore;
 use crate::error::{Error, Result};
 
@@ -46,7 +47,7 @@ pub(crate) async fn read(store: &BodyStore, layout: &Segment, range: Range<u64>)
 /// Fetches and decrypts the chunks that cover `range`, which lies within one object.
 async fn read_object(
     env: &Env,
-    connection: &Connection,
+    connection: &Arc<Connection>,
     cipher: Arc<SegmentCipher>,
     objects: Objects,
     range: Range<u64>,
@@ -55,7 +56,8 @@ async fn read_object(
     let number = range.start / OBJECT_SIZE;
     let (name, whole) = (objects.name(number), objects.range(number));
     let within = range.start - whole.start..range.end - whole.start;
-    let encrypted = connection.get(name, chunk_format().covering(&within, whole.end - whole.start)).await?;
+    let chunks = chunk_format().covering(&within, whole.end - whole.start);
+    let encrypted = fetch(env, connection.clone(), name, chunks).await?;
     let (first, ending) = (range.start / CHUNK, objects.ending(range.end.next_multiple_of(CHUNK)));
     let wanted = in_memory(range.start - first * CHUNK)..in_memory(range.end - first * CHUNK);
     let buffers = env.buffers.clone();
@@ -68,4 +70,23 @@ async fn read_object(
         tracing::error!(%error, "cannot decrypt data from a tier");
         error
     })
+}
+
+/// Sends a GET in a task of its own, which ends when the returned future is dropped.
+///
+/// A download is not polled while its client pauses. A request within it would stall, miss its deadline, and make the
+/// tier count as down.
+async fn fetch(env: &Env, connection: Arc<Connection>, name: ObjectName, range: Range<u64>) -> Result<Bytes> {
+    let (mut sender, receiver) = oneshot::channel();
+    let request = async move {
+        tokio::select! {
+            biased;
+            () = sender.closed() => {}
+            read = connection.get(name, range) => drop(sender.send(read)),
+        }
+    };
+    let task = env.spawn.task("tier-read", Box::pin(request));
+    let read = receiver.await;
+    task.join().await.map_err(|error| Error::Unavailable { reason: error.to_string() })?;
+    read.expect("a task that completes has sent its result")
 }
