@@ -1,0 +1,196 @@
+//! Tiers: data moves to a remote bucket and back, is read through, and leaves nothing behind.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use encryption::Protection;
+use env::{Entropy, SeededEntropy};
+use store::class::{ClassRequest, Consent, StorageClass};
+use store::tier::{MemoryTier, SweepMode, SweepReport, TierFault, TierRequest};
+use store::{ByteRange, Error, GetRequest, PutRequest, Result};
+
+use crate::node::{Node, bytes};
+
+const MIB: usize = 1 << 20;
+const CLASS: StorageClass = StorageClass::GlacierIr;
+
+/// A node with the class `CLASS` at a tier.
+struct Tiered {
+    node: Node,
+    tier: MemoryTier,
+}
+
+fn request() -> TierRequest {
+    let url = "https://tier.invalid/cold/prefix".to_owned();
+    TierRequest { url, region: None, access_key: "access".to_owned(), secret_key: "secret".to_owned() }
+}
+
+impl Tiered {
+    async fn start() -> Self {
+        let tiered = Self { node: crate::encryption::start().await, tier: MemoryTier::default() };
+        tiered.node.store.tiers().set_connector(Arc::new(tiered.tier.clone()));
+        tiered.set(CLASS, ClassRequest::Tier(request())).await.unwrap();
+        assert!(tiered.tier.objects().is_empty(), "the test object is deleted");
+        tiered
+    }
+
+    async fn set(&self, class: StorageClass, request: ClassRequest) -> Result<()> {
+        self.node.store.classes().set(class, &request, Consent::LowerTolerance).await.map(drop)
+    }
+
+    async fn put(&self, key: &str, body: &[u8], protection: Option<Protection>) {
+        let request = PutRequest { storage_class: Some(CLASS.name().to_owned()), protection, ..PutRequest::default() };
+        let body = Box::new(Bytes::copy_from_slice(body));
+        self.node.store.put_object(&self.node.bucket().await, key, request, body).await.unwrap();
+    }
+
+    /// Runs the rewriter and garbage collection often enough for all their steps.
+    async fn settle(&self) {
+        for _ in 0..5 {
+            self.node.maintenance.rewriter().run_pass().await.unwrap();
+            self.node.maintenance.garbage_collector().run().await.unwrap();
+        }
+    }
+
+    async fn get_range(&self, key: &str, start: usize, end: usize) -> Result<Vec<u8>> {
+        let range = Some(ByteRange::Between(start as u64, end as u64 - 1));
+        Ok(self.node.get_with(key, GetRequest { range, ..GetRequest::default() }).await?.1)
+    }
+
+    async fn sweep(&self, mode: SweepMode) -> SweepReport {
+        self.node.store.tiers().sweep(&request(), mode).await.unwrap()
+    }
+
+    async fn end_intent_epoch(&self) {
+        for _ in 0..2 {
+            self.node.maintenance.intent_epochs().advance().await.unwrap();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_range_is_read_through_and_all_bytes_come_back() {
+    let (tiered, body) = (Tiered::start().await, bytes(1, 17 * MIB + 5));
+    tiered.put("plain", &body, None).await;
+    tiered.put("encrypted", &body, Some(Protection::S3)).await;
+    tiered.settle().await;
+    assert_eq!((tiered.node.shard_count(), tiered.tier.objects().len()), (0, 4));
+    let entropy = SeededEntropy::new(2);
+    let random = |limit: usize| {
+        let mut value = [0; 8];
+        entropy.fill(&mut value);
+        usize::from_le_bytes(value) % limit
+    };
+    let edges =
+        [(0, 1), (65_535, 65_537), (16 * MIB - 1, 16 * MIB), (15 * MIB, 17 * MIB), (17 * MIB + 4, 17 * MIB + 5)];
+    let others = (0..30).map(|_| random(body.len())).map(|start| (start, body.len().min(start + 1 + random(MIB))));
+    for (start, end) in edges.into_iter().chain(others) {
+        for key in ["plain", "encrypted"] {
+            assert!(tiered.get_range(key, start, end).await.unwrap() == body[start..end], "{key} {start}..{end}");
+        }
+    }
+    let before = tiered.tier.read_count();
+    tiered.get_range("plain", 100, 5 * MIB).await.unwrap();
+    assert_eq!(tiered.tier.read_count(), before + 1, "a range is one request");
+
+    tiered.set(CLASS, ClassRequest::Remove).await.unwrap();
+    tiered.settle().await;
+    assert!(tiered.tier.objects().is_empty());
+    assert!(tiered.node.get("plain").await.unwrap() == body && tiered.node.get("encrypted").await.unwrap() == body);
+    assert!(tiered.node.maintenance.fsck().await.unwrap().is_clean());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tier_sees_no_plaintext_and_cannot_substitute_bytes() {
+    let tiered = Tiered::start().await;
+    tiered.put("one", &[b'x'; 100_000], None).await;
+    tiered.put("other", &[b'x'; 100_000], None).await;
+    tiered.settle().await;
+    let objects: Vec<_> = tiered.tier.objects().into_iter().collect();
+    let [(first_url, first), (second_url, second)] = &objects[..] else { panic!("each write has one object") };
+    assert!(first.windows(16).all(|window| window != [b'x'; 16]));
+    tiered.tier.insert(first_url, second.clone());
+    tiered.tier.insert(second_url, second.slice(..70_000));
+    for key in ["one", "other"] {
+        assert!(matches!(tiered.node.get(key).await, Err(Error::Unavailable { .. })), "{key}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tier_that_fails_affects_only_its_own_objects() {
+    let (tiered, body) = (Tiered::start().await, bytes(1, 4 * MIB));
+    tiered.put("cold", &body, None).await;
+    tiered.node.put("warm", body.clone()).await.unwrap();
+    tiered.settle().await;
+    tiered.tier.set_fault(Some(TierFault::Hanging));
+    // Together these downloads want twice the memory of the store.
+    let hanging = futures_util::future::join_all((0..32).map(|_| tiered.node.get("cold")));
+    let before = tiered.tier.read_count();
+    let local = async {
+        while tiered.tier.read_count() < before + 4 {
+            tokio::task::yield_now().await;
+        }
+        tiered.node.put("warm", body.clone()).await.unwrap();
+        tiered.node.get("warm").await.unwrap()
+    };
+    tokio::select! {
+        _ = hanging => panic!("the local requests waited for the tier"),
+        read = local => assert!(read == body),
+    }
+    tiered.tier.set_fault(Some(TierFault::Down));
+    assert!(matches!(tiered.node.get("cold").await, Err(Error::TierUnavailable { .. })));
+    tiered.tier.set_fault(None);
+    assert!(tiered.node.get("cold").await.unwrap() == body);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sweep_deletes_only_unknown_objects_whose_intent_epoch_is_over() {
+    let (tiered, body) = (Tiered::start().await, bytes(1, 100_000));
+    for key in ["a", "b", "c", "d"] {
+        tiered.put(key, &body, None).await;
+    }
+    tiered.settle().await;
+    let live = tiered.tier.objects().into_keys().next().unwrap();
+    tiered.tier.insert(&format!("{live}.copy"), Bytes::from_static(b"foreign"));
+    let kept = tiered.tier.objects();
+    tiered.tier.set_fault(Some(TierFault::ResponsesLost));
+    let refused = tiered.set(StorageClass::Glacier, ClassRequest::Tier(request())).await;
+    assert!(matches!(refused, Err(Error::ClassRefused { .. })));
+    tiered.tier.set_fault(None);
+    let (_, orphan) = tiered.tier.objects().into_iter().find(|(url, _)| !kept.contains_key(url)).unwrap();
+
+    assert_eq!(tiered.sweep(SweepMode::Delete).await, SweepReport { objects: 0, bytes: 0, kept: 5, recent: 1 });
+    tiered.end_intent_epoch().await;
+    let expected = SweepReport { objects: 1, bytes: orphan.len() as u64, kept: 5, recent: 0 };
+    assert_eq!(tiered.sweep(SweepMode::DryRun).await, expected);
+    assert_eq!(tiered.sweep(SweepMode::Delete).await, expected);
+    assert_eq!(tiered.tier.objects(), kept);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retired_layout_is_deleted_once_the_tier_accepts_deletions() {
+    let tiered = Tiered::start().await;
+    tiered.put("key", &bytes(1, 100_000), None).await;
+    tiered.settle().await;
+    tiered.tier.set_fault(Some(TierFault::ReadOnly));
+    tiered.node.put("key", Vec::new()).await.unwrap();
+    tiered.settle().await;
+    assert_eq!(tiered.tier.objects().len(), 1);
+    tiered.tier.set_fault(None);
+    tiered.settle().await;
+    assert!(tiered.tier.objects().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn key_usage_shows_that_a_tier_needs_the_master_key() {
+    let tiered = Tiered::start().await;
+    tiered.put("key", &bytes(1, 100_000), None).await;
+    tiered.settle().await;
+    let (mut rows, mut next) = (Vec::new(), Some(String::new()));
+    while let Some(cursor) = next {
+        let page;
+        (page, next) = tiered.node.store.snapshots().key_usage(&cursor).await.unwrap();
+        rows.extend(page.into_iter().map(|row| (row.key, row.bucket, row.versions, row.unreadable)));
+    }
+    assert_eq!(rows, [("(master)".to_owned(), request().url, 1, 0)]);
+}

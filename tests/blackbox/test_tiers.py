@@ -1,0 +1,185 @@
+"""Storage classes at a remote tier. The tier is a second Stonecrop, or the MinIO that the variable MINIO names."""
+
+import json
+import signal
+
+import botocore.exceptions
+import pytest
+
+import old_store
+from stonecrop import ACCESS_KEY, SECRET_KEY, admin, body, wait_until
+from support.commands import Commands
+
+MIB = 1 << 20
+CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
+
+
+class Tiered:
+    """A server with the bucket `data`, and a remote store with the bucket `cold`."""
+
+    def __init__(self, server, remote, folder):
+        self.server, self.remote, self.s3, self.cold = server, remote, server.client(), remote.client()
+        self.s3.create_bucket(Bucket="data")
+        self.cold.create_bucket(Bucket="cold")
+        self.url = f"{remote.endpoint}/cold/prefix"
+        self.credentials = folder / "cold.toml"
+        self.run = Commands(folder, server.endpoint)
+        self.run.environment["STONECROP_ADMIN_URL"] = f"http://127.0.0.1:{server.admin_port}"
+
+    def tier(self, url=None, secret=SECRET_KEY):
+        """Returns the options that name the tier."""
+        self.credentials.write_text(f'access_key = "{ACCESS_KEY}"\nsecret_key = "{secret}"\n')
+        return "--tier", url or self.url, "--credentials-file", str(self.credentials)
+
+    def define(self, name="GLACIER_IR", url=None):
+        self.run("admin", "class", "set", name, *self.tier(url), "--yes", "--wait")
+
+    def put(self, key, data, name="GLACIER_IR", **more):
+        self.s3.put_object(Bucket="data", Key=key, Body=data, StorageClass=name, **more)
+
+    def get(self, key, **more):
+        return self.s3.get_object(Bucket="data", Key=key, **more)["Body"].read()
+
+    def refusal(self, key):
+        with pytest.raises(botocore.exceptions.ClientError) as refused:
+            self.get(key)
+        return refused.value.response["ResponseMetadata"]["HTTPStatusCode"]
+
+    def remote_keys(self):
+        return [entry["Key"] for entry in self.cold.list_objects_v2(Bucket="cold").get("Contents", [])]
+
+    def classes(self):
+        return json.loads(self.run("admin", "class", "list", "--json"))
+
+    def settle(self, remote_count):
+        """Waits until all data is in its home pool, and the tier has so many objects."""
+        wait_until(lambda: self.classes()["rewrite"]["finished"] and len(self.remote_keys()) == remote_count, what="the rewrite")
+
+
+@pytest.fixture
+def tiered(make_server, tmp_path):
+    remote = old_store.start(tmp_path / "remote")
+    try:
+        yield Tiered(make_server(flags=["--lifecycle-day", "5"]).start(), remote, tmp_path)
+    finally:
+        remote.kill()
+
+
+def test_data_moves_to_the_tier_is_read_through_and_comes_back(tiered):
+    large, text = body(17 * MIB + 3), b"readable text " * 10_000
+    tiered.define()
+    tiered.put("large", large)
+    tiered.put("private-name", text)
+    tiered.put("customer", text, **CUSTOMER)
+    tiered.put("inline", b"small")
+    tiered.settle(4)
+    for key in tiered.remote_keys():
+        assert key.startswith("prefix/") and "private-name" not in key
+        assert b"readable" not in tiered.cold.get_object(Bucket="cold", Key=key)["Body"].read()
+
+    tiered.server.restart()
+    assert tiered.get("large", Range="bytes=1000-5000000") == large[1000:5000001]
+    assert tiered.server.metrics()["stonecrop_tier_requests_total"] == 1
+    assert tiered.get("large", Range="bytes=16777000-16778000") == large[16777000:16778001]
+    assert tiered.get("large") == large and tiered.get("customer", **CUSTOMER) == text
+    assert tiered.s3.head_object(Bucket="data", Key="large")["StorageClass"] == "GLACIER_IR"
+    tiered.s3.copy_object(Bucket="data", Key="copy", CopySource="data/private-name")
+    tiered.s3.delete_object(Bucket="data", Key="private-name")
+    tiered.settle(3)
+
+    tiered.run("admin", "class", "remove", "GLACIER_IR", "--yes", "--wait")
+    assert tiered.remote_keys() == []
+    assert json.loads(tiered.run("admin", "class", "sweep", *tiered.tier(), "--json"))["objects"] == 0
+    tiered.remote.kill()
+    assert tiered.get("large") == large and tiered.get("copy") == text and tiered.get("customer", **CUSTOMER) == text
+
+
+def test_an_unusable_tier_is_refused_with_the_cause(tiered):
+    for options, said in [
+        ({"secret": "not-the-secret"}, "SignatureDoesNotMatch"),
+        ({"url": f"{tiered.remote.endpoint}/absent"}, "NoSuchBucket"),
+        ({"url": tiered.remote.endpoint}, "has no bucket"),
+        ({"url": f"{tiered.server.endpoint}/data"}, "cannot be its own tier"),
+    ]:
+        tiered.run("admin", "class", "set", "GLACIER_IR", *tiered.tier(**options), "--yes", code=1, said=said)
+    assert [entry["name"] for entry in tiered.classes()["classes"]] == ["STANDARD"]
+    assert tiered.remote_keys() == [] and tiered.s3.list_objects_v2(Bucket="data")["KeyCount"] == 0
+    assert "not-the-secret" not in tiered.server.log()
+
+
+@pytest.mark.parametrize("fault", ["killed", pytest.param("frozen", marks=pytest.mark.nightly)])
+def test_a_tier_that_is_down_affects_only_its_own_objects(tiered, fault):
+    data = body(MIB)
+    tiered.define()
+    tiered.put("cold", data)
+    tiered.settle(1)
+    if fault == "killed":
+        tiered.remote.kill()
+    else:
+        tiered.remote.process.send_signal(signal.SIGSTOP)
+    assert tiered.refusal("cold") == 503
+    assert tiered.s3.head_object(Bucket="data", Key="cold")["ContentLength"] == MIB
+    tiered.put("waiting", data)
+    tiered.put("warm", data, "STANDARD")
+    assert tiered.get("waiting") == tiered.get("warm") == data
+    assert tiered.server.health("ready") == 200
+
+    if fault == "killed":
+        tiered.remote.start()
+    else:
+        tiered.remote.process.send_signal(signal.SIGCONT)
+    assert tiered.get("cold") == data
+    tiered.settle(2)
+
+
+def test_a_restored_object_is_local_until_its_days_are_over(tiered):
+    data = body(MIB)
+    tiered.define("GLACIER")
+    tiered.put("key", data, "GLACIER")
+    tiered.settle(1)
+    before = tiered.remote_keys()
+    restore = tiered.s3.restore_object(Bucket="data", Key="key", RestoreRequest={"Days": 1000})
+    assert restore["ResponseMetadata"]["HTTPStatusCode"] == 202
+    tiered.settle(0)
+    assert 'ongoing-request="false"' in tiered.s3.head_object(Bucket="data", Key="key")["Restore"]
+    assert tiered.get("key") == data
+    restore = tiered.s3.restore_object(Bucket="data", Key="key", RestoreRequest={"Days": 1})
+    assert restore["ResponseMetadata"]["HTTPStatusCode"] == 200
+    tiered.settle(1)
+    assert tiered.remote_keys() != before and tiered.get("key") == data
+
+
+def test_two_classes_share_a_url_and_one_moves_to_another_tier(tiered):
+    for name in ("GLACIER_IR", "DEEP_ARCHIVE"):
+        tiered.define(name)
+        tiered.put(name, body(MIB, name), name)
+    tiered.settle(2)
+    tiered.define("DEEP_ARCHIVE", f"{tiered.remote.endpoint}/cold/other")
+    assert [key.split("/")[0] for key in tiered.remote_keys()] == ["other", "prefix"]
+    assert all(tiered.get(name) == body(MIB, name) for name in ("GLACIER_IR", "DEEP_ARCHIVE"))
+
+
+def test_an_object_that_the_tier_has_lost_is_reported(tiered):
+    tiered.define()
+    tiered.put("lost", body(MIB))
+    tiered.settle(1)
+    tiered.cold.delete_object(Bucket="cold", Key=tiered.remote_keys()[0])
+    tiered.put("kept", body(MIB))
+    tiered.settle(1)
+    assert tiered.refusal("lost") == 503 and tiered.get("kept") == body(MIB)
+    tiered.run("admin", "scrub", "start")
+    wait_until(lambda: b"missing" in admin(tiered.server.admin_port, "info").stdout, what="the audit")
+    tiered.run("admin", "class", "remove", "GLACIER_IR", "--yes", "--wait", code=1, said="lost")
+
+
+def test_the_credentials_are_sealed_and_outlive_the_root_secret(tiered, tmp_path):
+    tiered.define()
+    tiered.put("key", body(MIB))
+    tiered.settle(1)
+    assert [(row["bucket"], row["versions"]) for row in tiered.run.json("key", "usage", "master")] == [(tiered.url, 1)]
+    tiered.run("admin", "rotate-root-secret", "new.secret")
+    tiered.server.stop()
+    files = [path for path in tiered.server.root.rglob("*") if path.is_file()]
+    assert not [path for path in files if SECRET_KEY.encode() in path.read_bytes()]
+    tiered.server.environment["STONECROP_SECRET_KEY"] = (tmp_path / "new.secret").read_text().strip()
+    assert tiered.server.start().client().get_object(Bucket="data", Key="key")["Body"].read() == body(MIB)
