@@ -174,6 +174,11 @@ impl<'a> FieldReader<'a> {
         Ok(())
     }
 
+    /// Returns whether field `number` is present and has not been read yet.
+    pub(crate) fn has(&self, number: u8) -> bool {
+        self.present & 1 << number != 0
+    }
+
     /// Reads an optional field.
     pub(crate) fn option<V: Value>(&mut self, number: u8) -> Result<Option<V>, CodecError> {
         self.bytes(number)?.map(read_whole).transpose()

@@ -13,6 +13,7 @@
 //! | 4 | 0.6 | stable page addresses; snapshots of deleted buckets; parts that share a write; replicas and shadows |
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
+//! | 7 | unreleased | pools and storage classes; forwards; disk kinds; transitions; compression; tiers |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
@@ -39,7 +40,7 @@ pub type FeatureLevel = u16;
 pub const FIRST: FeatureLevel = 1;
 
 /// The highest feature level that this release supports.
-pub const HIGHEST: FeatureLevel = 6;
+pub const HIGHEST: FeatureLevel = 7;
 
 /// The feature level from which a manifest belongs to its write and is stored in the write index. Any number of records
 /// may reference it, in trees that are copies of each other. The manifest inside such a record shows the state at
@@ -69,6 +70,9 @@ pub const SITES: FeatureLevel = 5;
 
 /// The feature level that introduces paired buckets (two-way replication).
 pub const PAIRS: FeatureLevel = 6;
+
+/// The feature level that introduces pools, storage classes, transitions, compression and tiers.
+pub const CLASSES: FeatureLevel = 7;
 
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

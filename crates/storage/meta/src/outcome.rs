@@ -3,6 +3,7 @@
 use placement::{Epoch, GroupId};
 use serde::{Deserialize, Serialize};
 
+use crate::command::{RestoreOutcome, TransitionOutcome};
 use crate::record::{BucketRecord, Checksum, Etag, Hlc, IntentEpoch, UploadId, VersionName, WriteId};
 use crate::view::BucketId;
 
@@ -36,6 +37,10 @@ pub enum Reply {
     IntentEpoch(IntentEpoch),
     /// The document's version after the command; 0 if the command removed it.
     Version(u64),
+    /// A lifecycle transition was performed or skipped.
+    Transitioned(TransitionOutcome),
+    /// The restore of an object from its tier was started or extended.
+    Restored(RestoreOutcome),
 }
 
 /// The object that a PUT or a completed upload made current.
@@ -237,6 +242,34 @@ pub enum Refusal {
     /// The change is not allowed in a paired bucket, or the bucket's versioning does not match its partner's.
     #[error("the bucket is paired with a bucket at another site")]
     Paired,
+    /// The storage class or the next pool id is not the one that the proposer read. Reload and retry.
+    #[error("the storage classes changed concurrently")]
+    ClassChanged,
+    /// The change would remove `STANDARD` or make it a tier, would exceed [`POOLS_MAX`](crate::record::POOLS_MAX), or is
+    /// malformed.
+    #[error("the change of the storage class is not possible")]
+    InvalidClass,
+    /// The pool was dropped or never existed, or is a tier where a placement table is needed.
+    #[error("the pool does not exist")]
+    NoSuchPool,
+    /// The pool is not at the stage from which it can be sealed or dropped, or its deletion list is not empty.
+    #[error("the pool is still in use")]
+    PoolInUse,
+    /// The write began in a pool that has since been sealed or dropped.
+    #[error("the pool accepts no more writes")]
+    PoolSealed,
+    /// The layout that was copied is no longer the present layout of its write.
+    #[error("the write was rewritten concurrently")]
+    LayoutChanged,
+    /// The new layout is not in the home pool of its write, or the old layout is.
+    #[error("the new layout does not move the write to its home pool")]
+    NotHome,
+    /// A shard of the new layout is missing or is on a handoff disk.
+    #[error("the new layout is incomplete")]
+    Incomplete,
+    /// The object's storage class is not a tier, so there is nothing to restore.
+    #[error("the object is not stored at a tier")]
+    NotArchived,
 }
 
 impl Refusal {
@@ -270,6 +303,12 @@ impl Refusal {
             | Self::TooManySnapshots
             | Self::Preparing
             | Self::SnapshotLocked
+            | Self::ClassChanged
+            | Self::InvalidClass
+            | Self::NoSuchPool
+            | Self::PoolInUse
+            | Self::NotHome
+            | Self::NotArchived
             | Self::QuotaExceeded => true,
             Self::NoSuchBucket
             | Self::InvalidName
@@ -289,6 +328,9 @@ impl Refusal {
             | Self::IsSnapshot
             | Self::Unrelated
             | Self::StillNamed(_)
+            | Self::PoolSealed
+            | Self::LayoutChanged
+            | Self::Incomplete
             | Self::ConfigurationTooLarge { .. } => false,
         }
     }

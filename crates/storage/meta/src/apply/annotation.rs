@@ -20,7 +20,8 @@ use crate::keys;
 use crate::outcome::{InvalidManifest, ObjectDeleted, ObjectPut, Refusal, Reply};
 use crate::query;
 use crate::record::{
-    Body, BodyRecord, EventKind, Governance, ObjectRecord, RememberedReply, UnknownFields, VersionName, WriteId,
+    Body, BodyRecord, EventKind, Governance, ObjectRecord, RememberedReply, StorageClass, UnknownFields, VersionName,
+    WriteId,
 };
 
 pub(super) fn put(draft: &mut Draft<'_>, command: &PutAnnotation) -> Decision<Reply> {
@@ -129,7 +130,7 @@ pub(super) fn enter(
     if let Body::Striped(segments) = &mut record.body {
         for segment in segments {
             *segment = manifest::stamped(segment, draft.now());
-            manifest::adopt(draft, segment, key.tree(), &tree_key)?;
+            manifest::adopt(draft, segment, key.tree(), &tree_key, StorageClass::Standard)?;
         }
     }
     attach(draft, (key, version), name, record)

@@ -84,7 +84,7 @@ fn adopt(
     manifest::check_segment(draft, &part.segment)?;
     check_size(current.encryption.as_ref(), part).map_err(Refusal::InvalidManifest)?;
     let segment = manifest::stamped(&part.segment, draft.now());
-    manifest::adopt(draft, &segment, TreeId::Objects(bucket), &keys::object(key))?;
+    manifest::adopt(draft, &segment, TreeId::Objects(bucket), &keys::object(key), current.class())?;
     Ok(segment)
 }
 

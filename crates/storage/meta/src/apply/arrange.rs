@@ -99,12 +99,13 @@ fn put(draft: &mut Draft<'_>, key: &Key<'_>, candidate: Candidate, tree_key: Vec
     if is_current || key.lifecycle.is_none() {
         object.noncurrent_since = null_place.filter(|_| is_current).map(|place| place.committed);
     }
+    let class = object.class();
     match (&mut object.body, candidate.tree_key) {
         (_, Some(_)) => version::own(draft, key, &object, &tree_key)?,
         (Body::Striped(segments), None) => {
             for segment in segments {
                 *segment = manifest::stamped(segment, draft.now());
-                manifest::adopt(draft, segment, key.tree(), &tree_key)?;
+                manifest::adopt(draft, segment, key.tree(), &tree_key, class)?;
             }
         }
         (Body::Inline(bytes), None) if !bytes.is_empty() => {

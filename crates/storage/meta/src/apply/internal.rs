@@ -1,19 +1,16 @@
-//! Applies internal commands: intent epochs, pinned writes, the placement table, documents and the retire list.
+//! Applies internal commands: intent epochs, pinned writes, documents and the retire list.
 
 use std::collections::BTreeSet;
 
-use super::check_name;
 use super::draft::{Decision, Draft};
+use super::{check_name, manifest};
 use crate::command::{
-    AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, SetDocument, SetDocuments, SetTable,
-    UnpinWrite,
+    AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, SetDocument, SetDocuments, UnpinWrite,
 };
 use crate::keys;
 use crate::level;
 use crate::outcome::{Refusal, Reply};
-use crate::record::{
-    DocumentRecord, FenceRecord, IntentEpoch, PinnedWrite, RetiredRecord, UnknownFields, WriteId, WriteRecord,
-};
+use crate::record::{DocumentRecord, IntentEpoch, PinnedWrite, RetiredRecord, UnknownFields, WriteId};
 use crate::view::TreeId;
 
 /// Maximum length of a document name, in bytes.
@@ -24,9 +21,7 @@ pub(super) fn pin_write(draft: &mut Draft<'_>, command: &PinWrite) -> Decision<R
     if command.intent_epoch < minimum {
         return Err(Refusal::IntentEpochPassed { minimum }.into());
     }
-    if draft.read::<WriteRecord>(TreeId::Internal, &keys::write(command.write_id))?.is_some() {
-        return Err(Refusal::WriteIdUsed.into());
-    }
+    manifest::check_unused(draft, command.write_id)?;
     let pin = PinnedWrite {
         intent_epoch: command.intent_epoch,
         holder: command.holder,
@@ -38,10 +33,7 @@ pub(super) fn pin_write(draft: &mut Draft<'_>, command: &PinWrite) -> Decision<R
 }
 
 pub(super) fn unpin_write(draft: &mut Draft<'_>, command: &UnpinWrite) -> Decision<Reply> {
-    let key = keys::pinned(command.write_id);
-    if draft.read::<PinnedWrite>(TreeId::Internal, &key)?.is_some() {
-        draft.remove(TreeId::Internal, key);
-    }
+    manifest::unpin(draft, command.write_id)?;
     Ok(Reply::Done)
 }
 
@@ -66,24 +58,6 @@ pub(super) fn raise_level(draft: &mut Draft<'_>, command: &RaiseLevel) -> Decisi
         draft.state.ungathered = has_writes.then_some(WriteId(0));
     }
     Ok(Reply::Done)
-}
-
-pub(super) fn set_table(draft: &mut Draft<'_>, command: &SetTable) -> Decision<Reply> {
-    let before: Option<DocumentRecord> = draft.read(TreeId::Internal, &keys::table())?;
-    let mut table = before.unwrap_or_default();
-    if table.version != command.based_on {
-        return Err(Refusal::VersionChanged { version: table.version }.into());
-    }
-    table.version += 1;
-    table.modified = draft.now();
-    table.value = command.table.clone().into();
-    draft.put(TreeId::Internal, keys::table(), &table);
-    for fence in &command.fences {
-        let record =
-            FenceRecord { epoch: fence.epoch, accepted_from: fence.accepted_from, unknown: UnknownFields::default() };
-        draft.put(TreeId::Internal, keys::fence(fence.group), &record);
-    }
-    Ok(Reply::Version(table.version))
 }
 
 pub(super) fn set_document(draft: &mut Draft<'_>, command: &SetDocument) -> Decision<Reply> {

@@ -13,21 +13,56 @@
 //!
 //! A write gets its first reference once. Every further reference comes from copying a tree or a record that already
 //! has one. An unreferenced write can therefore never be referenced again.
+//!
+//! **Rewritten writes.** The entry of a rewritten write is its forward (`layout`). The manifest in a record then
+//! describes a layout that no longer exists. Every function here therefore looks for the forward first.
 
 use std::collections::BTreeSet;
 
 use env::{Bug, CoveragePoint, UnixMillis};
 
 use super::draft::{Decision, Draft};
+use super::pool;
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::level;
 use crate::outcome::{InvalidManifest, Refusal};
+use crate::query;
 use crate::record::{
-    FenceRecord, Hlc, IntentEpoch, PinnedWrite, RepairRecord, RetiredId, RetiredRecord, Segment, StripeException,
-    UnknownFields, WriteId, WriteRecord,
+    Coding, DeletionId, FenceRecord, Hlc, IntentEpoch, PinnedWrite, RepairRecord, RetiredId, RetiredRecord, Segment,
+    StorageClass, StripeException, UnknownFields, WriteId, WriteRecord,
 };
 use crate::view::TreeId;
+
+/// The entry of a write: its forward if it was rewritten, and otherwise its entry in the write index.
+pub(super) struct Write {
+    key: Vec<u8>,
+    pub(super) record: WriteRecord,
+}
+
+/// Returns the entry of a write; `None` if the id is unknown.
+pub(super) fn read_write(draft: &Draft<'_>, write_id: WriteId) -> Result<Option<Write>> {
+    let forward = draft.state.has_pools().then(|| keys::forward(write_id));
+    for key in forward.into_iter().chain([keys::write(write_id)]) {
+        if let Some(record) = draft.read(TreeId::Internal, &key)? {
+            return Ok(Some(Write { key, record }));
+        }
+    }
+    Ok(None)
+}
+
+/// Stores the changed entry of a write under the key from which it was read.
+pub(super) fn put_write(draft: &mut Draft<'_>, write: &Write) {
+    draft.put(TreeId::Internal, write.key.clone(), &write.record);
+}
+
+/// Returns the manifest of a write's present layout; `None` if only the record that references the write has it.
+pub(super) fn present_layout(draft: &Draft<'_>, write: &Write) -> Result<Option<Segment>> {
+    match write.record.layout {
+        Some(layout) => query::later_layout(draft.view(), layout).map(Some),
+        None => Ok(write.record.manifest.clone()),
+    }
+}
 
 /// Refuses a write whose shards may already have been garbage collected (`docs/internals/design.md`, *What is deleted,
 /// and when*).
@@ -42,9 +77,13 @@ pub(super) fn check_intent_epoch(draft: &Draft<'_>, write_id: WriteId, epoch: In
 }
 
 /// Refuses a segment that is inconsistent, misses the write quorum, was written at an epoch that its placement group
-/// does not accept, or reuses a write id.
+/// does not accept, is in a sealed pool, or reuses a write id.
 pub(super) fn check_segment(draft: &Draft<'_>, segment: &Segment) -> Decision<()> {
     check_shape(segment).map_err(Refusal::InvalidManifest)?;
+    check_coding(draft, segment).map_err(Refusal::InvalidManifest)?;
+    if let Some(pool) = segment.pool() {
+        pool::check_unsealed(draft, pool)?;
+    }
     let quorum = segment.write_quorum();
     for (&stripe, exception) in &segment.exceptions {
         if segment.shard_count() - exception.missing.len() < quorum {
@@ -60,15 +99,35 @@ pub(super) fn check_segment(draft: &Draft<'_>, segment: &Segment) -> Decision<()
             return Err(Refusal::StaleGroup { group, epoch }.into());
         }
     }
-    if draft.read::<WriteRecord>(TreeId::Internal, &keys::write(segment.write_id))?.is_some() {
-        return Err(Refusal::WriteIdUsed.into());
+    if segment.slots.iter().any(|slot| Some(slot.group.pool()) != segment.pool()) {
+        return Err(Refusal::InvalidManifest(InvalidManifest::Geometry).into());
     }
-    Ok(())
+    check_unused(draft, segment.write_id)
+}
+
+/// Refuses an id that a write or a layout has.
+pub(super) fn check_unused(draft: &Draft<'_>, write_id: WriteId) -> Decision<()> {
+    if read_write(draft, write_id)?.is_some() { Err(Refusal::WriteIdUsed.into()) } else { Ok(()) }
+}
+
+/// Checks that the stripes of a well-shaped segment are plain, or are compressed to plausible sizes.
+fn check_coding(draft: &Draft<'_>, segment: &Segment) -> std::result::Result<(), InvalidManifest> {
+    match &segment.coding {
+        Coding::Plain => Ok(()),
+        Coding::Compressed { stored_sizes } if level::CLASSES <= draft.view().level() => {
+            let stripe_size = segment.stripe_size();
+            let fits = |(stored, number): (&u32, u64)| {
+                (1..=stripe_size.min(segment.size - number * stripe_size)).contains(&u64::from(*stored))
+            };
+            let is_valid = stored_sizes.len() == segment.slots.len() && stored_sizes.iter().zip(0..).all(fits);
+            if is_valid { Ok(()) } else { Err(InvalidManifest::Size) }
+        }
+        Coding::Compressed { .. } | Coding::Tier(_) | Coding::Unknown(_) => Err(InvalidManifest::Geometry),
+    }
 }
 
 fn check_shape(segment: &Segment) -> std::result::Result<(), InvalidManifest> {
-    let possible = segment.code_id == 0
-        && 1 <= segment.data
+    let possible = 1 <= segment.data
         && segment.shard_count() <= 256
         && 1 <= segment.shard_size
         && u32::try_from(segment.slots.len()).is_ok();
@@ -103,9 +162,18 @@ fn owns_manifests(draft: &Draft<'_>) -> bool {
 }
 
 /// Registers the first reference to a new, validated and stamped segment, from the record under `key` of `tree`. Adds
-/// its incomplete stripes to the repair index and unpins the write.
-pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
+/// its incomplete stripes to the repair index and unpins the write. The write gets the storage class `class`.
+pub(super) fn adopt(
+    draft: &mut Draft<'_>,
+    segment: &Segment,
+    tree: TreeId,
+    key: &[u8],
+    class: StorageClass,
+) -> Result<()> {
     let mut record = WriteRecord::referenced_by(tree, key.to_vec());
+    if level::CLASSES <= draft.view().level() {
+        record.class = class;
+    }
     if owns_manifests(draft) {
         (record.manifest, record.first_referenced) = (Some(segment.clone()), Some(draft.now()));
         if Bug::ProposerClock.is_injected() {
@@ -116,8 +184,13 @@ pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
     for (&stripe, exception) in &segment.exceptions {
         add_repair(draft, segment, stripe, exception);
     }
-    let pinned = keys::pinned(segment.write_id);
-    if draft.read::<PinnedWrite>(TreeId::Internal, &pinned)?.is_some() {
+    unpin(draft, segment.write_id)
+}
+
+/// Removes the pin of a write, if it has one.
+pub(super) fn unpin(draft: &mut Draft<'_>, write_id: WriteId) -> Result<()> {
+    let pinned = keys::pinned(write_id);
+    if draft.holds(TreeId::Internal, &pinned)? {
         draft.remove(TreeId::Internal, pinned);
     }
     Ok(())
@@ -125,49 +198,56 @@ pub(super) fn adopt(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
 
 /// Updates the write index: the reference to this segment has moved to the record under `key` of `tree`.
 pub(super) fn move_name(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
-    let mut record = WriteRecord::referenced_by(tree, key.to_vec());
-    if owns_manifests(draft) {
-        let before = require_write(draft, segment.write_id)?;
-        if before.is_shared || draft.shared.contains(&segment.write_id) {
-            // The write index is not updated for a shared write: one command may move several references to it, and the
-            // index entry can record only one.
-            return Ok(());
-        }
-        // For a write from before the feature level `OWN_MANIFESTS`, only the moving record has the manifest.
-        record.manifest = Some(before.manifest.unwrap_or_else(|| segment.clone()));
-        record.first_referenced = before.first_referenced;
+    if !owns_manifests(draft) {
+        draft.put(TreeId::Internal, keys::write(segment.write_id), &WriteRecord::referenced_by(tree, key.to_vec()));
+        return Ok(());
     }
-    draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
+    let mut write = require_write(draft, segment.write_id)?;
+    let record = &mut write.record;
+    if record.is_shared || draft.shared.contains(&segment.write_id) {
+        // The write index is not updated for a shared write: one command may move several references to it, and the
+        // index entry can record only one.
+        return Ok(());
+    }
+    (record.tree, record.key) = (tree, key.to_vec().into());
+    if record.layout.is_none() {
+        // For a write from before the feature level `OWN_MANIFESTS`, only the moving record has the manifest.
+        record.manifest.get_or_insert_with(|| segment.clone());
+    }
+    if Bug::MoveNameForgetsClass.is_injected() {
+        record.class = StorageClass::Standard;
+    }
+    put_write(draft, &write);
     Ok(())
 }
 
 /// Marks a segment's write as shared, because the record under `key` of `tree` is about to reference it too. A command
 /// must call this before it moves or drops any reference: the version that the copy replaces may have the same write.
 pub(super) fn share(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key: &[u8]) -> Result<()> {
-    let before = require_write(draft, segment.write_id)?;
-    if before.manifest.is_none() {
+    let mut write = require_write(draft, segment.write_id)?;
+    if write.record.manifest.is_none() && write.record.layout.is_none() {
         return Err(Error::Inconsistent("a copied write has no manifest"));
     }
     if draft.shared.insert(segment.write_id) {
-        let record = WriteRecord { tree, key: key.to_vec().into(), is_shared: true, ..before };
-        draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
+        write.record = WriteRecord { tree, key: key.to_vec().into(), is_shared: true, ..write.record };
+        put_write(draft, &write);
     }
     Ok(())
 }
 
-fn require_write(draft: &Draft<'_>, write_id: WriteId) -> Result<WriteRecord> {
-    let record = draft.read(TreeId::Internal, &keys::write(write_id))?;
-    record.ok_or(Error::Inconsistent("a referenced write is missing from the write index"))
+fn require_write(draft: &Draft<'_>, write_id: WriteId) -> Result<Write> {
+    read_write(draft, write_id)?.ok_or(Error::Inconsistent("a referenced write is missing from the write index"))
 }
 
 /// Drops a reference to this segment from a tree that was last copied at `copied`. Retires the write, unless a copy may
 /// still reference it. In that case a garbage collection scan is requested instead.
 pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option<Hlc>) -> Result<()> {
     if !owns_manifests(draft) {
-        retire(draft, segment);
+        enter_retire_list(draft, segment);
         return Ok(());
     }
-    let WriteRecord { manifest, first_referenced, is_shared, .. } = require_write(draft, segment.write_id)?;
+    let write = require_write(draft, segment.write_id)?;
+    let WriteRecord { first_referenced, is_shared, .. } = write.record;
     let may_be_copied =
         copied.is_some_and(|copied| first_referenced.is_none_or(|first_referenced| first_referenced < copied));
     let is_shared = is_shared && !Bug::MarksIgnored.is_injected();
@@ -175,20 +255,45 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
     if may_be_copied || is_shared || becomes_shared {
         draft.state.unreferenced_since = Some(draft.now());
     } else {
-        retire(draft, manifest.as_ref().unwrap_or(segment));
+        let layout = present_layout(draft, &write)?;
+        retire(draft, &write, layout.as_ref().unwrap_or(segment));
     }
     Ok(())
 }
 
-/// Moves an unreferenced segment to the retire list, where it waits for the deletion of its shards.
-pub(super) fn retire(draft: &mut Draft<'_>, segment: &Segment) {
-    for (&stripe, exception) in &segment.exceptions {
-        remove_repair(draft, segment, stripe, exception);
+/// Retires an unreferenced write: removes its forward, and lists its present `layout` for deletion.
+pub(super) fn retire(draft: &mut Draft<'_>, write: &Write, layout: &Segment) {
+    if write.record.layout.is_some() {
+        if Bug::RetireOverlooksForward.is_injected() {
+            return;
+        }
+        draft.remove(TreeId::Internal, write.key.clone());
     }
-    let key = keys::retired(RetiredId { index: draft.index(), write_id: segment.write_id });
+    // An entry of the retire list may be freed without a confirmed deletion, because orphan collection finds the
+    // remaining shards. A tier has no orphan collection.
+    if layout.is_at_tier() { enter_deletion(draft, layout) } else { enter_retire_list(draft, layout) }
+}
+
+/// Moves a layout to the retire list, where it waits until no reader needs its shards.
+fn enter_retire_list(draft: &mut Draft<'_>, layout: &Segment) {
+    let key = keys::retired(RetiredId { index: draft.index(), write_id: layout.write_id });
+    list_for_deletion(draft, key, layout);
+}
+
+/// Moves a layout to the deletion list of its pool, where it waits until every node has this command.
+pub(super) fn enter_deletion(draft: &mut Draft<'_>, layout: &Segment) {
+    let id = DeletionId { pool: layout.pool().unwrap_or_default(), index: draft.index(), layout: layout.write_id };
+    list_for_deletion(draft, keys::deletion(id), layout);
+}
+
+/// Stores a layout under `key` of a list, points its entry in the write index there, and ends its repair.
+fn list_for_deletion(draft: &mut Draft<'_>, key: Vec<u8>, layout: &Segment) {
+    for (&stripe, exception) in &layout.exceptions {
+        remove_repair(draft, layout, stripe, exception);
+    }
     let write = WriteRecord::referenced_by(TreeId::Internal, key.clone());
-    draft.put(TreeId::Internal, keys::write(segment.write_id), &write);
-    let record = RetiredRecord { segment: segment.clone(), unknown: UnknownFields::default() };
+    draft.put(TreeId::Internal, keys::write(layout.write_id), &write);
+    let record = RetiredRecord { segment: layout.clone(), unknown: UnknownFields::default() };
     draft.put(TreeId::Internal, key, &record);
 }
 

@@ -5,9 +5,12 @@
 //! * `bucket`, `object`, `append`, `rename`, `annotation`, `upload`, `repair` and `internal` apply one family of
 //!   commands each.
 //! * `manifest` validates manifests and tracks references to segments. `version` orders the versions of a key.
-//! * `lock` enforces object lock, `lifecycle` expires versions, and `quota` enforces quotas.
+//! * `lock` enforces object lock, `lifecycle` indexes due versions, `expiration` expires them, and `quota` enforces
+//!   quotas.
 //! * `snapshot`, `restore` and `fork` copy trees, and `copy` copies single records. `unreferenced` retires the writes
 //!   that are unreferenced once the copies are deleted.
+//! * `pool` sets storage classes and their pools, and `layout` switches a write to a copy in another pool. `transition`
+//!   changes the storage class of a version.
 //! * `replica` writes versions from another store. `shadow` tracks which keys are still only in a migration source.
 //! * `event` and `restore_events` add events to the queues that `queue` creates and trims.
 //! * `binding` binds a bucket to a site or a backup, or pairs it with a bucket of another site. `receive` writes the
@@ -22,13 +25,16 @@ mod copy;
 mod deleted_bucket;
 mod draft;
 mod event;
+mod expiration;
 mod fork;
 mod internal;
+mod layout;
 mod lifecycle;
 mod lifecycle_index_build;
 mod lock;
 mod manifest;
 mod object;
+mod pool;
 mod queue;
 mod quota;
 mod receive;
@@ -41,6 +47,7 @@ mod shadow;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod transition;
 mod unreferenced;
 mod upload;
 mod version;
@@ -48,6 +55,7 @@ mod version;
 use std::collections::BTreeMap;
 
 use env::UnixMillis;
+use placement::PoolId;
 
 use self::draft::{Draft, Stop};
 use crate::command::{Command, LogStamp};
@@ -87,7 +95,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::PinWrite(command) => internal::pin_write(&mut draft, command),
         Command::UnpinWrite(command) => internal::unpin_write(&mut draft, command),
         Command::AdvanceIntentEpoch(command) => internal::advance_intent_epoch(&mut draft, command),
-        Command::SetTable(command) => internal::set_table(&mut draft, command),
+        Command::SetTable(command) => pool::set_table(&mut draft, PoolId::FIRST, command),
         Command::SetDocument(command) => internal::set_document(&mut draft, command),
         Command::SetDocuments(command) => internal::set_documents(&mut draft, command),
         Command::ReportMissing(command) => repair::report_missing(&mut draft, command),
@@ -101,7 +109,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::SetBucketLock(command) => lock::set_bucket_lock(&mut draft, command),
         Command::SetLifecycle(command) => lifecycle_index_build::set(&mut draft, command),
         Command::StepLifecycle(command) => lifecycle_index_build::step(&mut draft, command),
-        Command::Expire(command) => lifecycle::expire(&mut draft, command),
+        Command::Expire(command) => expiration::expire(&mut draft, command),
         Command::SetBucketQuota(command) => quota::set(&mut draft, command),
         Command::StripeBody(command) => append::stripe_body(&mut draft, command),
         Command::AppendObject(command) => append::append(&mut draft, command),
@@ -131,6 +139,14 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::CopyObject(command) => copy::object(&mut draft, command),
         Command::CopyPart(command) => copy::part(&mut draft, command),
         Command::CopyKey(command) => copy::key(&mut draft, command),
+        Command::SetClass(command) => pool::set_class(&mut draft, command),
+        Command::SetPoolTable(command) => pool::set_table(&mut draft, command.pool, &command.table),
+        Command::SealPool(command) => pool::seal(&mut draft, command),
+        Command::DropPool(command) => pool::drop(&mut draft, command),
+        Command::SwitchLayout(command) => layout::switch(&mut draft, command),
+        Command::FreeLayouts(command) => layout::free(&mut draft, command),
+        Command::Transition(command) => transition::transition(&mut draft, command),
+        Command::RestoreObject(command) => transition::restore(&mut draft, command),
     };
     let decision = decision.and_then(|reply| binding::settle(&draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));

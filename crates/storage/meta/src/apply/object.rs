@@ -45,11 +45,12 @@ pub(super) fn put(
     let mut object = command.object.clone();
     object.lock = lock::of_new_version(draft, &bucket, object.lock)?;
     object.annotations = annotations.len() as u64;
+    let class = object.class();
     if let Body::Striped(segments) = &mut object.body {
         let tree_key = keys::object(&command.key);
         for segment in segments {
             *segment = manifest::stamped(segment, draft.now());
-            manifest::adopt(draft, segment, TreeId::Objects(command.bucket), &tree_key)?;
+            manifest::adopt(draft, segment, TreeId::Objects(command.bucket), &tree_key, class)?;
         }
     }
     let lifecycle = lifecycle::of(draft, command.bucket, &bucket)?;

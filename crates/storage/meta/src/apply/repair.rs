@@ -14,7 +14,6 @@ use crate::record::{Body, Hlc, ObjectRecord, PartRecord, Segment, StripeExceptio
 use crate::view::TreeId;
 
 /// A record that references a segment.
-#[expect(clippy::large_enum_variant, reason = "only one value exists at a time")]
 enum Holder {
     /// An object or an annotation.
     Object(ObjectRecord),

@@ -19,11 +19,13 @@ use crate::view::{TreeId, decode};
 pub(super) fn retire(draft: &mut Draft<'_>, command: &RetireUnnamed) -> Decision<Reply> {
     let writes: BTreeSet<WriteId> = command.writes.iter().copied().collect();
     for write_id in writes {
-        let record: Option<WriteRecord> = draft.read(TreeId::Internal, &keys::write(write_id))?;
-        let Some(record) = record.filter(|record| !record.is_retired()) else { continue };
+        let Some(write) = manifest::read_write(draft, write_id)?.filter(|write| !write.record.is_retired()) else {
+            continue;
+        };
+        let record = &write.record;
         let was_seen = record.first_referenced.is_none_or(|first_referenced| first_referenced <= command.seen);
-        match &record.manifest {
-            Some(manifest) if was_seen && !names(draft, &record, write_id)? => manifest::retire(draft, manifest),
+        match manifest::present_layout(draft, &write)? {
+            Some(layout) if was_seen && !names(draft, record, write_id)? => manifest::retire(draft, &write, &layout),
             _ => return Err(Refusal::StillNamed(write_id).into()),
         }
     }

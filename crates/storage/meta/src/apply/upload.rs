@@ -8,7 +8,7 @@ use super::draft::{Decision, Draft, ResultKey};
 use super::lifecycle::{self, Lifecycle};
 use super::object::{Subject, check_precondition, replace};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, check_name, event, lock, manifest};
+use super::{KEY_SIZE_MAX, check_name, event, lock, manifest, transition};
 use crate::command::{AbortUpload, CompleteUpload, CreateUpload, PutPart};
 use crate::keys;
 use crate::outcome::{InvalidManifest, Refusal, Reply};
@@ -52,7 +52,7 @@ pub(super) fn put_part(draft: &mut Draft<'_>, command: &PutPart) -> Decision<Rep
 
     let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
     let part = PartRecord { modified, segment: manifest::stamped(&part.segment, draft.now()), ..part.clone() };
-    manifest::adopt(draft, &part.segment, tree, &part_key)?;
+    manifest::adopt(draft, &part.segment, tree, &part_key, of_upload.class())?;
     draft.put(tree, part_key, &part);
     event::part_put(draft, key, *upload, *number, &part);
     if let Some(previous) = previous {
@@ -85,6 +85,7 @@ pub(super) fn complete(draft: &mut Draft<'_>, command: &CompleteUpload) -> Decis
         manifest::move_name(draft, &part.segment, TreeId::Objects(command.bucket), &object_key)?;
     }
     let mut object = assemble(command, upload, listed);
+    transition::move_archive_class(draft, &mut object);
     object.lock = lock::of_new_version(draft, &bucket, object.lock)?;
     let key = Key::of(command.bucket, &bucket, &command.key, lifecycle);
     let reply = replace(draft, &key, current, object)?;

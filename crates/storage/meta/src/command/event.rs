@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     AbortUpload, AppendObject, Command, CompleteUpload, CopyKey, CopyObject, CopyPart, DeleteAnnotation, DeleteObject,
     DeleteVersion, PutAnnotated, PutAnnotation, PutObject, PutPart, PutReplica, RenameObject, RestoreBucket,
-    SetObjectDetail,
+    RestoreObject, SetObjectDetail,
 };
 use crate::record::{Hlc, NotificationRule, Position, Queue, Requester};
 use crate::view::BucketId;
@@ -129,6 +129,7 @@ object_commands! {
     CompleteUpload(Box<CompleteUpload>),
     AbortUpload(AbortUpload),
     RestoreBucket(Box<RestoreBucket>),
+    RestoreObject(RestoreObject),
 }
 
 impl Command {

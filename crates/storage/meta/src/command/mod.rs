@@ -5,6 +5,7 @@
 
 mod annotation;
 mod bucket;
+mod class;
 mod copy;
 mod event;
 mod internal;
@@ -14,6 +15,7 @@ mod receive;
 mod replica;
 mod segments;
 mod snapshot;
+mod transition;
 mod upload;
 
 use env::UnixMillis;
@@ -27,6 +29,7 @@ pub use self::bucket::{
     CONFIGURATION_SIZE_MAX, ChangeBucketConfiguration, CreateBucket, DeleteBucket, Expire, Lifecycle,
     SetBucketConfiguration, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle, StepLifecycle,
 };
+pub use self::class::{ClassChange, DropPool, FreeLayouts, SealPool, SetClass, SetPoolTable, SwitchLayout};
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
 pub use self::event::{Cause, Caused, EVENT_STEP_MAX, QueueCommand, Transfer};
 pub use self::internal::{
@@ -46,6 +49,7 @@ pub use self::snapshot::{
     DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket, RetireUnnamed,
     SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot, SnapshotTerm, TakeSnapshot,
 };
+pub use self::transition::{RestoreObject, RestoreOutcome, Transition, TransitionOutcome};
 pub use self::upload::{AbortUpload, CompleteUpload, CompletedPart, CreateUpload, DrainUploads, PutPart};
 
 /// One change of the metadata.
@@ -172,6 +176,23 @@ pub enum Command {
     PairBucket(PairBucket),
     /// Changes a version of a paired bucket by compare-and-swap. Returns the same reply as [`Command::ReceiveVersion`].
     SwapVersion(Box<SwapVersion>),
+    /// Returns [`Reply::Done`](crate::Reply::Done).
+    SetClass(Box<SetClass>),
+    /// Returns [`Reply::Version`](crate::Reply::Version).
+    SetPoolTable(SetPoolTable),
+    /// Seals a closed pool. Returns [`Reply::Done`](crate::Reply::Done), also if it is sealed or dropped already.
+    SealPool(SealPool),
+    /// Drops a sealed pool. Returns [`Reply::Done`](crate::Reply::Done), also if it is dropped already.
+    DropPool(DropPool),
+    /// Returns [`Reply::Done`](crate::Reply::Done).
+    SwitchLayout(Box<SwitchLayout>),
+    /// Removes layouts from the deletion lists. Returns [`Reply::Done`](crate::Reply::Done), also for ids that are gone
+    /// already.
+    FreeLayouts(FreeLayouts),
+    /// Returns [`Reply::Transitioned`](crate::Reply::Transitioned).
+    Transition(Transition),
+    /// Returns [`Reply::Restored`](crate::Reply::Restored).
+    RestoreObject(RestoreObject),
 }
 
 /// The log position and times with which a command is applied. Identical on every replica.

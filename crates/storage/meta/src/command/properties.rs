@@ -4,7 +4,7 @@
 //! replayed: the columns that apply reads (quota, bound, event and shadow) must never change for a released command.
 
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
-use crate::level::{EVENTS, FIRST, FeatureLevel, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES};
+use crate::level::{CLASSES, EVENTS, FIRST, FeatureLevel, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES};
 use crate::record::{EventKind, WriteId};
 use crate::view::BucketId;
 
@@ -178,6 +178,8 @@ fn properties(command: &Command) -> Properties<'_> {
             (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::SetBucketVersioning(_) | C::SetBucketLock(_) | C::SetBucketQuota(_) =>
             (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::SetLifecycle(it) if it.lifecycle.as_ref().is_some_and(|it| it.rules.has_transitions()) =>
+            (CLASSES,       Once,  Adds,   Exempt,  Refused, NoCause, Quiet,   Plain,    Unaffected),
         C::SetLifecycle(it) if it.lifecycle.is_some() =>
             (FIRST,         Once,  Adds,   Exempt,  Refused, NoCause, Quiet,   Plain,    Unaffected),
         C::SetLifecycle(_) =>
@@ -192,6 +194,8 @@ fn properties(command: &Command) -> Properties<'_> {
             (OWN_MANIFESTS, Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
         C::SetSnapshot(_) | C::DropSnapshot(_) =>
             (OWN_MANIFESTS, Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::RestoreBucket(it) if it.lifecycle.as_ref().is_some_and(|(it, _)| it.rules.has_transitions()) =>
+            (CLASSES,       Once,  NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Needs(it.bucket)),
         C::RestoreBucket(it) =>
             (OWN_MANIFESTS, Once,  NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Needs(it.bucket)),
         C::ForkBucket(it) =>
@@ -238,7 +242,10 @@ fn properties(command: &Command) -> Properties<'_> {
             (EVENTS,        Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::Queue(Q::ExpandRestore { .. }) =>
             (EVENTS,        Retry, Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
-        C::Caused(it) => return Properties { level: EVENTS, cause: NoCause, ..properties(&it.command) },
+        C::Caused(it) => {
+            let wrapped = properties(&it.command);
+            return Properties { level: wrapped.level.max(EVENTS), cause: NoCause, ..wrapped };
+        }
 
         // Repair and garbage collection.
         C::PinWrite(_) | C::UnpinWrite(_) | C::AdvanceIntentEpoch(_) =>
@@ -247,6 +254,18 @@ fn properties(command: &Command) -> Properties<'_> {
             (FIRST,         Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::GatherManifests(_) | C::RetireUnnamed(_) | C::EndWalk(_) =>
             (OWN_MANIFESTS, Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+
+        // Storage classes and layouts. A switch may use the reserve, so that data can leave a full disk.
+        C::SetClass(_) | C::SetPoolTable(_) =>
+            (CLASSES,       Once,  NoAdds, Exempt,  Guarded, NoCause, Watched, Plain,    Unaffected),
+        C::SealPool(_) | C::DropPool(_) =>
+            (CLASSES,       Retry, NoAdds, Exempt,  Guarded, NoCause, Watched, Plain,    Unaffected),
+        C::SwitchLayout(_) =>
+            (CLASSES,       Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::FreeLayouts(_) | C::Transition(_) =>
+            (CLASSES,       Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::RestoreObject(_) =>
+            (CLASSES,       Once,  NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Unaffected),
 
         // Cluster state.
         C::SetTable(_) | C::SetDocument(_) =>

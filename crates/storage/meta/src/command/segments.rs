@@ -24,6 +24,7 @@ impl Command {
                 let annotations = put.annotations.values_mut().map(|annotation| &mut annotation.record);
                 std::iter::once(&mut put.put.object).chain(annotations).flat_map(segments_of).collect()
             }
+            Self::SwitchLayout(switch) => vec![&mut switch.layout],
             Self::Caused(caused) => caused.command.segments_mut(),
             Self::CreateBucket(_)
             | Self::DeleteBucket(_)
@@ -70,7 +71,14 @@ impl Command {
             | Self::DrainShadow(_)
             | Self::Queue(_)
             | Self::BindBucket(_)
-            | Self::PairBucket(_) => Vec::new(),
+            | Self::PairBucket(_)
+            | Self::SetClass(_)
+            | Self::SetPoolTable(_)
+            | Self::SealPool(_)
+            | Self::DropPool(_)
+            | Self::FreeLayouts(_)
+            | Self::Transition(_)
+            | Self::RestoreObject(_) => Vec::new(),
         }
     }
 }

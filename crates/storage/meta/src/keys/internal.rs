@@ -1,7 +1,7 @@
 //! Keys of the internal tree, which holds the write and repair indexes, the retire list and cluster-wide state.
 
 use env::UnixMillis;
-use placement::GroupId;
+use placement::{GroupId, PoolId};
 
 use super::{TERMINATOR, escape, escaped, parse_stamp, parse_upload_id, push_stamp, push_upload_id, unescape};
 use crate::lifecycle::Subject;
@@ -36,6 +36,8 @@ const DUE: u8 = 0x4b;
 const USAGE: u8 = 0x4d;
 /// Key prefix in the internal tree: the states of lifecycle indexes.
 const LIFECYCLE: u8 = 0x4c;
+/// Key prefix in the internal tree: the forwards of rewritten writes.
+const FORWARD: u8 = 0x4e;
 
 /// Returns the key of a stripe in the repair index. Keys sort by spare shards, age, write and stripe.
 pub(crate) fn repair(spare_shards: i16, since: Hlc, write_id: WriteId, stripe: u32) -> Vec<u8> {
@@ -136,6 +138,21 @@ pub(crate) fn writes() -> Vec<u8> {
     vec![WRITE]
 }
 
+/// Returns the key of the forward of a rewritten write.
+pub(crate) fn forward(write_id: WriteId) -> Vec<u8> {
+    write_key(FORWARD, write_id)
+}
+
+/// Parses a key from [`forward`] into the write id.
+pub(crate) fn parse_forward(key: &[u8]) -> Option<WriteId> {
+    parse_write_key(FORWARD, key)
+}
+
+/// Returns the key prefix of all forwards.
+pub(crate) fn forwards() -> Vec<u8> {
+    vec![FORWARD]
+}
+
 fn write_key(kind: u8, write_id: WriteId) -> Vec<u8> {
     let mut key = vec![kind];
     key.extend_from_slice(&write_id.0.to_be_bytes());
@@ -147,9 +164,18 @@ fn parse_write_key(kind: u8, key: &[u8]) -> Option<WriteId> {
     Some(WriteId(u128::from_be_bytes(id)))
 }
 
-/// Returns the key of the placement table.
-pub(crate) fn table() -> Vec<u8> {
-    vec![TABLE]
+/// Returns the key of a pool's placement table. The key of the first pool has no pool id.
+pub(crate) fn pool_table(pool: PoolId) -> Vec<u8> {
+    let mut key = vec![TABLE];
+    if pool != PoolId::FIRST {
+        key.extend_from_slice(&pool.0.to_be_bytes());
+    }
+    key
+}
+
+/// Returns the key prefix of the fences of a pool's placement groups.
+pub(crate) fn fences(pool: PoolId) -> Vec<u8> {
+    [&[FENCE][..], &pool.0.to_be_bytes()].concat()
 }
 
 /// Returns the key of a placement group's fence.
@@ -225,13 +251,17 @@ pub(crate) fn due(bucket: BucketId, generation: Hlc, due: UnixMillis, subject: &
     let (kind, name) = match subject {
         Subject::Version(name, _) => (0, name),
         Subject::Upload(name, _) => (1, name),
+        Subject::Transition(name, _) => (2, name),
     };
     key.push(kind);
     escape(name.as_bytes(), &mut key);
     key.extend_from_slice(&TERMINATOR);
     match subject {
-        Subject::Version(_, VersionName::Null) => {}
-        Subject::Version(_, VersionName::Id(id)) => push_stamp(id.committed, id.site, &mut key),
+        Subject::Version(_, version) | Subject::Transition(_, version) => {
+            if let VersionName::Id(id) = version {
+                push_stamp(id.committed, id.site, &mut key);
+            }
+        }
         Subject::Upload(_, id) => push_upload_id(*id, &mut key),
     }
     key
@@ -245,13 +275,17 @@ pub(crate) fn parse_due(key: &[u8]) -> Option<(UnixMillis, Subject)> {
     let (kind, rest) = rest.split_first()?;
     let (name, stamp) = unescape(rest)?;
     let (name, stamp) = (String::from_utf8(name).ok()?, stamp?);
-    let subject = match (kind, stamp.is_empty()) {
-        (0, true) => Subject::Version(name, VersionName::Null),
-        (0, false) => {
-            let (committed, site) = parse_stamp(stamp.try_into().ok()?);
-            Subject::Version(name, VersionName::Id(VersionId { committed, site }))
+    let version = || {
+        if stamp.is_empty() {
+            return Some(VersionName::Null);
         }
-        (1, false) => Subject::Upload(name, parse_upload_id(stamp.try_into().ok()?)),
+        let (committed, site) = parse_stamp(stamp.try_into().ok()?);
+        Some(VersionName::Id(VersionId { committed, site }))
+    };
+    let subject = match kind {
+        0 => Subject::Version(name, version()?),
+        1 => Subject::Upload(name, parse_upload_id(stamp.try_into().ok()?)),
+        2 => Subject::Transition(name, version()?),
         _ => return None,
     };
     Some((due, subject))

@@ -4,6 +4,7 @@
 //! component is escaped, and ends with a terminator unless it is the last.
 
 mod catalog;
+mod class;
 mod events;
 mod internal;
 mod objects;
@@ -18,12 +19,15 @@ use crate::record::{Hlc, UploadId};
 pub(crate) use self::catalog::{
     bucket, bucket_documents, bucket_name, buckets, configuration, fork, forks_of, parse_bucket, snapshot, snapshots_of,
 };
+pub(crate) use self::class::{
+    CLASSES, POOLS, class, deletion, deletions, parse_class, parse_deletion, parse_pool, pool,
+};
 pub(crate) use self::events::{FEEDS, PENDING_RESTORES, TARGET_QUEUES, event, parse_queue, pending_restore, queue};
 pub(crate) use self::internal::{
-    STATE_KEY, document, draining, draining_buckets, due, dues, fence, lifecycle, lifecycles, parse_document,
-    parse_draining, parse_due, parse_lifecycle, parse_pinned, parse_repair, parse_retired, parse_write, pinned,
-    pinned_writes, repair, repairs, result_slot, retired, retired_segments, state, table, upload_result, usage, write,
-    write_result, writes,
+    STATE_KEY, document, draining, draining_buckets, due, dues, fence, fences, forward, forwards, lifecycle,
+    lifecycles, parse_document, parse_draining, parse_due, parse_forward, parse_lifecycle, parse_pinned, parse_repair,
+    parse_retired, parse_write, pinned, pinned_writes, pool_table, repair, repairs, result_slot, retired,
+    retired_segments, state, upload_result, usage, write, write_result, writes,
 };
 pub(crate) use self::objects::{
     annotation, annotation_body, annotation_prefix, body, is_annotation, is_object, is_version, names_writes,

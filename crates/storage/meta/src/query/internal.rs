@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use env::UnixMillis;
-use placement::GroupId;
+use placement::{GroupId, PoolId};
 
 use super::manifests::Manifests;
 use super::scan;
@@ -58,13 +58,13 @@ pub fn documents(
     })
 }
 
-/// Returns the current placement table.
+/// Returns the placement table of the first pool; `None` before the first start, and once that pool is dropped.
 ///
 /// # Errors
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn placement_table(view: &dyn View) -> Result<Option<DocumentRecord>> {
-    read(view, TreeId::Internal, &keys::table())
+    super::pool_table(view, PoolId::FIRST)
 }
 
 /// Returns the range of epochs at which writes to a placement group may commit.
@@ -141,7 +141,7 @@ pub fn is_referenced(view: &dyn View, write_id: WriteId) -> Result<bool> {
     Ok(view.get(TreeId::Internal, &keys::write(write_id))?.is_some())
 }
 
-/// Returns the write index entry of this write.
+/// Returns the write index entry of this layout. [`super::write_entry`] also finds the forward of a rewritten write.
 ///
 /// # Errors
 ///
@@ -150,14 +150,15 @@ pub fn write_record(view: &dyn View, write_id: WriteId) -> Result<Option<WriteRe
     read(view, TreeId::Internal, &keys::write(write_id))
 }
 
-/// Returns the bucket and key of the version or annotation that last referenced this write. Returns `None` for a part,
-/// a retired segment or an unknown write.
+/// Returns the bucket and key of the version or annotation that last referenced this write, or the write of this
+/// layout. Returns `None` for a part, a retired segment or an unknown id.
 ///
 /// # Errors
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn object_of(view: &dyn View, write_id: WriteId) -> Result<Option<(BucketId, String)>> {
-    let owner = write_record(view, write_id)?;
+    let write_id = super::write_of_layout(view, write_id)?.unwrap_or(write_id);
+    let owner = super::write_entry(view, write_id)?;
     Ok(owner.and_then(|owner| match owner.tree {
         TreeId::Objects(bucket) => {
             let noncurrent = || keys::parse_version(&owner.key).map(|(key, _)| key);
@@ -169,7 +170,7 @@ pub fn object_of(view: &dyn View, write_id: WriteId) -> Result<Option<(BucketId,
     }))
 }
 
-/// Returns the manifest of this write, from the write index or from the record that references it.
+/// Returns the manifest of this layout, from the write index or from the record that references it.
 ///
 /// # Errors
 ///
@@ -180,7 +181,7 @@ pub fn segment_of(view: &dyn View, write_id: WriteId) -> Result<Option<Segment>>
 
 /// Returns up to `limit` manifests of writes after `after`, ordered by write id. The shard audit, `fsck` and the repair
 /// of a whole disk scan all manifests this way, resuming after the last write. Retired segments are omitted: their
-/// shards may be deleted at any time, so a missing one does not indicate damage.
+/// shards may be deleted at any time, so a missing one does not indicate damage. Layouts at tiers are omitted too.
 ///
 /// # Errors
 ///
@@ -197,7 +198,7 @@ pub fn segments(view: &dyn View, after: Option<WriteId>, limit: usize) -> Result
     {
         let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
         let owner: WriteRecord = decode(TreeId::Internal, &key, &value)?;
-        if owner.is_retired() {
+        if owner.is_retired() || owner.manifest.as_ref().is_some_and(Segment::is_at_tier) {
             continue;
         }
         found.push(manifests.find_by(owner, write_id)?.clone());

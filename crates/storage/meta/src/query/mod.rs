@@ -3,8 +3,10 @@
 mod annotation;
 mod bucket;
 mod changes;
+mod class;
 mod events;
 mod internal;
+mod layout;
 mod lifecycle;
 mod list_objects;
 mod list_uploads;
@@ -35,6 +37,7 @@ pub use bucket::{
     list_buckets_and_deleted, nearest_relatives, snapshots,
 };
 pub use changes::{ChangePage, ChangedKey, KeySelection, changed_keys, differ, is_same_key};
+pub use class::{Classes, classes, pool_table};
 pub(crate) use events::{entries, horizon};
 pub use events::{event_count, events, feeds, present, queue_head, target_queues, unexpanded_restores};
 pub use internal::{
@@ -42,8 +45,10 @@ pub use internal::{
     last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, retired_segments, segment_of,
     segments, unreferenced_since, write_record,
 };
+pub(crate) use layout::later_layout;
+pub use layout::{LiveWrite, deletions, forwarded_layout, live_write, live_writes, write_entry, write_of_layout};
 pub(crate) use lifecycle::lifecycle_rules;
-pub use lifecycle::{DueEntry, LifecycleState, due, lifecycles};
+pub use lifecycle::{DueEntry, LifecycleState, RestoreStatus, due, lifecycles, restore_status};
 pub use list_objects::{ListObjects, ObjectEntry, ObjectPage, list_objects};
 pub use list_uploads::{ListUploads, UploadEntry, UploadPage, list_uploads};
 pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, list_versions};

@@ -15,8 +15,9 @@ use crate::view::{BucketId, TreeId, View, decode, read};
 /// A garbage collection scan over all references ("names") in one state. It covers the versions and annotations in all
 /// buckets and snapshots, and the parts of unfinished uploads, including those of deleted buckets.
 ///
-/// The scan loads as many writes from the write index as fit into memory, and marks each one for which it finds a
-/// reference. The unmarked writes are unreferenced and can never be referenced again. If the batch did not reach the
+/// The scan loads as many writes from the write index and the forwards as fit into memory, and marks each one for which
+/// it finds a reference.
+/// The unmarked writes are unreferenced and can never be referenced again. If the batch did not reach the
 /// end of the index, the caller starts another scan after its last write.
 ///
 /// For a snapshot or fork, the scan reads only the records that differ from a relative that it has already scanned.
@@ -66,22 +67,20 @@ impl ReferenceScan {
     /// [`crate::Error`] when the state cannot be read.
     pub fn begin(view: &dyn View, after: Option<WriteId>, limit: usize) -> Result<Self> {
         let state: StateRecord = read(view, TreeId::Internal, &keys::state())?.unwrap_or_default();
-        let prefix = keys::writes();
-        let mut cursor = view.cursor(TreeId::Internal)?;
-        cursor.seek(&after.map_or_else(|| prefix.clone(), |after| keys::just_above(keys::write(after))))?;
-        let (mut writes, mut is_last) = (Vec::new(), true);
-        while let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
-            if writes.len() == limit {
-                is_last = false;
-                break;
-            }
-            let record: WriteRecord = decode(TreeId::Internal, &key, &value)?;
-            let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
-            // A retired write is no candidate for the scan: it is already known to be unreferenced.
-            if !record.is_retired() {
-                writes.push(write_id);
+        let mut first_layouts = candidates(view, (keys::writes(), after.map(keys::write)), keys::parse_write)?;
+        let mut rewritten = candidates(view, (keys::forwards(), after.map(keys::forward)), keys::parse_forward)?;
+        let (mut left, mut right) =
+            (first_layouts()?, rewritten()?.filter(|_| !Bug::WalkOverlooksForwards.is_injected()));
+        let mut writes = Vec::new();
+        while let Some(next) = left.into_iter().chain(right).min().filter(|_| writes.len() < limit) {
+            writes.push(next);
+            if left == Some(next) {
+                left = first_layouts()?;
+            } else {
+                right = rewritten()?;
             }
         }
+        let is_last = left.is_none() && right.is_none();
         let is_referenced = vec![false; writes.len()];
         Ok(Self { seen: state.clock, writes, is_referenced, is_last, stretches: stretches_with_references(view)? })
     }
@@ -159,6 +158,28 @@ impl ReferenceScan {
             .filter(|(_, is_referenced)| !**is_referenced)
             .map(|(write_id, _)| *write_id)
     }
+}
+
+/// Returns a function that yields the writes whose entries have the key `prefix`, in order, from above the key `after`.
+///
+/// A retired write is no candidate for the scan, because it is already known to be unreferenced. A later layout is none
+/// either, because records reference its write.
+fn candidates<'a>(
+    view: &'a dyn View,
+    (prefix, after): (Vec<u8>, Option<Vec<u8>>),
+    parse: fn(&[u8]) -> Option<WriteId>,
+) -> Result<impl FnMut() -> Result<Option<WriteId>> + 'a> {
+    let mut cursor = view.cursor(TreeId::Internal)?;
+    cursor.seek(&after.map_or_else(|| prefix.clone(), keys::just_above))?;
+    Ok(move || {
+        while let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
+            let record: WriteRecord = decode(TreeId::Internal, &key, &value)?;
+            if record.is_referenced() || (Bug::LayoutsWalkedAsWrites.is_injected() && !record.is_retired()) {
+                return parse(&key).map(Some).ok_or(Error::Inconsistent("malformed key in the write index"));
+            }
+        }
+        Ok(None)
+    })
 }
 
 /// Returns all ranges of all trees whose records may reference writes.

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use placement::{Epoch, GroupId};
+use env::{Bug, UnixMillis};
+use placement::{Epoch, GroupId, PoolId};
 use serde::{Deserialize, Serialize};
 
-use super::{Hlc, Record, Segment, UnknownFields, WriteId};
+use super::{Hlc, Record, Segment, StorageClass, UnknownFields, WriteId};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::CodecError;
+use crate::keys;
 use crate::level::{self, FeatureLevel};
 use crate::view::TreeId;
 
@@ -41,8 +43,17 @@ pub struct StateRecord {
     pub ungathered: Option<WriteId>,
     /// Number of snapshots of all buckets.
     pub snapshots: u64,
+    /// The pool that was opened last.
+    pub last_pool: PoolId,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
+}
+
+impl StateRecord {
+    /// Returns whether a pool other than the first was ever opened. Until then no write has a forward.
+    pub(crate) fn has_pools(&self) -> bool {
+        self.last_pool != PoolId::FIRST
+    }
 }
 
 impl Default for StateRecord {
@@ -59,6 +70,7 @@ impl Default for StateRecord {
             unreferenced_since: None,
             ungathered: None,
             snapshots: 0,
+            last_pool: PoolId::FIRST,
             unknown: UnknownFields::default(),
         }
     }
@@ -103,14 +115,18 @@ pub struct PinnedWrite {
 }
 
 /// An entry of the write index, which maps a write id to its manifest and its latest reference.
+///
+/// The forward of a rewritten write is the same record under another key. It names a layout instead of having a
+/// manifest. The entry of that layout has the manifest, and names the forward as its reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteRecord {
     /// The tree of the record that last referenced the write.
     pub tree: TreeId,
     /// The key of the record that last referenced the write: an object, an annotation, a part or a retired segment.
+    /// For a later layout, it is the key of the forward.
     pub key: Bytes,
     /// The write's manifest. `None` if only the referencing record has it: for writes from before
-    /// [`level::OWN_MANIFESTS`], and for retired writes.
+    /// [`level::OWN_MANIFESTS`], for retired writes and for forwards.
     pub manifest: Option<Segment>,
     /// When the write was first referenced, on the log clock; `None` for writes from before the feature level
     /// `OWN_MANIFESTS`.
@@ -118,6 +134,13 @@ pub struct WriteRecord {
     /// Whether a record that references the write was ever copied individually. If so, any tree may reference the
     /// write, any number of times.
     pub is_shared: bool,
+    /// The storage class of the write's PUT or of its last transition. It is `STANDARD` for annotations, and for writes
+    /// from before [`level::CLASSES`].
+    pub class: StorageClass,
+    /// The end of the last RestoreObject. Until then the write belongs on local disks.
+    pub restored_until: Option<UnixMillis>,
+    /// The present layout, in a forward.
+    pub layout: Option<WriteId>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
@@ -131,13 +154,27 @@ impl WriteRecord {
             manifest: None,
             first_referenced: None,
             is_shared: false,
+            class: StorageClass::Standard,
+            restored_until: None,
+            layout: None,
             unknown: UnknownFields::default(),
         }
     }
 
-    /// Returns whether the write is on the retire list, which means that no object or part references it.
+    /// Returns whether the entry is on the retire list or on a deletion list, so that its shards are to be deleted.
     pub fn is_retired(&self) -> bool {
-        self.tree == TreeId::Internal
+        self.tree == TreeId::Internal && (self.rewritten_write().is_none() || Bug::LayoutsLookRetired.is_injected())
+    }
+
+    /// Returns whether the entry is that of a write that objects or parts may reference. That is false for a retired
+    /// entry, and for the entry of a later layout.
+    pub fn is_referenced(&self) -> bool {
+        self.tree != TreeId::Internal
+    }
+
+    /// Returns the write whose bytes the layout holds, if the entry is that of a later layout.
+    pub fn rewritten_write(&self) -> Option<WriteId> {
+        keys::parse_forward(&self.key).filter(|_| self.tree == TreeId::Internal)
     }
 }
 
@@ -183,6 +220,7 @@ impl Record for StateRecord {
         fields.option(7, self.unreferenced_since.as_ref());
         fields.option(8, self.ungathered.as_ref());
         fields.option(9, Some(&self.snapshots).filter(|count| **count != 0));
+        fields.option(10, self.has_pools().then_some(&self.last_pool));
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -205,6 +243,10 @@ impl Record for StateRecord {
             Some(0) => return Err(CodecError::NotCanonical("snapshot count of 0")),
             count => count.unwrap_or_default(),
         };
+        let last_pool = match fields.option(10)? {
+            Some(PoolId::FIRST) => return Err(CodecError::NotCanonical("pool 0 as the last pool")),
+            pool => pool.unwrap_or_default(),
+        };
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             clock,
@@ -217,6 +259,7 @@ impl Record for StateRecord {
             unreferenced_since,
             ungathered,
             snapshots,
+            last_pool,
             unknown,
         })
     }
@@ -308,6 +351,9 @@ impl Record for WriteRecord {
         fields.option(2, self.manifest.as_ref());
         fields.option(3, self.first_referenced.as_ref());
         fields.flag(4, self.is_shared);
+        fields.option(5, Some(&self.class).filter(|class| **class != StorageClass::Standard));
+        fields.option(6, self.restored_until.map(|until| until.0).as_ref());
+        fields.option(7, self.layout.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -319,8 +365,14 @@ impl Record for WriteRecord {
         let manifest = fields.option(2)?;
         let first_referenced = fields.option(3)?;
         let is_shared = fields.flag(4)?;
+        let class = match fields.option(5)? {
+            Some(StorageClass::Standard) => return Err(CodecError::NotCanonical("the default storage class")),
+            class => class.unwrap_or_default(),
+        };
+        let restored_until = fields.option(6)?.map(UnixMillis);
+        let layout = fields.option(7)?;
         let unknown = fields.finish(encoded)?;
-        Ok(Self { tree, key, manifest, first_referenced, is_shared, unknown })
+        Ok(Self { tree, key, manifest, first_referenced, is_shared, class, restored_until, layout, unknown })
     }
 }
 

@@ -6,6 +6,8 @@
 mod binding;
 mod bucket;
 mod checksum;
+mod class;
+mod coding;
 mod encryption;
 mod etag;
 mod event;
@@ -36,6 +38,8 @@ pub(crate) use bucket::LIFECYCLE_RULES;
 pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord};
 pub use bucket::{BucketRecord, ConfigurationKind, LIFECYCLE_DOCUMENT, Versioning};
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumKind};
+pub use class::{ClassRecord, DeletionId, DiskPool, Medium, POOLS_MAX, PoolRecord, PoolState, StorageClass, TierPool};
+pub use coding::{Coding, TierLayout};
 pub use encryption::EncryptionRecord;
 pub use etag::{Etag, OpaqueEtag};
 pub use event::{Current, Event, EventKind, EventObject, EventSource, Requester};

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use placement::{DiskId, Epoch, GroupId, StripeId};
+use placement::{DiskId, Epoch, GroupId, PoolId, StripeId};
 use serde::{Deserialize, Serialize};
 
-use super::Hlc;
+use super::{Coding, Hlc};
 use crate::codec::{Input, Value, write_varint};
 use crate::error::CodecError;
 
@@ -41,12 +41,12 @@ pub struct StripeException {
 /// Stripe `n` holds the bytes from `n × stripe_size()`; its data shards hold consecutive runs of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Segment {
-    /// The write that created the shards.
+    /// The id that the shards carry: that of the write, or that of the layout if the rewriter has copied the write.
     pub write_id: WriteId,
     /// Number of bytes.
     pub size: u64,
-    /// The erasure code; 0 is Reed–Solomon.
-    pub code_id: u8,
+    /// The way in which the bytes are stored.
+    pub coding: Coding,
     /// Data shards of each stripe.
     pub data: u8,
     /// Parity shards of each stripe.
@@ -70,10 +70,23 @@ impl Segment {
 
     /// Returns whether both manifests describe the same write, ignoring missing and relocated shards.
     pub fn is_same_write(&self, other: &Self) -> bool {
-        let Self { write_id, size, code_id, data, parity, shard_size, slots, exceptions: _ } = self;
-        let geometry = (code_id, data, parity, shard_size);
+        let Self { write_id, size, coding, data, parity, shard_size, slots, exceptions: _ } = self;
+        let geometry = (coding, data, parity, shard_size);
         (write_id, size, slots) == (&other.write_id, &other.size, &other.slots)
-            && geometry == (&other.code_id, &other.data, &other.parity, &other.shard_size)
+            && geometry == (&other.coding, &other.data, &other.parity, &other.shard_size)
+    }
+
+    /// Returns the pool that stores the bytes; `None` for an empty segment, which is in no pool.
+    pub fn pool(&self) -> Option<PoolId> {
+        match &self.coding {
+            Coding::Tier(tier) => Some(tier.pool),
+            _ => self.slots.first().map(|slot| slot.group.pool()),
+        }
+    }
+
+    /// Returns whether the bytes are stored at a tier. The segment then has no stripes.
+    pub fn is_at_tier(&self) -> bool {
+        matches!(self.coding, Coding::Tier(_))
     }
 
     /// Returns the number of shards in each stripe.
@@ -118,7 +131,7 @@ impl Value for Segment {
     fn write(&self, out: &mut Vec<u8>) {
         self.write_id.write(out);
         write_varint(self.size, out);
-        out.extend_from_slice(&[self.code_id, self.data, self.parity]);
+        out.extend_from_slice(&[self.coding.code(), self.data, self.parity]);
         write_varint(u64::from(self.shard_size), out);
         write_slots(&self.slots, out);
         write_varint(self.exceptions.len() as u64, out);
@@ -128,12 +141,13 @@ impl Value for Segment {
             next = u64::from(number) + 1;
             exception.write(out);
         }
+        self.coding.write_parameters(out);
     }
 
     fn read(input: &mut Input<'_>) -> Result<Self, CodecError> {
         let write_id = WriteId::read(input)?;
         let size = input.varint()?;
-        let [code_id, data, parity] = input.array()?;
+        let [code, data, parity] = input.array()?;
         let shard_size = input.narrow("shard size")?;
         let slots = read_slots(input)?;
         let mut exceptions = BTreeMap::new();
@@ -144,7 +158,8 @@ impl Value for Segment {
             next = number.checked_add(1).ok_or(CodecError::Invalid("stripe number"))?;
             exceptions.insert(number, StripeException::read(input)?);
         }
-        Ok(Self { write_id, size, code_id, data, parity, shard_size, slots, exceptions })
+        let coding = Coding::read(code, input)?;
+        Ok(Self { write_id, size, coding, data, parity, shard_size, slots, exceptions })
     }
 }
 

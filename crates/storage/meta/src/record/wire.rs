@@ -6,7 +6,9 @@ use bytes::Bytes;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{BucketLock, BucketRecord, Checksum, Etag, ObjectRecord, PartRecord, Record, Retention, UploadRecord};
+use super::{
+    BucketLock, BucketRecord, Checksum, Etag, ObjectRecord, PartRecord, Record, Retention, Segment, UploadRecord,
+};
 use crate::codec::{Value, read_whole};
 use crate::lifecycle::LifecycleRules;
 
@@ -75,4 +77,4 @@ macro_rules! serde_as_value {
     )* };
 }
 
-serde_as_value!(Etag, Checksum, Retention, BucketLock);
+serde_as_value!(Etag, Checksum, Retention, BucketLock, Segment);
