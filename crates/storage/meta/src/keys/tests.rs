@@ -1,7 +1,7 @@
 //! Tests that tree keys sort as documented, and can be parsed back.
 
 use env::UnixMillis;
-use placement::GroupId;
+use placement::{GroupId, PoolId};
 use proptest::prelude::*;
 
 use super::internal::REPAIR;
@@ -9,7 +9,7 @@ use super::objects::{ANNOTATION, OBJECT, VERSION, annotations_of};
 use super::uploads::{PART, UPLOAD};
 use super::*;
 use crate::lifecycle::Subject;
-use crate::record::{ConfigurationKind, RetiredId, VersionId, VersionName, WriteId};
+use crate::record::{ConfigurationKind, DeletionId, RetiredId, StorageClass, VersionId, VersionName, WriteId};
 use crate::view::BucketId;
 
 /// Generates short strings from a small alphabet, so that shared prefixes and zero bytes are common.
@@ -197,7 +197,12 @@ fn golden_keys() {
         (retired(RetiredId { index: 4, write_id: write }), format!("41 0000000000000004 {write_hex}")),
         (draining(BucketId(3)), "42 0000000000000003".to_owned()),
         (pinned(write), format!("43 {write_hex}")),
-        (table(), "44".to_owned()),
+        (pool_table(PoolId::FIRST), "44".to_owned()),
+        (pool_table(PoolId(0x102)), "440102".to_owned()),
+        (forward(WriteId(5)), format!("4e{:032x}", 5)),
+        (class(StorageClass::Glacier), "4f0006".to_owned()),
+        (pool(PoolId(0x102)), "4f010102".to_owned()),
+        (deletion(DeletionId { pool: PoolId(3), index: 4, layout: WriteId(5) }), format!("610003{:016x}{:032x}", 4, 5)),
         (fence(GroupId(7)), "45 00000007".to_owned()),
         (write_result(write), format!("46 00 {write_hex}")),
         (upload_result(BucketId(3), id), "46 01 0000000000000003 0123456789abcdef 0002".to_owned()),

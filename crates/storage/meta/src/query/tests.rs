@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::keys;
 use crate::record::{
-    Body, Etag, Hlc, ObjectRecord, Record, Segment, StripeSlot, UploadId, UploadRecord, WriteId, WriteRecord,
+    Body, Coding, Etag, Hlc, ObjectRecord, Record, Segment, StripeSlot, UploadId, UploadRecord, WriteId, WriteRecord,
 };
 use crate::testing::{CountingView, MemoryView};
 use crate::view::{BucketId, Edit};
@@ -210,7 +210,7 @@ fn common_prefixes_cost_the_same_however_many_keys_they_stand_for() {
 fn segment(write_id: WriteId) -> Segment {
     let slots = vec![StripeSlot { group: GroupId(0), epoch: Epoch(1) }];
     let exceptions = BTreeMap::new();
-    Segment { write_id, size: 9, code_id: 0, data: 1, parity: 0, shard_size: 9, slots, exceptions }
+    Segment { write_id, size: 9, coding: Coding::Plain, data: 1, parity: 0, shard_size: 9, slots, exceptions }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use env::UnixMillis;
-use placement::{DiskId, Epoch, GroupId};
+use placement::{DiskId, Epoch, GroupId, PoolId};
 use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;
@@ -49,16 +49,24 @@ fn exception() -> impl Strategy<Value = StripeException> {
     })
 }
 
+fn coding() -> impl Strategy<Value = Coding> {
+    let tier = (any::<u16>(), any::<u64>(), vec(any::<u8>(), 0..9)).prop_map(|(pool, epoch, wrapped_key)| {
+        Coding::Tier(TierLayout { pool: PoolId(pool), intent_epoch: IntentEpoch(epoch), wrapped_key })
+    });
+    let compressed = vec(any::<u32>(), 0..9).prop_map(|stored_sizes| Coding::Compressed { stored_sizes });
+    prop_oneof![Just(Coding::Plain), compressed, tier, (3..=u8::MAX).prop_map(Coding::Unknown)]
+}
+
 pub(crate) fn segment() -> impl Strategy<Value = Segment> {
     let slot =
         (any::<u32>(), 0_u32..3).prop_map(|(group, epoch)| StripeSlot { group: GroupId(group), epoch: Epoch(epoch) });
-    let geometry = (any::<u8>(), any::<u8>(), any::<u8>(), any::<u32>());
+    let geometry = (coding(), any::<u8>(), any::<u8>(), any::<u32>());
     let exceptions = btree_map(any::<u32>(), exception(), 0..4);
     (any::<u128>(), any::<u64>(), geometry, vec(slot, 0..20), exceptions).prop_map(
-        |(write_id, size, (code_id, data, parity, shard_size), slots, exceptions)| Segment {
+        |(write_id, size, (coding, data, parity, shard_size), slots, exceptions)| Segment {
             write_id: WriteId(write_id),
             size,
-            code_id,
+            coding,
             data,
             parity,
             shard_size,
@@ -107,7 +115,7 @@ pub(crate) fn object() -> impl Strategy<Value = ObjectRecord> {
     let body = (body, option::of(version_id()));
     let maps = (text_map(), text_map(), text_map());
     let rights = (
-        option::of(any::<String>()),
+        (option::of(any::<String>()), option::of(select(StorageClass::ALL.to_vec()))),
         (lock(), option::of(hlc()), any::<bool>(), any::<u64>()),
         option::of(encryption()),
     );
@@ -117,7 +125,7 @@ pub(crate) fn object() -> impl Strategy<Value = ObjectRecord> {
             (headers, user_metadata, tags),
             parts,
             (body, version),
-            (acl, (lock, noncurrent_since, was_whole, annotations), encryption),
+            ((acl, transitioned_to), (lock, noncurrent_since, was_whole, annotations), encryption),
         )| {
             ObjectRecord {
                 size,
@@ -136,6 +144,7 @@ pub(crate) fn object() -> impl Strategy<Value = ObjectRecord> {
                 lock,
                 noncurrent_since,
                 was_whole,
+                transitioned_to,
                 annotations,
                 unknown: UnknownFields::default(),
             }

@@ -133,6 +133,15 @@ proptest! {
         check(&FenceRecord { epoch: Epoch(b), accepted_from: Epoch(7), unknown: unknown() }, &added, damage);
         let write = WriteRecord::referenced_by(TreeId::Objects(BucketId(a)), value.clone());
         check(&write, &added, damage);
+        let (class, restored_until) = (StorageClass::Glacier, Some(env::UnixMillis(a)));
+        check(&WriteRecord { class, restored_until, layout: Some(WriteId(c)), ..write.clone() }, &added, damage);
+        let former_profiles = vec![placement::Profile::default_for(6, 1)];
+        check(&ClassRecord { pool: placement::PoolId(300), former_profiles, unknown: unknown() }, &added, damage);
+        let disks = DiskPool { disk_kind: Some("hdd".to_owned()), is_compressed: existed, survives_rack: !existed };
+        let tier = TierPool { url: "https://example.com/cold".to_owned(), sealed_secret: value.to_vec() };
+        for medium in [Medium::default(), Medium::Disks(disks), Medium::Tier(tier)] {
+            check(&PoolRecord { state: PoolState::Sealed, class, medium, unknown: unknown() }, &added, damage);
+        }
         check(&WriteRecord { manifest: Some(segment), first_referenced: Some(modified), is_shared: true, ..write }, &added, damage);
         let (kind, expires, locked_until) = (SnapshotKind::Undo, Some(env::UnixMillis(a)), Some(modified.millis()));
         check(&SnapshotRecord { id: BucketId(a), kind, expires, locked_until, unknown: unknown() }, &added, damage);
@@ -209,6 +218,7 @@ fn a_missing_field_is_named() {
 #[test]
 fn golden_object() {
     let record = ObjectRecord {
+        transitioned_to: None,
         size: 300,
         modified: Hlc::from_bits(0x0123_4567_89ab_cdef),
         etag: Etag::Multipart { md5: [0x11; 16], part_count: 2 },
@@ -221,7 +231,7 @@ fn golden_object() {
         body: Body::Striped(vec![Segment {
             write_id: WriteId(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10),
             size: 300,
-            code_id: 0,
+            coding: Coding::Plain,
             data: 1,
             parity: 1,
             shard_size: 200,
@@ -340,7 +350,7 @@ fn golden_records() {
     let segment = Segment {
         write_id: WriteId(9),
         size: 3,
-        code_id: 0,
+        coding: Coding::Plain,
         data: 4,
         parity: 2,
         shard_size: 1 << 20,
@@ -441,6 +451,7 @@ fn golden_records() {
     let document = DocumentRecord { version: 2, modified: time, value: Bytes::from_static(b"v"), unknown: unknown() };
     check_golden(&document, "4901 07 0102 080123456789abcdef 0176");
     let state = StateRecord {
+        last_pool: placement::PoolId::FIRST,
         clock: time,
         next_bucket: 1,
         intent_epoch: IntentEpoch(3),
@@ -510,6 +521,7 @@ fn check_golden_lifecycle() {
         expiration: Some(Expiration::Days(2)),
         noncurrent: Some(Noncurrent { days: 3, keep: 4 }),
         abort_days: Some(5),
+        ..LifecycleRule::default()
     };
     let marked = LifecycleRule { expiration: Some(Expiration::Markers), ..LifecycleRule::default() };
     let dated = LifecycleRule { expiration: Some(Expiration::Date(UnixMillis(300))), ..LifecycleRule::default() };

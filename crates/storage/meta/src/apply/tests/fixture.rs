@@ -6,6 +6,7 @@ use bytes::Bytes;
 use env::UnixMillis;
 use placement::{Epoch, GroupId};
 
+use super::pools::segment_in;
 use crate::apply::apply;
 use crate::command::{
     AbortUpload, Command, CompleteUpload, CompletedPart, CreateBucket, CreateUpload, DeleteObject, LogStamp,
@@ -16,8 +17,9 @@ use crate::level::{self, FeatureLevel};
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::query;
 use crate::record::{
-    Body, Etag, Hlc, IntentEpoch, ObjectRecord, PartRecord, PinnedWrite, Record, RetiredRecord, Segment, StateRecord,
-    StripeSlot, UnknownFields, UploadId, UploadRecord, VersionId, VersionName, VersionRecord, WriteId, WriteRecord,
+    Body, Coding, Etag, Hlc, IntentEpoch, ObjectRecord, PartRecord, PinnedWrite, Record, RetiredRecord, Segment,
+    StateRecord, StripeSlot, UnknownFields, UploadId, UploadRecord, VersionId, VersionName, VersionRecord, WriteId,
+    WriteRecord,
 };
 use crate::testing::MemoryView;
 use crate::view::{BucketId, Edit, TreeId, View};
@@ -106,7 +108,13 @@ impl Fixture {
     /// Builds a PUT of a striped body.
     pub(super) fn striped(&mut self, key: &str, size: u64) -> PutObject {
         let write_id = self.write_id();
-        put_object(self.bucket, key, write_id, size, Body::Striped(vec![segment(write_id, size)]))
+        put_object(
+            self.bucket,
+            key,
+            write_id,
+            size,
+            Body::Striped(vec![segment_in(self.classes().standard_pool(), write_id, size)]),
+        )
     }
 
     /// Builds an annotation with an inline body (`Ok`), or with a striped body of this size (`Err`).
@@ -140,7 +148,7 @@ impl Fixture {
     }
 
     pub(super) fn part(&mut self, key: &str, upload: UploadId, number: u16, size: u64) -> PutPart {
-        let segment = segment(self.write_id(), size);
+        let segment = segment_in(self.classes().standard_pool(), self.write_id(), size);
         let etag = Etag::Md5(segment.write_id.0.to_be_bytes());
         let unknown = UnknownFields::default();
         let part = PartRecord { modified: Hlc::ZERO, etag, checksum: None, segment, plain_size: None, unknown };
@@ -217,7 +225,16 @@ pub(super) fn segment(write_id: WriteId, size: u64) -> Segment {
     let slots = (0..stripe_count)
         .map(|stripe| StripeSlot { group: GroupId(u32::try_from(stripe).unwrap() % GROUP_COUNT), epoch: Epoch(1) })
         .collect();
-    Segment { write_id, size, code_id: 0, data, parity, shard_size: SHARD_SIZE, slots, exceptions: BTreeMap::new() }
+    Segment {
+        write_id,
+        size,
+        coding: Coding::Plain,
+        data,
+        parity,
+        shard_size: SHARD_SIZE,
+        slots,
+        exceptions: BTreeMap::new(),
+    }
 }
 
 fn put_object(bucket: BucketId, key: &str, write_id: WriteId, size: u64, body: Body) -> PutObject {
@@ -291,10 +308,11 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
     for write_id in index.keys() {
         assert_eq!(query::segment_of(view, *write_id).unwrap().unwrap().write_id, *write_id);
     }
-    for (key, value) in view.records(TreeId::Internal).filter(|(key, _)| keys::parse_retired(key).is_some()) {
+    for (key, value) in view.records(TreeId::Internal).filter(|(key, _)| is_listed_for_deletion(key)) {
         let write_id = RetiredRecord::decode(value).unwrap().segment.write_id;
         assert_eq!(index.remove(&write_id), Some(WriteRecord::referenced_by(TreeId::Internal, key.clone())));
     }
+    follow_forwards(view, &mut index);
 
     let (mut referenced, mut repairs) = (BTreeSet::new(), BTreeSet::new());
     let names = names(view);
@@ -312,9 +330,7 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
         }
         let manifest = record.manifest.as_ref().unwrap_or(&segment);
         assert!(!is_snapshot || record.manifest.is_some());
-        assert_eq!(Segment { exceptions: BTreeMap::new(), ..manifest.clone() }, {
-            Segment { exceptions: BTreeMap::new(), ..segment.clone() }
-        });
+        assert!(manifest.is_same_write(&segment) || (record.layout.is_some() && manifest.size == segment.size));
         repairs.extend(missing_of(manifest));
     }
     let is_unreferenced = |write_id: &&WriteId| !referenced.contains(write_id);
@@ -329,6 +345,25 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
     let queued = query::repair_queue(view, None, usize::MAX).unwrap().into_iter();
     let queued = queued.map(|entry| (entry.spare_shards, entry.since, entry.write_id, entry.stripe, entry.missing));
     assert_eq!(queued.collect::<BTreeSet<_>>(), repairs, "the repair index equals the manifests");
+}
+
+fn is_listed_for_deletion(key: &[u8]) -> bool {
+    keys::parse_retired(key).is_some() || keys::parse_deletion(key).is_some()
+}
+
+/// Replaces the entry of each later layout in `index` by its forward, with the layout's manifest. Checks that forwards
+/// and later layouts correspond, and that every live layout is in a pool that exists.
+fn follow_forwards(view: &MemoryView, index: &mut BTreeMap<WriteId, WriteRecord>) {
+    for (key, value) in view.records(TreeId::Internal) {
+        let Some(write_id) = keys::parse_forward(key) else { continue };
+        let forward = WriteRecord::decode(value).unwrap();
+        let layout = index.remove(&forward.layout.unwrap()).unwrap();
+        assert_eq!((layout.rewritten_write(), &forward.manifest), (Some(write_id), &None));
+        assert_eq!(index.insert(write_id, WriteRecord { manifest: layout.manifest, ..forward }), None, "two layouts");
+    }
+    assert!(index.values().all(WriteRecord::is_referenced), "a later layout has no forward");
+    let pools = query::classes(view).unwrap().pools;
+    assert!(index.values().filter_map(|entry| entry.manifest.as_ref()?.pool()).all(|pool| pools.contains_key(&pool)));
 }
 
 type Missing = (i16, Hlc, WriteId, u32, BTreeSet<u8>);

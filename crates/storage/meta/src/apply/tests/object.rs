@@ -15,7 +15,7 @@ use crate::keys;
 use crate::outcome::{InvalidManifest, ObjectDeleted, Refusal, Reply};
 use crate::query;
 use crate::record::{
-    Body, Etag, GroupFence, Hlc, IntentEpoch, ObjectPart, ObjectRecord, Record, StateRecord, StripeException,
+    Body, Coding, Etag, GroupFence, Hlc, IntentEpoch, ObjectPart, ObjectRecord, Record, StateRecord, StripeException,
 };
 use crate::view::{BucketId, Edit, TreeId, read};
 
@@ -293,7 +293,7 @@ fn manifests_that_contradict_themselves_are_refused() {
         (|put| only(put).data = 0, InvalidManifest::Geometry),
         (|put| (only(put).data, only(put).parity) = (255, 2), InvalidManifest::Geometry),
         (|put| only(put).shard_size = 0, InvalidManifest::Geometry),
-        (|put| only(put).code_id = 1, InvalidManifest::Geometry),
+        (|put| only(put).coding = Coding::Unknown(3), InvalidManifest::Geometry),
         (|put| only(put).slots.truncate(2), InvalidManifest::StripeCount),
         (|put| drop(only(put).exceptions.insert(0, StripeException::default())), InvalidManifest::Exception),
         (

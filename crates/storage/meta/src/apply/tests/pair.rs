@@ -8,7 +8,7 @@ use super::expiry::{expire_after, set_rules};
 use super::fixture::Fixture;
 use super::lifecycle::{index_faults, rules};
 use crate::command::*;
-use crate::lifecycle::{Expiration, Filter, LifecycleRule};
+use crate::lifecycle::{Expiration, LifecycleRule};
 use crate::outcome::{Outcome, Refusal};
 use crate::query::{self, ListVersions, VersionEntry};
 use crate::record::{FencingToken, Governance, Hlc, VersionId, VersionName, Versioning};
@@ -102,8 +102,7 @@ fn names(fixture: &Fixture) -> Vec<VersionName> {
 
 fn expiring(expiration: Expiration) -> Fixture {
     let mut fixture = paired(PairVersioning::Enabled);
-    let rule =
-        LifecycleRule { filter: Filter::default(), expiration: Some(expiration), noncurrent: None, abort_days: None };
+    let rule = LifecycleRule { expiration: Some(expiration), ..LifecycleRule::default() };
     set_rules(&mut fixture, vec![rule]);
     fixture
 }

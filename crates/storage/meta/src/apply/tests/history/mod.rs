@@ -5,6 +5,7 @@ mod append;
 mod check;
 mod copy;
 mod fork;
+mod layout;
 mod rename;
 mod repair;
 mod snapshots;
@@ -15,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use env::UnixMillis;
 use proptest::prelude::*;
 
+use self::layout::{LayoutStep, ModelLayouts, layout_step};
 use self::snapshots::{ModelSnapshot, snapshot_step};
 use super::fixture::{Fixture, create_bucket};
 use super::lifecycle::{End, expected_end, rules};
@@ -84,6 +86,7 @@ enum Step {
     CopyKey { from: usize, bucket: usize, key: usize, stale: bool },
     CopyPart { from: usize, key: usize, bucket: usize, number: u16 },
     Compare(usize, usize),
+    Layout(LayoutStep),
 }
 
 /// A retention mode and a duration in seconds.
@@ -198,6 +201,7 @@ struct History {
     snapshots: Vec<ModelSnapshot>,
     /// The commands that garbage collection scans produced, to be proposed later.
     late: Vec<Command>,
+    layouts: ModelLayouts,
 }
 
 impl History {
@@ -210,6 +214,7 @@ impl History {
             done: Vec::new(),
             snapshots: Vec::new(),
             late: Vec::new(),
+            layouts: ModelLayouts::default(),
         }
     }
 
@@ -282,6 +287,7 @@ impl History {
             Step::CopyKey { from, bucket, key, stale } => self.copy_key(from, (bucket, KEYS[key]), stale),
             Step::CopyPart { from, key, bucket, number } => self.copy_part(from, KEYS[key], bucket, number),
             Step::Compare(first, second) => self.compare(first, second),
+            Step::Layout(step) => self.layout_step(step),
             Step::Walk { is_now, is_late } => self.scan_references(is_now, is_late),
             Step::ProposeLate(index) => self.propose_late(index),
             Step::Wait(millis) => self.fixture.time = self.fixture.time.saturating_sub(1000) + millis,
@@ -654,6 +660,20 @@ proptest! {
             history.step(step);
             history.check();
         }
+        history.scan_references(true, false);
+    }
+
+    #[test]
+    fn histories_with_rewrites_change_no_record_and_end_with_one_pool(
+        steps in prop::collection::vec(prop_oneof![2 => step(), 1 => snapshot_step(), 2 => layout_step()], 1..100),
+    ) {
+        let mut history = History::at(level::HIGHEST);
+        history.create_bucket(0);
+        for step in steps {
+            history.step(step);
+            history.check();
+        }
+        history.finish_rewrite();
         history.scan_references(true, false);
     }
 }

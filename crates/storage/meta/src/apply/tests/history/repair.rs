@@ -13,7 +13,8 @@ impl History {
         let Some(index) = write.checked_rem(self.writes.len()) else { return };
         let write_id = self.writes[index];
         let stripes = BTreeMap::from([(0, BTreeSet::from([shard]))]);
-        let outcome = self.fixture.apply(Command::ReportMissing(ReportMissing { write_id, stripes }));
+        let outcome =
+            self.fixture.apply(Command::ReportMissing(ReportMissing { write_id: self.layouts.of(write_id), stripes }));
         let past = self.snapshots.iter().map(|snapshot| &snapshot.model);
         let mut models = self.buckets.iter().flatten().map(|(_, model)| model).chain(past);
         let is_live = models.any(|model| model.has_write(write_id));

@@ -194,7 +194,8 @@ impl History {
 
     fn check_freed(&self, writes: &[WriteId]) {
         for write_id in writes {
-            assert!(query::write_record(&self.fixture.view, *write_id).unwrap().unwrap().is_retired());
+            let layout = self.layouts.of(*write_id);
+            assert!(query::write_record(&self.fixture.view, layout).unwrap().unwrap().is_retired());
         }
     }
 
