@@ -1,4 +1,4 @@
-//! Lifecycle rules: computes which versions and uploads expire, and when.
+//! Lifecycle rules: computes when versions and uploads expire, and when objects change their storage class.
 //!
 //! This module is pure. The S3 frontend compiles a client's configuration into [`LifecycleRules`], and `apply`
 //! evaluates them. As in Amazon S3, due times are rounded up to the next midnight UTC. Rules with a different day
@@ -10,7 +10,7 @@ use env::UnixMillis;
 
 use serde::{Deserialize, Serialize};
 
-use crate::record::{Hlc, UnknownFields, UploadId, VersionName};
+use crate::record::{Hlc, StorageClass, UnknownFields, UploadId, VersionName};
 
 /// The length of a real day, in milliseconds.
 pub const DAY_MILLIS: u64 = 24 * 3600 * 1000;
@@ -37,6 +37,39 @@ pub struct LifecycleRule {
     pub noncurrent: Option<Noncurrent>,
     /// The number of days after its creation at which an unfinished upload is aborted.
     pub abort_days: Option<u32>,
+    /// When current versions move to other storage classes.
+    pub transitions: Vec<TransitionRule<TransitionTime>>,
+    /// When noncurrent versions move to other storage classes.
+    pub noncurrent_transitions: Vec<TransitionRule<Noncurrent>>,
+}
+
+/// One transition of a lifecycle rule. It applies only to objects whose class ranks below `class`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TransitionRule<Time> {
+    /// When an object moves.
+    pub time: Time,
+    /// The storage class that it moves to.
+    pub class: StorageClass,
+    /// The size in bytes below which an object does not move.
+    pub size_min: u64,
+}
+
+/// When a current version moves to another storage class.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TransitionTime {
+    /// A version moves this many days after it was written.
+    Days(u32),
+    /// A version moves at this time, or immediately if it is written later.
+    Date(UnixMillis),
+}
+
+/// A transition that applies to one version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ScheduledTransition {
+    pub(crate) due: UnixMillis,
+    /// The number of newer noncurrent objects that must exist first.
+    pub(crate) keep: u32,
+    pub(crate) class: StorageClass,
 }
 
 /// The filter of a lifecycle rule. All conditions must hold.
@@ -63,22 +96,24 @@ pub enum Expiration {
     Markers,
 }
 
-/// When a noncurrent version expires.
+/// When a noncurrent version expires or moves to another storage class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Noncurrent {
-    /// The number of days that a version must be noncurrent before it expires.
+    /// The number of days that a version must have been noncurrent.
     pub days: u32,
-    /// The number of newer noncurrent objects that must exist before a version expires (`NewerNoncurrentVersions`).
+    /// The number of newer noncurrent objects that must exist (`NewerNoncurrentVersions`).
     pub keep: u32,
 }
 
-/// The version or upload that expires.
+/// The version or upload that an entry of the lifecycle index refers to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subject {
     /// An expiring version, by key and version id.
     Version(String, VersionName),
     /// An expiring multipart upload, by key and upload id.
     Upload(String, UploadId),
+    /// A version that moves to another storage class, by key and version id.
+    Transition(String, VersionName),
 }
 
 /// The attributes of an object that lifecycle filters test.
@@ -108,7 +143,19 @@ impl Filter {
     }
 }
 
+impl<Time> TransitionRule<Time> {
+    /// Returns whether the transition moves an object that has the class `present`.
+    fn moves(&self, object: &Facts<'_>, present: StorageClass) -> bool {
+        self.size_min <= object.size && present.rank() < self.class.rank()
+    }
+}
+
 impl LifecycleRule {
+    /// Returns whether the rule moves objects to other storage classes.
+    pub fn has_transitions(&self) -> bool {
+        !self.transitions.is_empty() || !self.noncurrent_transitions.is_empty()
+    }
+
     /// Returns when a current object that was committed at `modified` expires under this rule.
     pub fn expires(&self, object: &Facts<'_>, modified: UnixMillis, day_millis: u64) -> Option<UnixMillis> {
         let due = match self.expiration? {
@@ -176,15 +223,52 @@ impl LifecycleRules {
             .collect()
     }
 
-    /// Returns the largest number of newer noncurrent objects that any rule retains.
+    /// Returns whether any rule moves objects to other storage classes.
+    pub fn has_transitions(&self) -> bool {
+        self.rules.iter().any(LifecycleRule::has_transitions)
+    }
+
+    /// Returns the transitions that remain for a current object of class `present` that was committed at `modified`.
+    pub(crate) fn transitions(
+        &self,
+        object: &Facts<'_>,
+        present: StorageClass,
+        modified: Hlc,
+    ) -> Vec<ScheduledTransition> {
+        let rules = self.rules.iter().filter(|rule| !rule.transitions.is_empty() && rule.filter.matches(object));
+        let transitions = rules.flat_map(|rule| &rule.transitions).filter(|it| it.moves(object, present));
+        let due = |time| match time {
+            TransitionTime::Days(days) => after(modified.millis(), days, self.day_millis),
+            TransitionTime::Date(date) => date.max(modified.millis()),
+        };
+        transitions.map(|it| ScheduledTransition { due: due(it.time), keep: 0, class: it.class }).collect()
+    }
+
+    /// Returns the transitions that remain for an object of class `present` that became noncurrent at `since`.
+    pub(crate) fn noncurrent_transitions(
+        &self,
+        object: &Facts<'_>,
+        present: StorageClass,
+        since: Hlc,
+    ) -> Vec<ScheduledTransition> {
+        let rules = self.rules.iter().filter(|it| !it.noncurrent_transitions.is_empty() && it.filter.matches(object));
+        let transitions = rules.flat_map(|rule| &rule.noncurrent_transitions).filter(|it| it.moves(object, present));
+        let due = |days| after(since.millis(), days, self.day_millis);
+        transitions
+            .map(|it| ScheduledTransition { due: due(it.time.days), keep: it.time.keep, class: it.class })
+            .collect()
+    }
+
+    /// Returns the largest number of newer noncurrent objects that any expiration or transition waits for.
     pub fn keep_max(&self) -> u32 {
-        let keep = self.rules.iter().filter_map(|rule| rule.noncurrent.map(|noncurrent| noncurrent.keep));
-        keep.max().unwrap_or(0)
+        let expirations = self.rules.iter().filter_map(|rule| rule.noncurrent);
+        let transitions = self.rules.iter().flat_map(|rule| &rule.noncurrent_transitions).map(|it| it.time);
+        expirations.chain(transitions).map(|noncurrent| noncurrent.keep).max().unwrap_or(0)
     }
 }
 
 /// Returns the time `days` after `from`, rounded up to midnight UTC if days have their real length.
-fn after(from: UnixMillis, days: u32, day_millis: u64) -> UnixMillis {
+pub(crate) fn after(from: UnixMillis, days: u32, day_millis: u64) -> UnixMillis {
     let due = from.0.saturating_add(u64::from(days).saturating_mul(day_millis));
     let is_real = day_millis == DAY_MILLIS;
     UnixMillis(if is_real { due.checked_next_multiple_of(DAY_MILLIS).unwrap_or(u64::MAX) } else { due })

@@ -5,14 +5,16 @@ use env::Bug;
 use super::draft::{Decision, Draft, ResultKey};
 use super::object::{self, Subject, check_precondition};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest, upload};
+use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest, transition, upload};
 use crate::command::{CopyDetails, CopyKey, CopyObject, CopyPart, DeleteObject, ObjectBase, Precondition};
 use crate::error::{Error, Result};
 use crate::keys;
+use crate::level;
 use crate::outcome::{InvalidManifest, ObjectPut, Refusal, Reply};
 use crate::query;
 use crate::record::{
-    BucketRecord, ObjectRecord, PartRecord, RememberedReply, UnknownFields, VersionLock, VersionName, VersionRecord,
+    BucketRecord, ObjectRecord, PartRecord, RememberedReply, StorageClass, UnknownFields, VersionLock, VersionName,
+    VersionRecord,
 };
 use crate::view::{BucketId, TreeId};
 
@@ -36,7 +38,10 @@ pub(super) fn object(draft: &mut Draft<'_>, command: &CopyObject) -> Decision<Re
     check_precondition(&command.precondition, current.as_ref().map(Subject::of_object))?;
     let CopyDetails { headers, user_metadata, tags, storage_class, acl, retention, hold } = command.details.clone();
     let lock = VersionLock { retention, hold };
-    let copy = ObjectRecord { headers, user_metadata, tags, storage_class, acl, lock, ..source };
+    let mut copy =
+        ObjectRecord { headers, user_metadata, tags, storage_class, acl, lock, transitioned_to: None, ..source };
+    transition::move_archive_class(draft, &mut copy);
+    check_shareable(draft, &copy, copy.class(), [command.from, command.bucket])?;
     if !Bug::CopyUnmarked.is_injected() {
         share(draft, &copy, command.bucket, &keys::object(&command.key))?;
     }
@@ -80,6 +85,7 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
     let ([segment], None, None) = (source.segments(), &source.encryption, &of_upload.encryption) else {
         return Err(Refusal::InvalidManifest(InvalidManifest::Size).into());
     };
+    check_shareable(draft, &source, of_upload.class(), [command.from, command.bucket])?;
     let (tree, key) = (TreeId::Uploads(command.bucket), keys::part(command.upload, command.number));
     let previous: Option<PartRecord> = draft.read(tree, &key)?;
     let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
@@ -97,6 +103,37 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
         manifest::drop_name(draft, &previous.segment, None)?;
     }
     Ok(Reply::PartPut { modified })
+}
+
+/// Refuses to share the writes of `source` with a copy of class `class`, if they have another class or if one of the
+/// two buckets has transition rules. A write has one class, which never changes once the write is shared. The proposer
+/// then copies the data.
+fn check_shareable(
+    draft: &Draft<'_>,
+    source: &ObjectRecord,
+    class: StorageClass,
+    buckets: [BucketId; 2],
+) -> Decision<()> {
+    if draft.view().level() < level::CLASSES || source.segments().is_empty() {
+        return Ok(());
+    }
+    let mut is_shareable = !has_transitions(draft, buckets[0])? && !has_transitions(draft, buckets[1])?;
+    for segment in source.segments() {
+        let write = manifest::require_write(draft, segment.write_id)?;
+        is_shareable &= write.record.class == class || Bug::CopySharesAnyClass.is_injected();
+    }
+    if is_shareable { Ok(()) } else { Err(Refusal::BaseChanged { size: Some(source.size) }.into()) }
+}
+
+/// Returns whether a bucket, or the bucket of a snapshot, has lifecycle rules with transitions.
+fn has_transitions(draft: &Draft<'_>, bucket: BucketId) -> Result<bool> {
+    match query::bucket_by_id(draft.view(), bucket)? {
+        Some(BucketRecord { snapshot_of: Some(live), .. }) => has_transitions(draft, live),
+        Some(BucketRecord { lifecycle: Some(_), .. }) => {
+            Ok(query::lifecycle_rules(draft.view(), bucket)?.has_transitions())
+        }
+        _ => Ok(false),
+    }
 }
 
 /// Marks as shared the writes of a record that is, or is about to be, stored under `key`.

@@ -92,6 +92,11 @@ pub(super) fn annotated(draft: &mut Draft<'_>, kind: EventKind, key: &str, objec
     note(draft, || new(kind, key, object(), Current::Unchanged));
 }
 
+/// Records an event that leaves the content of `object` unchanged: a transition, or a request to restore it.
+pub(super) fn storage_changed(draft: &mut Draft<'_>, kind: EventKind, key: &str, object: &ObjectRecord) {
+    note(draft, || new(kind, key, EventObject::of(object), Current::Unchanged));
+}
+
 /// Records the event that a part is added to an upload.
 pub(super) fn part_put(draft: &mut Draft<'_>, key: &str, upload: UploadId, number: u16, part: &PartRecord) {
     note(draft, || {

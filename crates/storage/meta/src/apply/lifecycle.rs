@@ -1,43 +1,30 @@
-//! The lifecycle index: the versions and uploads that expire under a bucket's rules, ordered by due time.
+//! The lifecycle index: the expirations and transitions that a bucket's rules prescribe, ordered by due time.
 //!
 //! In a bucket with rules, every command that changes a version or creates, completes or aborts an upload updates the
 //! index atomically. Buckets without rules have no overhead. An entry's due time is a function of the rules and the
 //! record, so the entry can be found again without a search. If a rule retains a number of newer versions, a version is
 //! indexed only once that many exist ([`raise`]). Entries that turn out to be premature are dropped when they come due.
 
-use std::collections::BTreeSet;
-
 use env::UnixMillis;
 
-use super::arrange::{Candidate, arrange};
 use super::draft::{Decision, Draft};
-use super::object::{delete_only_version, hide};
-use super::version::{self, Key};
-use super::{event, lock, upload};
-use crate::command::{Expire, Precondition};
+use super::version::Key;
 use crate::error::Result;
 use crate::keys;
-use crate::lifecycle::{Facts, LifecycleRules, Subject};
-use crate::outcome::{Refusal, Reply};
-use crate::query::{self, PlacedVersion};
-use crate::record::{
-    BucketRecord, Governance, Hlc, LegalHold, MarkerRecord, ObjectRecord, UnknownFields, UploadId, VersionId,
-    VersionName, VersionRecord,
-};
+use crate::lifecycle::{Facts, LifecycleRules, ScheduledTransition, Subject};
+use crate::outcome::Refusal;
+use crate::query;
+use crate::record::{BucketRecord, Hlc, LegalHold, MarkerRecord, ObjectRecord, UploadId, VersionName, VersionRecord};
 use crate::view::{BucketId, TreeId};
 
 /// Maximum number of records that are read when counting the newer versions of a key.
 const SEARCH_MAX: usize = 1000;
 
-/// The site number in the ids of delete markers that lifecycle rules create in paired buckets. No site has this number,
-/// so the ids cannot collide.
-const EXPIRY_SITE: u16 = u16::MAX;
-
 /// The lifecycle rules of a bucket, and the generation that identifies their index.
 pub(super) struct Lifecycle {
     bucket: BucketId,
     generation: Hlc,
-    rules: LifecycleRules,
+    pub(super) rules: LifecycleRules,
 }
 
 /// A version's tree key (`None` if it is new) and its record.
@@ -55,13 +42,46 @@ impl Lifecycle {
         keys::due(self.bucket, self.generation, due, subject)
     }
 
-    fn expires(&self, key: &str, object: &ObjectRecord) -> Option<UnixMillis> {
+    /// Returns when a current object expires.
+    pub(super) fn expires(&self, key: &str, object: &ObjectRecord) -> Option<UnixMillis> {
         self.rules.expires(&facts(key, object), object.modified)
+    }
+
+    /// Returns the transitions that remain for a current object.
+    pub(super) fn transitions(&self, key: &str, object: &ObjectRecord) -> Vec<ScheduledTransition> {
+        self.rules.transitions(&facts(key, object), object.class(), object.modified)
+    }
+
+    /// Returns the transitions that remain for a noncurrent object. Locks do not delay them.
+    pub(super) fn noncurrent_transitions(&self, key: &str, object: &ObjectRecord) -> Vec<ScheduledTransition> {
+        let Some(since) = object.noncurrent_since else { return Vec::new() };
+        self.rules.noncurrent_transitions(&facts(key, object), object.class(), since)
+    }
+
+    /// Returns the index entries of a current object: that of its expiration, and that of its next transition.
+    fn current_entries(&self, key: &str, object: &ObjectRecord) -> impl Iterator<Item = Vec<u8>> {
+        let name = object.version.into();
+        let expiration = self.expires(key, object).map(|due| self.entry(due, &subject(key, name)));
+        let transition = self.transitions(key, object).into_iter().map(|transition| transition.due).min();
+        expiration.into_iter().chain(transition.map(|due| self.entry(due, &Subject::Transition(key.to_owned(), name))))
+    }
+
+    /// Returns the index entries of a noncurrent version, each with the number of newer objects that its rule retains.
+    fn other_entries(&self, key: &str, version: &VersionRecord) -> Vec<(Vec<u8>, u32)> {
+        let expirations = self.expirations(key, version).into_iter();
+        let mut entries: Vec<_> =
+            expirations.map(|(due, keep)| (self.entry(due, &subject(key, version.name())), keep)).collect();
+        if let VersionRecord::Object(object) = version {
+            for ScheduledTransition { due, keep, .. } in self.noncurrent_transitions(key, object) {
+                entries.push((self.entry(due, &Subject::Transition(key.to_owned(), version.name())), keep));
+            }
+        }
+        entries
     }
 
     /// Returns, for each matching rule, when a noncurrent version expires and how many newer objects the rule retains.
     /// A version does not expire before its retention ends, and never while it is under legal hold.
-    fn expirations(&self, key: &str, version: &VersionRecord) -> Vec<(UnixMillis, u32)> {
+    pub(super) fn expirations(&self, key: &str, version: &VersionRecord) -> Vec<(UnixMillis, u32)> {
         match version {
             VersionRecord::Object(object) => {
                 let Some(since) = object.noncurrent_since else { return Vec::new() };
@@ -91,36 +111,31 @@ fn subject(key: &str, name: VersionName) -> Subject {
 /// Adds an object that has become current to the lifecycle index.
 pub(super) fn enter_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
-    if let Some(due) = lifecycle.expires(key.name, object) {
-        draft.enter_due(lifecycle.entry(due, &subject(key.name, object.version.into())));
-    }
+    lifecycle.current_entries(key.name, object).for_each(|entry| draft.enter_due(entry));
 }
 
-/// Removes the lifecycle index entry of an object that is no longer current.
+/// Removes the lifecycle index entries of an object that is no longer current.
 pub(super) fn leave_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
-    if let Some(due) = lifecycle.expires(key.name, object) {
-        draft.leave_due(lifecycle.entry(due, &subject(key.name, object.version.into())));
-    }
+    lifecycle.current_entries(key.name, object).for_each(|entry| draft.leave_due(entry));
 }
 
 /// Adds a noncurrent version to the lifecycle index, under the rules whose number of retained newer versions satisfies
 /// `keeps`.
 fn enter_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord, keeps: impl Fn(u32) -> bool) {
     let Some(lifecycle) = key.lifecycle else { return };
-    for (due, _) in lifecycle.expirations(key.name, version).into_iter().filter(|(_, keep)| keeps(*keep)) {
-        draft.enter_due(lifecycle.entry(due, &subject(key.name, version.name())));
+    for (entry, _) in lifecycle.other_entries(key.name, version).into_iter().filter(|(_, keep)| keeps(*keep)) {
+        draft.enter_due(entry);
     }
 }
 
 /// Removes the lifecycle index entries of a noncurrent version, or of a delete marker in any position.
 pub(super) fn leave_other(draft: &mut Draft<'_>, key: &Key<'_>, version: &VersionRecord) {
     let Some(lifecycle) = key.lifecycle else { return };
-    let mut dues: Vec<_> = lifecycle.expirations(key.name, version).into_iter().map(|(due, _)| due).collect();
-    if let VersionRecord::Marker(marker) = version {
-        dues.extend(lifecycle.rules.marker_expires(key.name, marker.modified));
-    }
-    for due in dues {
+    lifecycle.other_entries(key.name, version).into_iter().for_each(|(entry, _)| draft.leave_due(entry));
+    if let VersionRecord::Marker(marker) = version
+        && let Some(due) = lifecycle.rules.marker_expires(key.name, marker.modified)
+    {
         draft.leave_due(lifecycle.entry(due, &subject(key.name, version.name())));
     }
 }
@@ -325,121 +340,33 @@ pub(super) fn enter_old(
     enter_other(draft, key, &version, |_| true);
 }
 
-/// Removes a lifecycle index entry and expires its version or upload, if the rules still require it and no lock
-/// prevents it.
-pub(super) fn expire(draft: &mut Draft<'_>, command: &Expire) -> Decision<Reply> {
-    let Expire { bucket: id, generation, due_millis, subject } = command;
-    let (due, now) = (UnixMillis(*due_millis), draft.confirmed());
-    if now < due {
+/// Removes an entry that is due from a lifecycle index. Returns the bucket's record and rules, unless the bucket was
+/// deleted or has other rules by now.
+pub(super) fn take_due(
+    draft: &mut Draft<'_>,
+    (id, generation): (BucketId, Hlc),
+    due: UnixMillis,
+    subject: &Subject,
+) -> Decision<Option<(BucketRecord, Lifecycle)>> {
+    if draft.confirmed() < due {
         return Err(Refusal::NotDue.into());
     }
-    draft.leave_due(keys::due(*id, *generation, due, subject));
-    let record: Option<BucketRecord> = draft.read(TreeId::Catalog, &keys::bucket(*id))?;
-    let Some(record) = record.filter(|record| record.lifecycle == Some(*generation)) else { return Ok(Reply::Done) };
-    let Some(rules) = of(draft, *id, &record)? else { return Ok(Reply::Done) };
-    draft.observed.set(record.has_consumers.then_some(*id));
-    match subject {
-        Subject::Version(name, version) => {
-            let key = Key::of(*id, &record, name, Some(&rules));
-            expire_version(draft, &key, &rules, *version)?;
-        }
-        Subject::Upload(name, upload) => {
-            let is_due = rules.rules.aborts(name, upload.initiated).is_some_and(|due| due <= now);
-            if is_due && query::upload(draft.view(), *id, name, *upload)?.is_some() {
-                upload::drop_upload(draft, Some(&rules), *id, name, *upload)?;
-            }
-        }
-    }
-    Ok(Reply::Done)
+    draft.leave_due(keys::due(id, generation, due, subject));
+    let record: Option<BucketRecord> = draft.read(TreeId::Catalog, &keys::bucket(id))?;
+    let Some(record) = record.filter(|record| record.lifecycle == Some(generation)) else { return Ok(None) };
+    draft.observed.set(record.has_consumers.then_some(id));
+    Ok(of(draft, id, &record)?.map(|rules| (record, rules)))
 }
 
-fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, name: VersionName) -> Decision<()> {
-    let now = draft.confirmed();
-    let Some((tree_key, version)) = query::locate_version(draft.view(), key.bucket, key.name, name)? else {
-        return Ok(());
-    };
-    match version {
-        VersionRecord::Object(object) if tree_key == key.current() => {
-            if lifecycle.expires(key.name, &object).is_some_and(|due| due <= now) {
-                expire_current(draft, key, object)?;
-            }
-        }
-        version => {
-            let is_sole = |others: Vec<(Vec<u8>, VersionRecord)>| others.len() == 1;
-            let alone = match &version {
-                VersionRecord::Marker(marker) => {
-                    let due = lifecycle.rules.marker_expires(key.name, marker.modified);
-                    due.is_some_and(|due| due <= now)
-                        && hides_nothing_elsewhere(key, marker)
-                        && draft.current(key.bucket, key.name)?.is_none()
-                        && is_sole(query::newest_versions(draft.view(), key.bucket, key.name, 2)?)
-                }
-                VersionRecord::Object(_) => false,
-            };
-            let kept = match &version {
-                VersionRecord::Object(object) => lock::check_removal(draft, key, object, Governance::Observed).is_err(),
-                VersionRecord::Marker(_) => false,
-            };
-            if !kept && (alone || is_over(draft, key, lifecycle, &tree_key, &version)?) {
-                version::remove(draft, key, tree_key, &version, Governance::Observed)?;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Expires a current object: deletes it in an unversioned bucket, and otherwise covers it with a delete marker.
-fn expire_current(draft: &mut Draft<'_>, key: &Key<'_>, object: ObjectRecord) -> Decision<()> {
-    match (key.versioning, key.site) {
-        (None, _) => delete_only_version(draft, key, Some(object), &Precondition::default()).map(drop),
-        (Some(_), None) => hide(draft, key, Some(object), &Precondition::default()).map(drop),
-        (Some(_), Some(_)) => hide_only(draft, key, &object),
-    }
-}
-
-/// Expires a current object in a paired bucket. The delete marker is placed directly after the object, so it does not
-/// hide newer versions that have not been replicated yet.
-fn hide_only(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<()> {
-    let below = query::newest_versions(draft.view(), key.bucket, key.name, 1)?.pop();
-    let above_others = below.and_then(|(at, _)| keys::parse_version(&at)).map(|(_, place)| place.committed.next());
-    let by_date = object.modified.max(above_others.unwrap_or_default());
-    let place = object.version.map(|id| id.committed).or(object.noncurrent_since).unwrap_or(by_date);
-    let id = VersionId { committed: place.next(), site: EXPIRY_SITE };
-    let (modified, unknown) = (draft.date(), UnknownFields::default());
-    let marker = MarkerRecord { modified, version: Some(id), noncurrent_since: None, unknown };
-    let version = PlacedVersion { record: VersionRecord::Marker(marker), place: Some(id) };
-    let marker = (VersionName::Id(id), Some(Candidate { version, tree_key: None }));
-    arrange(draft, key, marker, BTreeSet::new(), Some(VersionId::at(place)))?;
-    event::hidden(draft, key.name, VersionName::Id(id));
-    Ok(())
-}
-
-/// Returns whether a delete marker without other versions is safe to remove. In a paired bucket, a marker from the
-/// other site may hide versions that have not arrived yet. Its removal would be replicated back and expose them.
-fn hides_nothing_elsewhere(key: &Key<'_>, marker: &MarkerRecord) -> bool {
-    key.site.is_none_or(|own| marker.version.is_some_and(|id| id.site == own || id.site == EXPIRY_SITE))
-}
-
-/// Returns whether a noncurrent version has expired: a lifecycle rule is due, and enough newer objects exist.
-fn is_over(
-    draft: &Draft<'_>,
-    key: &Key<'_>,
-    lifecycle: &Lifecycle,
-    tree_key: &[u8],
-    version: &VersionRecord,
-) -> Decision<bool> {
-    let now = draft.confirmed();
-    let expirations = lifecycle.expirations(key.name, version);
-    let Some(keep) = expirations.into_iter().filter(|(due, _)| *due <= now).map(|(_, keep)| keep).min() else {
-        return Ok(false);
-    };
+/// Counts the noncurrent objects that are newer than the version under `tree_key`, up to `limit`.
+pub(super) fn count_newer(draft: &Draft<'_>, key: &Key<'_>, tree_key: &[u8], limit: u32) -> Result<u32> {
     let mut above = 0;
-    if 0 < keep {
+    if 0 < limit {
         query::visit_versions(draft.view(), key.bucket, key.name, SEARCH_MAX, |newer_key, newer| {
             let is_above = newer_key < tree_key;
             above += u32::from(is_above && matches!(newer, VersionRecord::Object(_)));
-            is_above && above < keep
+            is_above && above < limit
         })?;
     }
-    Ok(keep <= above)
+    Ok(above)
 }

@@ -1,6 +1,7 @@
 //! Builds and removes a bucket's lifecycle index in bounded steps.
 
 use bytes::Bytes;
+use env::Bug;
 
 use super::bucket;
 use super::draft::{Decision, Draft};
@@ -9,7 +10,7 @@ use super::version::Key;
 use crate::command::{self, SetLifecycle, StepLifecycle};
 use crate::error::Error;
 use crate::keys;
-use crate::outcome::Reply;
+use crate::outcome::{Refusal, Reply};
 use crate::query;
 use crate::record::{
     BucketRecord, Hlc, LIFECYCLE_DOCUMENT, LIFECYCLE_RULES, LifecycleIndex, LifecycleIndexRecord, ObjectRecord,
@@ -37,6 +38,10 @@ pub(super) fn replace(
     match lifecycle {
         Some(command::Lifecycle { document, rules }) => {
             bucket::check_size(document)?;
+            // A fork shares writes with its origin that are not marked as shared, so a transition would move both.
+            if record.origin.is_some() && rules.has_transitions() && !Bug::TransitionInFork.is_injected() {
+                return Err(Refusal::InvalidClass.into());
+            }
             bucket::put_configuration(draft, bucket, LIFECYCLE_DOCUMENT, document);
             draft.put(TreeId::Catalog, rules_key, rules);
             generation = (!rules.rules.is_empty()).then(|| begin(draft, bucket));

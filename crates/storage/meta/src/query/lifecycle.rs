@@ -1,12 +1,12 @@
-//! Queries for the lifecycle index: which versions and uploads expire, and when.
+//! Queries for the lifecycle of objects: the expirations and transitions that are due, and temporary restores.
 
 use env::UnixMillis;
 
-use super::scan;
+use super::{Classes, live_write, scan};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::lifecycle::{LifecycleRules, Subject};
-use crate::record::{Hlc, LIFECYCLE_RULES, LifecycleIndex, LifecycleIndexRecord};
+use crate::record::{Hlc, LIFECYCLE_RULES, LifecycleIndex, LifecycleIndexRecord, ObjectRecord, StorageClass};
 use crate::view::{BucketId, TreeId, View, decode, read};
 
 /// The lifecycle index of one generation of a bucket's rules.
@@ -20,13 +20,51 @@ pub struct LifecycleState {
     pub index: LifecycleIndex,
 }
 
-/// An entry of the lifecycle index: a version or an upload, and the time at which it expires.
+/// An entry of the lifecycle index: a version or an upload, and the time at which it expires or changes its class.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DueEntry {
     /// The due time.
     pub due: UnixMillis,
-    /// The version or upload that expires.
+    /// The version or upload, and the action that is due.
     pub subject: Subject,
+}
+
+/// The state of an object that RestoreObject has requested.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreStatus {
+    /// Some of the object's data is still at a tier.
+    Ongoing,
+    /// All data is on local disks, and stays there at least until this time.
+    Until(UnixMillis),
+    /// The object's body is stored in the metadata, so it never moves to a tier.
+    Permanent,
+}
+
+impl Classes {
+    /// Returns whether RestoreObject applies to the objects of a class: it is an archive class, or its pool is a tier.
+    pub fn is_archived(&self, class: StorageClass) -> bool {
+        class.is_archive() || self.tier(self.open_pool(class)).is_some()
+    }
+}
+
+/// Returns the state of an object's restore at `now`, or `None` if no restore is in effect for all of its writes.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn restore_status(view: &dyn View, object: &ObjectRecord, now: UnixMillis) -> Result<Option<RestoreStatus>> {
+    let (mut earliest, mut is_ongoing) = (None, false);
+    for segment in object.segments() {
+        let Some(write) = live_write(view, segment.write_id)? else { return Ok(None) };
+        let Some(until) = write.restored_until.filter(|until| now < *until) else { return Ok(None) };
+        earliest = Some(earliest.map_or(until, |earliest: UnixMillis| earliest.min(until)));
+        is_ongoing |= write.layout.is_at_tier();
+    }
+    Ok(Some(if is_ongoing {
+        RestoreStatus::Ongoing
+    } else {
+        earliest.map_or(RestoreStatus::Permanent, RestoreStatus::Until)
+    }))
 }
 
 /// Returns all lifecycle indexes: one for each bucket with rules, and those that are being removed.

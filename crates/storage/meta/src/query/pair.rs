@@ -11,8 +11,8 @@ use crate::keys;
 use crate::record::{MarkerRecord, ObjectRecord, Record, VersionName, VersionRecord};
 use crate::view::{BucketId, TreeId, View};
 
-/// Returns a hash of a version's position, record and annotations, excluding its data and `noncurrent_since`. Returns
-/// `None` if the version does not exist.
+/// Returns a hash of a version's position, record and annotations, excluding its data, `noncurrent_since` and
+/// `transitioned_to`. Returns `None` if the version does not exist.
 ///
 /// # Errors
 ///
@@ -28,7 +28,7 @@ pub fn version_fingerprint(view: &dyn View, bucket: BucketId, key: &str, name: V
         VersionRecord::Marker(marker) => add(&MarkerRecord { noncurrent_since: None, ..marker }.encode()),
         VersionRecord::Object(object) => {
             let all = if 0 < object.annotations { annotations(view, bucket, (key, name))? } else { Vec::new() };
-            add(&ObjectRecord { noncurrent_since: None, ..object }.encode());
+            add(&ObjectRecord { noncurrent_since: None, transitioned_to: None, ..object }.encode());
             for (name, annotation) in all {
                 add(name.as_bytes());
                 add(&annotation.encode());

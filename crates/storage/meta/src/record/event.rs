@@ -47,6 +47,9 @@ event_kinds! {
     15 PutPart "MultipartUpload:PartUploaded",
     16 CopyPart "MultipartUpload:PartCopied",
     17 Abort "MultipartUpload:Aborted",
+    18 Transition "LifecycleTransition",
+    19 RestorePost "ObjectRestore:Post",
+    20 RestoreCompleted "ObjectRestore:Completed",
 }
 
 impl EventKind {
@@ -60,6 +63,7 @@ impl EventKind {
             Self::DeleteTags => "ObjectCreated:DeleteTagging",
             Self::PutRetention => "ObjectCreated:PutRetention",
             Self::PutLegalHold => "ObjectCreated:PutLegalHold",
+            Self::Transition => "ObjectTransition:Complete",
             _ => self.name(),
         }
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use env::UnixMillis;
 
-use super::{Record, UnknownFields};
+use super::{Record, StorageClass, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
-use crate::lifecycle::{Expiration, Filter, LifecycleRule, LifecycleRules, Noncurrent};
+use crate::lifecycle::{Expiration, Filter, LifecycleRule, LifecycleRules, Noncurrent, TransitionRule, TransitionTime};
 
 impl Record for LifecycleRules {
     const KIND: u8 = 0x07;
@@ -48,9 +48,12 @@ const DATE: u64 = 1 << 3;
 const MARKERS: u64 = 1 << 4;
 const NONCURRENT: u64 = 1 << 5;
 const ABORT: u64 = 1 << 6;
+const TRANSITIONS: u64 = 1 << 7;
+const NONCURRENT_TRANSITIONS: u64 = 1 << 8;
 
 impl LifecycleRule {
-    /// Returns a bitmap of the optional settings that a lifecycle rule has, and their values in order.
+    /// Returns a bitmap of the optional settings that a lifecycle rule has, and their values in order. The
+    /// transitions follow these values.
     fn terms(&self) -> (u64, Vec<u64>) {
         let mut terms = Vec::with_capacity(6);
         let mut present = 0;
@@ -71,6 +74,12 @@ impl LifecycleRule {
             add(NONCURRENT, &[u64::from(days), u64::from(keep)]);
         }
         self.abort_days.into_iter().for_each(|days| add(ABORT, &[u64::from(days)]));
+        if !self.transitions.is_empty() {
+            add(TRANSITIONS, &[]);
+        }
+        if !self.noncurrent_transitions.is_empty() {
+            add(NONCURRENT_TRANSITIONS, &[]);
+        }
         (present, terms)
     }
 }
@@ -86,13 +95,15 @@ impl Value for LifecycleRule {
         let (present, terms) = self.terms();
         write_varint(present, out);
         terms.into_iter().for_each(|term| write_varint(term, out));
+        write_transitions(&self.transitions, out);
+        write_transitions(&self.noncurrent_transitions, out);
     }
 
     fn read(input: &mut Input<'_>) -> Result<Self, CodecError> {
         let prefix = String::read(input)?;
         let tags = read_tags(input)?;
         let present = input.varint()?;
-        if 2 * ABORT <= present {
+        if 2 * NONCURRENT_TRANSITIONS <= present {
             return Err(CodecError::Invalid("lifecycle rule"));
         }
         let has = |bit| present & bit != 0;
@@ -105,14 +116,65 @@ impl Value for LifecycleRule {
             MARKERS => Some(Expiration::Markers),
             _ => return Err(CodecError::Invalid("lifecycle rule")),
         };
-        let noncurrent = if has(NONCURRENT) {
-            Some(Noncurrent { days: input.narrow("days")?, keep: input.narrow("versions")? })
-        } else {
-            None
-        };
+        let noncurrent = if has(NONCURRENT) { Some(Noncurrent::read(input)?) } else { None };
         let abort_days = if has(ABORT) { Some(input.narrow("days")?) } else { None };
+        let transitions = if has(TRANSITIONS) { read_transitions(input)? } else { Vec::new() };
+        let noncurrent_transitions = if has(NONCURRENT_TRANSITIONS) { read_transitions(input)? } else { Vec::new() };
         let filter = Filter { prefix, tags, size_above, size_below };
-        Ok(Self { filter, expiration, noncurrent, abort_days })
+        Ok(Self { filter, expiration, noncurrent, abort_days, transitions, noncurrent_transitions })
+    }
+}
+
+/// Appends the count and the transitions of a list, or nothing if it is empty.
+fn write_transitions<Time: Value>(transitions: &[TransitionRule<Time>], out: &mut Vec<u8>) {
+    if !transitions.is_empty() {
+        write_varint(transitions.len() as u64, out);
+    }
+    for TransitionRule { time, class, size_min } in transitions {
+        time.write(out);
+        class.write(out);
+        size_min.write(out);
+    }
+}
+
+fn read_transitions<Time: Value>(input: &mut Input<'_>) -> Result<Vec<TransitionRule<Time>>, CodecError> {
+    let count = input.count(4)?;
+    if count == 0 {
+        return Err(CodecError::NotCanonical("empty list of transitions"));
+    }
+    let read = |_| {
+        Ok(TransitionRule { time: Time::read(input)?, class: StorageClass::read(input)?, size_min: input.varint()? })
+    };
+    (0..count).map(read).collect()
+}
+
+impl Value for TransitionTime {
+    fn write(&self, out: &mut Vec<u8>) {
+        let (kind, value) = match *self {
+            Self::Days(days) => (0, u64::from(days)),
+            Self::Date(date) => (1, date.0),
+        };
+        out.push(kind);
+        write_varint(value, out);
+    }
+
+    fn read(input: &mut Input<'_>) -> Result<Self, CodecError> {
+        match input.u8()? {
+            0 => Ok(Self::Days(input.narrow("days")?)),
+            1 => Ok(Self::Date(UnixMillis(input.varint()?))),
+            _ => Err(CodecError::Invalid("time of a transition")),
+        }
+    }
+}
+
+impl Value for Noncurrent {
+    fn write(&self, out: &mut Vec<u8>) {
+        write_varint(u64::from(self.days), out);
+        write_varint(u64::from(self.keep), out);
+    }
+
+    fn read(input: &mut Input<'_>) -> Result<Self, CodecError> {
+        Ok(Self { days: input.narrow("days")?, keep: input.narrow("versions")? })
     }
 }
 

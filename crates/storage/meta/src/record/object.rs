@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::{Checksum, EncryptionRecord, Etag, Hlc, Record, Segment, UnknownFields, VersionId, VersionLock};
+use super::{
+    Checksum, EncryptionRecord, Etag, Hlc, Record, Segment, StorageClass, UnknownFields, VersionId, VersionLock,
+};
 use crate::codec::{Collection, FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
 
@@ -48,6 +50,9 @@ pub struct ObjectRecord {
     pub was_whole: bool,
     /// How many annotations this version has. Assigned by apply.
     pub annotations: u64,
+    /// The storage class that overrides `storage_class`: that of the last lifecycle transition, or an archive class
+    /// that the client specified. It is local to this cluster, so digests and comparisons of versions ignore it.
+    pub transitioned_to: Option<StorageClass>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
@@ -75,7 +80,7 @@ pub struct ObjectPart {
     pub checksum: Option<Checksum>,
 }
 
-/// The fields of an object that a listing shows. They are at the start of its record.
+/// The fields of an object that a listing shows. All but `transitioned_to` are at the start of its record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectHead {
     /// Size of the body.
@@ -88,6 +93,8 @@ pub struct ObjectHead {
     pub storage_class: Option<String>,
     /// Checksum of the whole body.
     pub checksum: Option<Checksum>,
+    /// The storage class that overrides `storage_class`. See [`ObjectRecord::transitioned_to`].
+    pub transitioned_to: Option<StorageClass>,
 }
 
 const SIZE: u8 = 0;
@@ -95,7 +102,7 @@ const MODIFIED: u8 = 1;
 const ETAG: u8 = 2;
 const STORAGE_CLASS: u8 = 3;
 const CHECKSUM: u8 = 4;
-// The fields that listings show (`ObjectHead`) end here: listings read no further.
+// Listings (`ObjectHead`) read no further, unless the record has `TRANSITIONED_TO`.
 const HEADERS: u8 = 5;
 const USER_METADATA: u8 = 6;
 const TAGS: u8 = 7;
@@ -112,6 +119,7 @@ const LEGAL_HOLD: u8 = 16;
 const NONCURRENT_SINCE: u8 = 20;
 const WAS_WHOLE: u8 = 40;
 const ANNOTATIONS: u8 = 41;
+const TRANSITIONED_TO: u8 = 42;
 
 impl Record for ObjectRecord {
     const KIND: u8 = 0x10;
@@ -142,6 +150,7 @@ impl Record for ObjectRecord {
         if self.annotations != 0 {
             fields.value(ANNOTATIONS, &self.annotations);
         }
+        fields.option(TRANSITIONED_TO, self.transitioned_to.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -170,8 +179,8 @@ impl Record for ObjectRecord {
             Some(0) => return Err(CodecError::NotCanonical("annotation count of 0")),
             Some(count) => count,
         };
+        let ObjectHead { size, modified, etag, storage_class, checksum, transitioned_to } = head.finish(&mut fields)?;
         let unknown = fields.finish(encoded)?;
-        let ObjectHead { size, modified, etag, storage_class, checksum } = head;
         Ok(Self {
             size,
             modified,
@@ -190,19 +199,26 @@ impl Record for ObjectRecord {
             noncurrent_since,
             was_whole,
             annotations,
+            transitioned_to,
             unknown,
         })
     }
 }
 
 impl ObjectHead {
-    /// Reads the fields that a listing shows from the start of an encoded [`ObjectRecord`], and nothing after them.
+    /// Reads the fields that a listing shows from an encoded [`ObjectRecord`], without decoding the others.
     ///
     /// # Errors
     ///
     /// [`CodecError`] when the head is not canonical.
     pub fn decode(encoded: &[u8]) -> Result<Self, CodecError> {
-        Self::take(&mut FieldReader::open(ObjectRecord::KIND, encoded)?)
+        let mut fields = FieldReader::open(ObjectRecord::KIND, encoded)?;
+        Self::take(&mut fields)?.finish(&mut fields)
+    }
+
+    /// Returns the storage class that clients see.
+    pub fn class(&self) -> StorageClass {
+        effective_class(self.storage_class.as_deref(), self.transitioned_to)
     }
 
     /// Reads the fields that a listing shows and the version id of an encoded [`ObjectRecord`], and skips what is
@@ -217,7 +233,8 @@ impl ObjectHead {
         for number in HEADERS..VERSION {
             fields.bytes(number)?;
         }
-        Ok((head, fields.option(VERSION)?))
+        let version = fields.option(VERSION)?;
+        Ok((head.finish(&mut fields)?, version))
     }
 
     fn take(fields: &mut FieldReader<'_>) -> Result<Self, CodecError> {
@@ -227,8 +244,21 @@ impl ObjectHead {
             etag: fields.value(ETAG)?,
             storage_class: fields.option(STORAGE_CLASS)?,
             checksum: fields.option(CHECKSUM)?,
+            transitioned_to: None,
         })
     }
+
+    /// Adds the class of the last transition. The fields before it are skipped only if the record has one.
+    fn finish(mut self, fields: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        if fields.has(TRANSITIONED_TO) {
+            self.transitioned_to = fields.option(TRANSITIONED_TO)?;
+        }
+        Ok(self)
+    }
+}
+
+fn effective_class(specified: Option<&str>, transitioned_to: Option<StorageClass>) -> StorageClass {
+    transitioned_to.unwrap_or_else(|| StorageClass::of(specified))
 }
 
 /// The body of a small object.
@@ -278,8 +308,22 @@ impl ObjectRecord {
             noncurrent_since: None,
             was_whole: false,
             annotations: 0,
+            transitioned_to: None,
             unknown: UnknownFields::default(),
         }
+    }
+
+    /// Returns the storage class that clients see.
+    pub fn class(&self) -> StorageClass {
+        effective_class(self.storage_class.as_deref(), self.transitioned_to)
+    }
+
+    /// Sets the storage class of a new version. An archive class is stored in `transitioned_to`, which is not
+    /// replicated, because sites of older releases refuse its name.
+    pub fn set_class(&mut self, class: StorageClass) {
+        let is_replicated = class != StorageClass::Standard && !class.is_archive();
+        self.storage_class = is_replicated.then(|| class.name().to_owned());
+        self.transitioned_to = class.is_archive().then_some(class);
     }
 
     /// Returns the size of the body as stored, after encryption.

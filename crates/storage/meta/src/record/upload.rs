@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::hlc::{format_stamp, parse_stamp};
 use super::{
-    Checksum, ChecksumAlgorithm, ChecksumKind, EncryptionRecord, Etag, Hlc, Record, Segment, UnknownFields, VersionLock,
+    Checksum, ChecksumAlgorithm, ChecksumKind, EncryptionRecord, Etag, Hlc, Record, Segment, StorageClass,
+    UnknownFields, VersionLock,
 };
 use crate::codec::{FieldReader, FieldWriter, Input, Value};
 use crate::error::CodecError;
@@ -121,6 +122,13 @@ impl Record for UploadRecord {
         let lock = VersionLock { retention: fields.option(RETENTION)?, hold: fields.option(LEGAL_HOLD)? };
         let unknown = fields.finish(encoded)?;
         Ok(Self { storage_class, checksum, headers, user_metadata, tags, acl, encryption, lock, unknown })
+    }
+}
+
+impl UploadRecord {
+    /// Returns the storage class of the upload's parts and of the object that it will create.
+    pub fn class(&self) -> StorageClass {
+        StorageClass::of(self.storage_class.as_deref())
     }
 }
 

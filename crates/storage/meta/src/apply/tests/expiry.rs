@@ -16,7 +16,7 @@ use crate::record::{BucketLock, Governance, Retention, RetentionMode, UnknownFie
 
 const KEY: &str = "key";
 /// The shortened length of a lifecycle day in these tests, in milliseconds. A fixture starts at midnight.
-const DAY: u64 = 20_000;
+pub(super) const DAY: u64 = 20_000;
 
 /// Replaces the lifecycle rules of the fixture's bucket, and indexes its objects.
 pub(super) fn set_rules(fixture: &mut Fixture, rules: Vec<LifecycleRule>) {

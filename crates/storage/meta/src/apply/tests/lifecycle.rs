@@ -40,7 +40,13 @@ pub(super) fn rules() -> impl Strategy<Value = Vec<LifecycleRule>> {
     ];
     let (expiration, noncurrent) = (prop::option::of(expiration), prop::option::of(noncurrent));
     let rule = (filter, expiration, noncurrent, prop::option::of(1_u32..3)).prop_map(
-        |(filter, expiration, noncurrent, abort_days)| LifecycleRule { filter, expiration, noncurrent, abort_days },
+        |(filter, expiration, noncurrent, abort_days)| LifecycleRule {
+            filter,
+            expiration,
+            noncurrent,
+            abort_days,
+            ..LifecycleRule::default()
+        },
     );
     prop::collection::vec(rule, 0..3)
 }
@@ -108,6 +114,17 @@ fn expirations(rules: &LifecycleRules, placed: &Placed) -> (Vec<UnixMillis>, Vec
     }
 }
 
+/// Returns the due times of the transitions that remain for a version.
+fn transitions(rules: &LifecycleRules, placed: &Placed) -> Vec<UnixMillis> {
+    let VersionRecord::Object(object) = &placed.version else { return Vec::new() };
+    let facts = Facts { key: &placed.key, size: object.size, tags: &object.tags };
+    let remaining = match object.noncurrent_since {
+        None => rules.transitions(&facts, object.class(), object.modified),
+        Some(since) => rules.noncurrent_transitions(&facts, object.class(), since),
+    };
+    remaining.into_iter().map(|transition| transition.due).collect()
+}
+
 fn split(expirations: Vec<(UnixMillis, u32)>, above: u32) -> (Vec<UnixMillis>, Vec<UnixMillis>) {
     let required = expirations.iter().filter(|(_, keep)| *keep <= above).map(|(due, _)| *due).collect();
     (required, expirations.into_iter().map(|(due, _)| due).collect())
@@ -149,6 +166,9 @@ pub(super) fn index_faults(view: &MemoryView, bucket: BucketId) -> [Vec<String>;
         let (must, may) = expirations(&rules, &placed);
         required.extend(must.into_iter().map(|due| format!("{due:?} {subject:?}")));
         allowed.extend(may.into_iter().map(|due| format!("{due:?} {subject:?}")));
+        // A skipped transition leaves no entry, so none is required. The tests of transitions check their effects.
+        let subject = Subject::Transition(placed.key.clone(), placed.version.name());
+        allowed.extend(transitions(&rules, &placed).into_iter().map(|due| format!("{due:?} {subject:?}")));
     }
     let uploads = query::list_uploads(view, bucket, &ListUploads { limit: usize::MAX, ..ListUploads::default() });
     for entry in uploads.unwrap().entries {
@@ -174,6 +194,7 @@ pub(super) fn expected_end(
         return End::Nothing;
     };
     match subject {
+        Subject::Transition(..) => End::Nothing,
         Subject::Upload(key, id) => {
             let exists = query::upload(view, bucket, key, *id).unwrap().is_some();
             let is_due = rules.aborts(key, id.initiated).is_some_and(|due| due <= now);
