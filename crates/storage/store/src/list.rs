@@ -9,6 +9,7 @@ use crate::bucket::Bucket;
 use crate::checksum::{ChecksumAlgorithm, ChecksumKind};
 use crate::error::{Error, Result};
 use crate::etag::Etag;
+use crate::object::class_name;
 use crate::store::Store;
 
 /// The parameters of an object listing.
@@ -58,11 +59,11 @@ impl ListedObject {
     pub(crate) fn of(key: String, head: ObjectHead) -> Self {
         Self {
             key,
+            storage_class: class_name(head.class()),
             size: head.size,
             modified: head.modified.millis(),
             etag: head.etag,
             checksum: head.checksum.map(|checksum| (checksum.algorithm(), checksum.kind())),
-            storage_class: head.storage_class,
         }
     }
 }

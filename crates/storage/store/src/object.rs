@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use env::UnixMillis;
 pub use meta::record::{Governance, LegalHold, Retention, RetentionMode, VersionLock};
-use meta::record::{ObjectPart, ObjectRecord, PART_NUMBER_MAX, VersionRecord};
+use meta::record::{ObjectPart, ObjectRecord, PART_NUMBER_MAX, StorageClass, VersionRecord};
 use meta::{BucketId, View, query};
 
 use crate::bucket::Bucket;
@@ -32,7 +32,7 @@ pub struct Object {
     pub headers: BTreeMap<String, String>,
     /// User metadata, names in lower case and without `x-amz-meta-`.
     pub user_metadata: BTreeMap<String, String>,
-    /// Storage class as the client specified it; `None` is `STANDARD`.
+    /// The storage class of the last transition, or else the one that the client specified; `None` is `STANDARD`.
     pub storage_class: Option<String>,
     /// Tags.
     pub tags: BTreeMap<String, String>,
@@ -96,7 +96,7 @@ impl Object {
             checksum: record.checksum.clone(),
             headers: record.headers.clone(),
             user_metadata: record.user_metadata.clone(),
-            storage_class: record.storage_class.clone(),
+            storage_class: class_name(record.class()),
             tags: record.tags.clone(),
             acl: record.acl.clone(),
             lock: record.lock,
@@ -106,6 +106,11 @@ impl Object {
             annotations: record.annotations,
         })
     }
+}
+
+/// Returns the name of a storage class as responses carry it: `None` for `STANDARD`.
+pub fn class_name(class: StorageClass) -> Option<String> {
+    (class != StorageClass::Standard).then(|| class.name().to_owned())
 }
 
 impl Store {

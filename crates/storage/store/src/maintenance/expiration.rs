@@ -1,4 +1,4 @@
-//! Lifecycle expiration. It runs on the leader, in bounded batches with sleeps between them.
+//! Lifecycle expiration and transitions. They run on the leader, in bounded batches with sleeps between them.
 //!
 //! No scan is needed, because the metadata keeps an index by due time. Each entry is checked again when its command is
 //! applied, so a stale batch is harmless.
@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use meta::command::{Expire, StepLifecycle};
+use meta::command::{Expire, StepLifecycle, Transition, TransitionOutcome};
+use meta::lifecycle::Subject;
 use meta::query::{self, DueEntry, LifecycleState};
 use meta::record::{Hlc, LifecycleIndex};
 use meta::{BucketId, Command, Refusal, Reply};
@@ -29,7 +30,8 @@ const STEP_SIZE: u32 = 128;
 /// behind at most one small batch.
 const REST_FACTOR: u32 = 4;
 
-/// Expires objects according to the lifecycle rules of their buckets. Clones share their state.
+/// Expires objects and changes their storage class according to the lifecycle rules of their buckets. Clones share
+/// their state.
 #[derive(Clone)]
 pub struct Expirer {
     pub(crate) store: Store,
@@ -41,7 +43,7 @@ impl Expirer {
         (self.store.config().lifecycle_day / 10).min(PERIOD_MAX)
     }
 
-    /// Builds or removes the lifecycle indexes that need it, and expires all entries that are due.
+    /// Builds or removes the lifecycle indexes that need it, and applies all entries that are due.
     ///
     /// # Errors
     ///
@@ -81,7 +83,7 @@ impl Expirer {
         }
     }
 
-    /// Expires the entries of a lifecycle index that are due at the confirmed time.
+    /// Applies the entries of a lifecycle index that are due at the confirmed time.
     async fn expire_due(&self, bucket: BucketId, generation: Hlc) -> Result<()> {
         loop {
             let began = self.store.env().clock.monotonic();
@@ -92,24 +94,35 @@ impl Expirer {
             if due.is_empty() {
                 return Ok(());
             }
-            let expirations = due.into_iter().map(|DueEntry { due, subject }| {
+            let proposals = due.into_iter().map(|entry| {
                 let store = self.store.clone();
-                let command = Expire { bucket, generation, due_millis: due.0, subject };
-                async move { store.metadata().propose(Command::Expire(command)).await }
+                async move { store.metadata().propose(command(bucket, generation, entry)).await }
             });
-            let outcomes: Vec<_> = stream::iter(expirations).buffer_unordered(BATCH_SIZE).collect().await;
-            let mut expired = 0;
+            let outcomes: Vec<_> = stream::iter(proposals).buffer_unordered(BATCH_SIZE).collect().await;
             for outcome in outcomes {
                 match outcome {
                     // The entry is not due yet by the metadata log's time, which is behind this node's. A later run
                     // expires it.
                     Err(ProposeError::Refused(Refusal::NotDue)) => return Ok(()),
-                    outcome => drop(outcome.map_err(Error::from)?),
+                    outcome => self.record(outcome.map_err(Error::from)?),
                 }
-                expired += 1;
             }
-            metrics::counter!("stonecrop_lifecycle_expirations_total").increment(expired);
             self.rest_after(began).await;
+        }
+    }
+
+    /// Counts an expiration or a transition, and hands the writes of a transition to the rewriter.
+    fn record(&self, reply: Reply) {
+        match reply {
+            Reply::Transitioned(TransitionOutcome::Done(writes)) => {
+                metrics::counter!("stonecrop_lifecycle_transitions_total").increment(1);
+                writes.into_iter().for_each(|write| self.store.rewrite_hints().push(write));
+            }
+            Reply::Transitioned(TransitionOutcome::Shared) => {
+                metrics::counter!("stonecrop_lifecycle_transitions_skipped_total").increment(1);
+            }
+            Reply::Transitioned(TransitionOutcome::Obsolete) => {}
+            _ => metrics::counter!("stonecrop_lifecycle_expirations_total").increment(1),
         }
     }
 
@@ -117,5 +130,18 @@ impl Expirer {
     async fn rest_after(&self, began: Duration) {
         let worked = self.store.env().clock.monotonic().saturating_sub(began);
         self.store.env().clock.sleep(worked * REST_FACTOR).await;
+    }
+}
+
+/// Returns the command that applies an entry of a lifecycle index.
+fn command(bucket: BucketId, generation: Hlc, DueEntry { due, subject }: DueEntry) -> Command {
+    let due_millis = due.0;
+    match subject {
+        Subject::Transition(key, version) => {
+            Command::Transition(Transition { bucket, generation, due_millis, key, version })
+        }
+        Subject::Version(..) | Subject::Upload(..) => {
+            Command::Expire(Expire { bucket, generation, due_millis, subject })
+        }
     }
 }
