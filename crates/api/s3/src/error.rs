@@ -182,6 +182,11 @@ impl From<store::Error> for Error {
                 let message = "Access Denied because object protected by object lock.";
                 Self::with_message(ErrorCode::AccessDenied, message)
             }
+            Store::InvalidStorageClass => ErrorCode::InvalidStorageClass.into(),
+            Store::ClassRefused { reason } | Store::ConsentNeeded { reason } => {
+                Self::with_message(ErrorCode::InvalidStorageClass, reason)
+            }
+            Store::NotArchived => ErrorCode::InvalidObjectState.into(),
             Store::QuotaExceeded => ErrorCode::BucketQuotaExceeded.into(),
             Store::NoObjectLock => {
                 Self::with_message(ErrorCode::InvalidRequest, "Bucket is missing Object Lock Configuration")
@@ -201,6 +206,11 @@ impl From<store::Error> for Error {
             Store::DiskFull => ErrorCode::StorageFull.into(),
             error @ Store::TooFewDisks { .. } => {
                 Self::with_message(ErrorCode::ServiceUnavailable, format!("Please try again later: {error}."))
+            }
+            Store::TierUnavailable { reason } => {
+                tracing::warn!(reason, "request to a tier failed");
+                let message = "Please try again later: the remote tier that stores the object is unavailable.";
+                Self::with_message(ErrorCode::ServiceUnavailable, message)
             }
             Store::MigrationSource(reason) => {
                 tracing::warn!(reason, "request to the migration source failed");

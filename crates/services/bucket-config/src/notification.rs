@@ -16,17 +16,10 @@ const FILTER_SIZE_MAX: usize = 1024;
 const ELEMENTS: [(&str, &str); 3] =
     [("TopicConfiguration", "Topic"), ("QueueConfiguration", "Queue"), ("CloudFunctionConfiguration", "CloudFunction")];
 
-/// Events that never occur in a store with one storage tier. Rules may select them.
-const IMPOSSIBLE: [&str; 8] = [
-    "ReducedRedundancyLostObject",
-    "LifecycleTransition",
-    "IntelligentTiering",
-    "ObjectRestore:Post",
-    "ObjectRestore:Completed",
-    "ObjectRestore:Delete",
-    "ObjectTransition:Complete",
-    "ObjectTransition:Failed",
-];
+/// Events that never occur in this store. Rules may select them. An object stays readable when its restore ends, and
+/// the data of a transition is moved until the move succeeds.
+const IMPOSSIBLE: [&str; 4] =
+    ["ReducedRedundancyLostObject", "IntelligentTiering", "ObjectRestore:Delete", "ObjectTransition:Failed"];
 
 /// Events that can occur but are not sent. Rules that select them are rejected, so that no client waits for them.
 const UNSENT: [&str; 3] = ["s3:ObjectAccessed:", "s3:Replication:", "s3:Scanner:"];

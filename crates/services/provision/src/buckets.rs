@@ -151,7 +151,10 @@ impl Buckets<'_> {
             Setting::Versioning(versioning) => buckets.set_versioning(bucket, *versioning).await,
             Setting::Lock(lock) => buckets.set_lock(bucket, *lock).await,
             Setting::Quota(quota) => buckets.set_quota(bucket, Some(*quota)).await,
-            Setting::Lifecycle(lifecycle) => buckets.set_lifecycle(bucket, Some(lifecycle.clone())).await,
+            Setting::Lifecycle(lifecycle, classes) => match buckets.check_transitions(bucket, classes.clone()).await {
+                Ok(()) => buckets.set_lifecycle(bucket, Some(lifecycle.clone())).await,
+                refused => refused,
+            },
             Setting::Configuration { opens: true, .. } if self.is_closed(bucket).await? => {
                 return Ok(Attempt::Refused("the bucket blocks public policies".to_owned()));
             }
@@ -207,9 +210,12 @@ fn attempt(outcome: store::Result<()>) -> Result<Attempt> {
     match outcome {
         Ok(()) => Ok(Attempt::Done),
         Err(E::ConcurrentChange | E::NoSuchBucket | E::BucketExists) => Ok(Attempt::Overtaken),
-        Err(refused @ (E::InvalidBucketState(_) | E::EntityTooLarge { .. } | E::InvalidRequest(_))) => {
-            Ok(Attempt::Refused(refused.to_string()))
-        }
+        Err(
+            refused @ (E::InvalidBucketState(_)
+            | E::EntityTooLarge { .. }
+            | E::InvalidRequest(_)
+            | E::ClassRefused { .. }),
+        ) => Ok(Attempt::Refused(refused.to_string())),
         Err(other) => Err(other.into()),
     }
 }

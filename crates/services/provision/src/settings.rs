@@ -1,11 +1,12 @@
 //! [`Setting`]: one bucket setting. It is parsed from a file, applied to the store, and serialized for the provisioning
 //! record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bucket_config::{BucketEncryption, BucketPolicy, Cors, Document, Lifecycle, Tags};
 use s3_wire::ErrorCode;
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod, Versioning};
+use store::class::StorageClass;
 use store::lifecycle;
 use store::object::RetentionMode;
 
@@ -26,8 +27,13 @@ pub(crate) enum Setting {
     Versioning(Versioning),
     Lock(BucketLock),
     Quota(Quota),
-    Lifecycle(lifecycle::Lifecycle),
-    Configuration { kind: ConfigurationKind, document: Vec<u8>, opens: bool },
+    /// Lifecycle rules, and the storage classes that their transitions lead to.
+    Lifecycle(lifecycle::Lifecycle, BTreeSet<StorageClass>),
+    Configuration {
+        kind: ConfigurationKind,
+        document: Vec<u8>,
+        opens: bool,
+    },
 }
 
 /// Why the value of a bucket setting is refused.
@@ -94,13 +100,14 @@ impl Setting {
             format!("rule-{number}")
         });
         let rules = lifecycle::rules(conventions.lifecycle_day, document.enabled());
-        Ok(Self::Lifecycle(lifecycle::Lifecycle { document: document.write().into_bytes(), rules }))
+        let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
+        Ok(Self::Lifecycle(lifecycle, document.transition_classes()))
     }
 
     /// Returns the configuration kind, if the setting is stored as a configuration document.
     pub(crate) fn kind(&self) -> Option<ConfigurationKind> {
         match self {
-            Self::Lifecycle(_) => Some(kind::<Lifecycle>()),
+            Self::Lifecycle(..) => Some(kind::<Lifecycle>()),
             Self::Configuration { kind, .. } => Some(*kind),
             Self::Versioning(_) | Self::Lock(_) | Self::Quota(_) => None,
         }
@@ -118,7 +125,7 @@ impl Setting {
             Self::Versioning(_) => "versioning",
             Self::Lock(_) => "object_lock",
             Self::Quota(_) => "quota",
-            Self::Lifecycle(_) => "lifecycle",
+            Self::Lifecycle(..) => "lifecycle",
             Self::Configuration { kind, .. } => {
                 names.iter().find(|(own, _)| own == kind).map_or("configuration", |(_, name)| name)
             }
@@ -131,7 +138,7 @@ impl Setting {
             Self::Versioning(versioning) => versioning_text(*versioning).to_owned(),
             Self::Lock(lock) => lock_text(lock),
             Self::Quota(quota) => quota_text(quota),
-            Self::Lifecycle(lifecycle) => String::from_utf8_lossy(&lifecycle.document).into_owned(),
+            Self::Lifecycle(lifecycle, _) => String::from_utf8_lossy(&lifecycle.document).into_owned(),
             Self::Configuration { document, .. } => String::from_utf8_lossy(document).into_owned(),
         }
     }
@@ -142,7 +149,7 @@ impl Setting {
             Self::Versioning(_) => bucket.versioning.map(|versioning| versioning_text(versioning).to_owned()),
             Self::Lock(_) => bucket.lock.as_ref().map(lock_text),
             Self::Quota(_) => bucket.quota.as_ref().map(quota_text),
-            Self::Lifecycle(_) | Self::Configuration { .. } => None,
+            Self::Lifecycle(..) | Self::Configuration { .. } => None,
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use store::Object;
+use store::class::StorageClass;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::{single, single_utf8};
@@ -40,11 +41,6 @@ pub(crate) const STORAGE_CLASS: &str = "x-amz-storage-class";
 
 /// The default storage class, which is omitted from response headers.
 const STORAGE_CLASS_DEFAULT: &str = "STANDARD";
-
-/// The supported storage classes, all of which allow immediate reads. The archive classes imply a restore step that
-/// this server does not have, so they are rejected rather than ignored.
-const STORAGE_CLASSES: [&str; 6] =
-    [STORAGE_CLASS_DEFAULT, "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"];
 
 /// Reads the standard headers that are stored with an object, such as `Content-Type`.
 ///
@@ -114,17 +110,14 @@ pub(crate) fn user(headers: &HeaderMap) -> Result<BTreeMap<String, String>> {
     Ok(kept)
 }
 
-/// Parses `x-amz-storage-class`. `None` means `STANDARD`.
+/// Parses `x-amz-storage-class`, if the request has that header.
 ///
 /// # Errors
 ///
-/// `InvalidStorageClass` for an unknown or unsupported class.
-pub(crate) fn storage_class(headers: &HeaderMap) -> Result<Option<String>> {
-    match single(headers, STORAGE_CLASS)? {
-        None | Some(STORAGE_CLASS_DEFAULT) => Ok(None),
-        Some(class) if STORAGE_CLASSES.contains(&class) => Ok(Some(class.to_owned())),
-        Some(_) => Err(ErrorCode::InvalidStorageClass.into()),
-    }
+/// `InvalidStorageClass` for an unknown class.
+pub(crate) fn storage_class(headers: &HeaderMap) -> Result<Option<StorageClass>> {
+    let parse = |name| StorageClass::from_name(name).ok_or_else(|| Error::new(ErrorCode::InvalidStorageClass));
+    single(headers, STORAGE_CLASS)?.map(parse).transpose()
 }
 
 /// Returns the name of a storage class for XML bodies, which also include the default class.
@@ -141,9 +134,11 @@ pub(crate) fn storage_class_name(class: Option<&str>) -> &str {
 pub(crate) fn check_received(content: &replication_wire::Content) -> Result<()> {
     let size: usize =
         content.headers.iter().chain(&content.metadata).map(|(name, value)| name.len() + value.len()).sum();
+    // No site sends an archive class, because that is local to a cluster.
+    let is_replicated = |name| StorageClass::from_name(name).is_some_and(|class| !class.is_archive());
     let is_valid = size <= 16 * USER_SIZE_MAX
         && content.headers.keys().all(|name| STANDARD.contains(&name.as_str()))
-        && content.storage_class.as_deref().is_none_or(|class| STORAGE_CLASSES.contains(&class));
+        && content.storage_class.as_deref().is_none_or(is_replicated);
     if is_valid {
         Ok(())
     } else {
@@ -217,10 +212,13 @@ mod tests {
     #[test]
     fn archive_classes_are_refused() {
         assert_eq!(storage_class(&headers(&[])).unwrap(), None);
-        assert_eq!(storage_class(&headers(&[("x-amz-storage-class", "STANDARD")])).unwrap(), None);
+        assert_eq!(
+            storage_class(&headers(&[("x-amz-storage-class", "STANDARD")])).unwrap(),
+            Some(StorageClass::Standard)
+        );
         let kept = storage_class(&headers(&[("x-amz-storage-class", "STANDARD_IA")])).unwrap();
-        assert_eq!(kept.as_deref(), Some("STANDARD_IA"));
-        for class in ["GLACIER", "standard", "COLD", ""] {
+        assert_eq!(kept, Some(StorageClass::StandardIa));
+        for class in ["OUTPOSTS", "standard", "COLD", ""] {
             let error = storage_class(&headers(&[("x-amz-storage-class", class)])).unwrap_err();
             assert_eq!(error.code(), ErrorCode::InvalidStorageClass, "{class:?}");
         }

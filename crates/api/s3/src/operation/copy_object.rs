@@ -75,7 +75,7 @@ pub(super) fn source_error(error: store::Error) -> Error {
 fn decode(frontend: &Frontend, request: &Request, source: &CopySource) -> Result<CopyRequest> {
     let headers = &request.headers;
     let replaces = replaces_metadata(request)?;
-    let storage_class = storage_class(headers, request.settings())?;
+    let storage_class = storage_class(headers, request.settings(), |class| frontend.store.classes().is_defined(class))?;
     let checksum_algorithm = checksum::requested_algorithm(headers)?;
     let reencrypts = encryption::is_requested(headers) || source.customer_key.is_some();
     let redirect = metadata::redirect_location(headers)?;

@@ -12,7 +12,7 @@ use crate::frontend::Frontend;
 use crate::header::condition::{self, IfRange};
 use crate::header::{encryption, metadata, range, single};
 use crate::operation::extension::smart_storage;
-use crate::operation::{lifecycle, object_lock};
+use crate::operation::{lifecycle, object_lock, restore_object};
 use crate::request::Request;
 use crate::response::{self, Response};
 
@@ -43,7 +43,9 @@ pub(super) async fn get_object(frontend: &Frontend, request: Request) -> Result<
         Err(store::Error::NotModified(object)) => return Ok(not_modified(&object)),
         reader => reader?,
     };
-    let mut found = encode(frontend, &request, &wanted, &Selection { object, range, part })?;
+    let selection = Selection { object, range, part };
+    let mut found = encode(frontend, &request, &wanted, &selection)?;
+    restore_object::announce(frontend, &request, &selection.object, found.headers_mut()).await?;
     *found.body_mut() = Body::from_stream(body);
     Ok(found)
 }
@@ -63,10 +65,13 @@ pub(super) async fn head_object(frontend: &Frontend, request: Request) -> Result
         }
         found => found,
     };
-    match found {
-        Err(store::Error::NotModified(object)) => Ok(not_modified(&object)),
-        found => found.map(|selection| encode(frontend, &request, &wanted, &selection))?,
-    }
+    let selection = match found {
+        Err(store::Error::NotModified(object)) => return Ok(not_modified(&object)),
+        found => found?,
+    };
+    let mut found = encode(frontend, &request, &wanted, &selection)?;
+    restore_object::announce(frontend, &request, &selection.object, found.headers_mut()).await?;
+    Ok(found)
 }
 
 /// Fetches the requested range with `fetch`. If the `If-Range` condition fails, fetches the whole object instead and

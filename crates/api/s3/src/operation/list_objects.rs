@@ -9,11 +9,13 @@ use s3_wire::timestamp;
 use s3_wire::uri;
 use s3_wire::xml::{self, Writer};
 use store::list::{ListPage, ListRequest, ListedObject};
+use store::version::VersionName;
 
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
 use crate::header::{checksum, metadata};
 use crate::operation::acl::write_owner;
+use crate::operation::restore_object::ListedRestores;
 use crate::request::Request;
 use crate::response::{self, Response};
 
@@ -95,11 +97,18 @@ impl<'a> Listing<'a> {
         document.text("StorageClass", metadata::storage_class_name(object.storage_class.as_deref()));
     }
 
-    fn write_page(&self, document: &mut Writer, page: &ListPage, owner: Option<&Account>) {
+    fn write_page<'p>(
+        &self,
+        document: &mut Writer,
+        page: &'p ListPage,
+        restores: &ListedRestores<'p>,
+        owner: Option<&Account>,
+    ) {
         for object in &page.objects {
             document.open("Contents");
             document.text("Key", &self.name(&object.key));
             self.write_object(document, object, owner);
+            restores.write(document, &object.key, None);
             document.close();
         }
         self.write_common_prefixes(document, &page.common_prefixes);
@@ -112,6 +121,7 @@ pub(super) async fn list_objects(frontend: &Frontend, request: Request) -> Resul
     let marker = request.query.get("marker").unwrap_or_default();
 
     let page = frontend.store.listings().objects(request.found(), &listing.request(marker)).await?;
+    let restores = ListedRestores::read(frontend, &request, current_versions(&page)).await?;
 
     let owner = frontend.account(&request.access().bucket.owner).await?;
     let mut document = Writer::new("ListBucketResult");
@@ -124,7 +134,7 @@ pub(super) async fn list_objects(frontend: &Frontend, request: Request) -> Resul
     }
     listing.write_request(&mut document, "MaxKeys");
     document.value("IsTruncated", page.next.is_some());
-    listing.write_page(&mut document, &page, Some(&owner));
+    listing.write_page(&mut document, &page, &restores, Some(&owner));
     Ok(response::xml(document))
 }
 
@@ -140,6 +150,7 @@ pub(super) async fn list_objects_v2(frontend: &Frontend, request: Request) -> Re
     let fetches_owner = request.query.get("fetch-owner").is_some_and(|value| value.eq_ignore_ascii_case("true"));
 
     let page = frontend.store.listings().objects(request.found(), &listing.request(&after)).await?;
+    let restores = ListedRestores::read(frontend, &request, current_versions(&page)).await?;
 
     let owner = match fetches_owner {
         true => Some(frontend.account(&request.access().bucket.owner).await?),
@@ -160,8 +171,12 @@ pub(super) async fn list_objects_v2(frontend: &Frontend, request: Request) -> Re
     document.value("KeyCount", page.objects.len() + page.common_prefixes.len());
     listing.write_request(&mut document, "MaxKeys");
     document.value("IsTruncated", page.next.is_some());
-    listing.write_page(&mut document, &page, owner.as_ref());
+    listing.write_page(&mut document, &page, &restores, owner.as_ref());
     Ok(response::xml(document))
+}
+
+fn current_versions(page: &ListPage) -> Vec<(&ListedObject, Option<VersionName>)> {
+    page.objects.iter().map(|object| (object, None)).collect()
 }
 
 /// Encodes the position after which the next page starts as a continuation token that is safe in XML and URLs.

@@ -10,6 +10,7 @@ use crate::error::{Error, Result};
 use crate::frontend::Frontend;
 use crate::operation::acl::write_owner;
 use crate::operation::list_objects::Listing;
+use crate::operation::restore_object::ListedRestores;
 use crate::request::{Request, parse_version};
 use crate::response::{self, Response};
 
@@ -27,6 +28,12 @@ pub(super) async fn list_object_versions(frontend: &Frontend, request: Request) 
     };
 
     let page = frontend.store.listings().versions(request.found(), &list).await?;
+    let objects = page.versions.iter().filter_map(|listed| match listed {
+        Listed::Object { object, version, .. } => Some((object, Some(*version))),
+        Listed::Marker { .. } => None,
+    });
+    let objects = objects.collect();
+    let restores = ListedRestores::read(frontend, &request, objects).await?;
 
     let owner = frontend.account(&request.access().bucket.owner).await?;
     let mut document = Writer::new("ListVersionsResult");
@@ -43,7 +50,7 @@ pub(super) async fn list_object_versions(frontend: &Frontend, request: Request) 
     listing.write_request(&mut document, "MaxKeys");
     document.value("IsTruncated", page.next.is_some());
     for version in &page.versions {
-        write_version(&mut document, &listing, version, &owner);
+        write_version(&mut document, &listing, version, &restores, &owner);
     }
     listing.write_common_prefixes(&mut document, &page.common_prefixes);
     Ok(response::xml(document))
@@ -58,7 +65,13 @@ fn read_marker(key_marker: &str, version_marker: Option<&str>) -> Result<Option<
     parse_version(version_marker).map(Some)
 }
 
-fn write_version(document: &mut Writer, listing: &Listing<'_>, version: &Listed, owner: &Account) {
+fn write_version<'p>(
+    document: &mut Writer,
+    listing: &Listing<'_>,
+    version: &'p Listed,
+    restores: &ListedRestores<'p>,
+    owner: &Account,
+) {
     let (element, key, version_id, is_latest) = match version {
         Listed::Object { object, version, is_latest } => ("Version", &object.key, version, is_latest),
         Listed::Marker { key, marker, is_latest } => ("DeleteMarker", key, &marker.version, is_latest),
@@ -68,7 +81,10 @@ fn write_version(document: &mut Writer, listing: &Listing<'_>, version: &Listed,
     document.text("VersionId", &version_id.to_string());
     document.value("IsLatest", is_latest);
     match version {
-        Listed::Object { object, .. } => listing.write_object(document, object, Some(owner)),
+        Listed::Object { object, .. } => {
+            listing.write_object(document, object, Some(owner));
+            restores.write(document, key, Some(*version_id));
+        }
         Listed::Marker { marker, .. } => {
             document.value("LastModified", timestamp::iso_8601(marker.modified));
             write_owner(document, "Owner", owner);

@@ -31,7 +31,9 @@ pub(super) async fn put_object(frontend: &Frontend, mut request: Request) -> Res
     let put = PutRequest {
         headers: metadata::standard(&request.headers)?,
         user_metadata: metadata::user(&request.headers)?,
-        storage_class: storage_class(&request.headers, request.settings())?,
+        storage_class: storage_class(&request.headers, request.settings(), |class| {
+            frontend.store.classes().is_defined(class)
+        })?,
         tags: tagging::requested(&request.headers)?,
         acl: acl::of_new_object(frontend, &mut request).await?,
         protection: protection(&request.headers, request.settings())?,

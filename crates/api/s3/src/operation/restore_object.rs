@@ -1,37 +1,126 @@
-//! RestoreObject.
+//! RestoreObject, and the state of restores in the responses to reads and listings.
 
-use s3_wire::xml::Element;
+use std::collections::BTreeMap;
+
+use http::{HeaderMap, HeaderName, StatusCode};
+use s3_wire::timestamp;
+use s3_wire::xml::{Element, Writer};
+use store::Object;
+use store::lifecycle::{Restore, RestoreStatus};
+use store::list::ListedObject;
+use store::version::VersionName;
 
 use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
+use crate::header::metadata;
 use crate::request::Request;
-use crate::response::Response;
+use crate::response::{self, Response};
 
 /// The maximum body size of RestoreObject. The body contains only a few numbers and names.
 const BODY_SIZE_MAX: usize = 64 * 1024;
 
-/// RestoreObject. Returns the error that AWS returns for objects that are not archived. This server never archives
-/// objects.
+/// The maximum duration of a restore, in days: a hundred years.
+const DAYS_MAX: i32 = 36_500;
+
+/// The header with which a listing requests the state of restores.
+const OPTIONAL_ATTRIBUTES: &str = "x-amz-optional-object-attributes";
+
+/// RestoreObject. Keeps the data of an archived object on local disks for a number of days.
 pub(super) async fn restore_object(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let version = request.version()?;
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
     digest::check_declared(&request.headers, &mut request.body, &body)?;
-    check(&body)?;
+    let days = check(&body)?;
     drop(body);
 
-    let object = frontend.store.head_object(request.found(), request.key(), version).await?;
+    let (bucket, key, settings) = (request.found(), request.key(), frontend.store.object_settings());
+    let object = frontend.store.head_object(bucket, key, version).await?;
+    let class = object.storage_class.as_deref();
+    let restore = match days {
+        Some(days) => settings.restore(bucket, key, version, days).await,
+        None if settings.may_be_archived(bucket, class) => {
+            return Err(Error::with_message(ErrorCode::MalformedXml, "A restore request must specify Days"));
+        }
+        None => Err(store::Error::NotArchived),
+    };
 
-    let class = object.storage_class.unwrap_or_else(|| "STANDARD".to_owned());
-    Err(Error::new(ErrorCode::InvalidObjectState).detail("StorageClass", class))
+    match restore {
+        Ok(Restore::Accepted) => Ok(response::empty(StatusCode::ACCEPTED)),
+        Ok(Restore::Restored) => Ok(response::empty(StatusCode::OK)),
+        Err(error @ store::Error::NotArchived) => {
+            Err(Error::from(error).detail("StorageClass", metadata::storage_class_name(class)))
+        }
+        Err(error) => Err(error.into()),
+    }
 }
 
-/// Validates the body of a RestoreObject request.
+/// Sets `x-amz-restore` in the response to a read of `object`, if a restore is in effect for it.
+pub(super) async fn announce(
+    frontend: &Frontend,
+    request: &Request,
+    object: &Object,
+    headers: &mut HeaderMap,
+) -> Result<()> {
+    let (bucket, settings) = (request.found(), frontend.store.object_settings());
+    if !settings.may_be_archived(bucket, object.storage_class.as_deref()) {
+        return Ok(());
+    }
+    let statuses = settings.restore_statuses(bucket, vec![(request.key().to_owned(), object.version)]);
+    let value = match Box::pin(statuses).await?.pop().flatten() {
+        None => return Ok(()),
+        Some(RestoreStatus::Ongoing) => r#"ongoing-request="true""#.to_owned(),
+        Some(RestoreStatus::Permanent) => r#"ongoing-request="false""#.to_owned(),
+        Some(RestoreStatus::Until(end)) => {
+            format!(r#"ongoing-request="false", expiry-date="{}""#, timestamp::http_date(end))
+        }
+    };
+    response::set(headers, HeaderName::from_static("x-amz-restore"), &value);
+    Ok(())
+}
+
+/// The states of the restores of the objects in one page of a listing.
+#[derive(Default)]
+pub(super) struct ListedRestores<'a>(BTreeMap<(&'a str, Option<VersionName>), RestoreStatus>);
+
+impl<'a> ListedRestores<'a> {
+    /// Looks up the restores of the listed versions (`None` is the current one), if the request asks for them.
+    pub(super) async fn read(
+        frontend: &Frontend,
+        request: &Request,
+        mut listed: Vec<(&'a ListedObject, Option<VersionName>)>,
+    ) -> Result<Self> {
+        let values = request.headers.get_all(OPTIONAL_ATTRIBUTES).iter().filter_map(|value| value.to_str().ok());
+        let is_requested = values.flat_map(|value| value.split(',')).any(|name| name.trim() == "RestoreStatus");
+        let (bucket, settings) = (request.found(), frontend.store.object_settings());
+        listed.retain(|(object, _)| is_requested && settings.may_be_archived(bucket, object.storage_class.as_deref()));
+        if listed.is_empty() {
+            return Ok(Self::default());
+        }
+        let versions = listed.iter().map(|(object, version)| (object.key.clone(), *version)).collect();
+        let statuses = settings.restore_statuses(bucket, versions).await?;
+        let names = listed.into_iter().map(|(object, version)| (object.key.as_str(), version));
+        Ok(Self(names.zip(statuses).filter_map(|(name, status)| Some((name, status?))).collect()))
+    }
+
+    /// Writes the `RestoreStatus` element of a listed version, if a restore is in effect for it.
+    pub(super) fn write(&self, document: &mut Writer, key: &'a str, version: Option<VersionName>) {
+        let Some(status) = self.0.get(&(key, version)) else { return };
+        document.open("RestoreStatus");
+        document.value("IsRestoreInProgress", *status == RestoreStatus::Ongoing);
+        if let RestoreStatus::Until(end) = status {
+            document.text("RestoreExpiryDate", &timestamp::iso_8601(*end));
+        }
+        document.close();
+    }
+}
+
+/// Validates the body of a RestoreObject request, and returns its number of days.
 ///
 /// # Errors
 ///
 /// The same errors as AWS for an invalid request.
-pub(super) fn check(body: &[u8]) -> Result<()> {
+pub(super) fn check(body: &[u8]) -> Result<Option<u32>> {
     let malformed = || Error::new(ErrorCode::MalformedXml);
     let document = Element::parse(body, "RestoreRequest")?;
     if document.child("Type")?.is_some() || document.child("SelectParameters")?.is_some() {
@@ -46,10 +135,13 @@ pub(super) fn check(body: &[u8]) -> Result<()> {
     if tiers.into_iter().any(|tier| !matches!(tier, "Standard" | "Bulk" | "Expedited")) {
         return Err(malformed());
     }
-    let Some(days) = document.child_text("Days")? else { return Ok(()) };
+    let Some(days) = document.child_text("Days")? else { return Ok(None) };
     match days.trim().parse::<i32>() {
-        Ok(days) if 0 < days => Ok(()),
-        Ok(_) => Err(Error::invalid_argument("restoration days should be at least 1", "Days", days.trim())),
+        Ok(number @ 1..=DAYS_MAX) => Ok(Some(number.unsigned_abs())),
+        Ok(_) => {
+            let message = format!("restoration days should be at least 1 and at most {DAYS_MAX}");
+            Err(Error::invalid_argument(message, "Days", days.trim()))
+        }
         Err(_) => Err(malformed()),
     }
 }
@@ -61,9 +153,10 @@ mod tests {
     #[test]
     fn requests_to_restore_are_checked_first() {
         for (inside, expected) in [
-            ("<Days>1</Days>", Ok(())),
-            ("<Days>1</Days><GlacierJobParameters><Tier>Bulk</Tier></GlacierJobParameters>", Ok(())),
-            ("", Ok(())),
+            ("<Days>7</Days>", Ok(Some(7))),
+            ("<Days>1</Days><GlacierJobParameters><Tier>Bulk</Tier></GlacierJobParameters>", Ok(Some(1))),
+            ("", Ok(None)),
+            ("<Days>36501</Days>", Err(ErrorCode::InvalidArgument)),
             ("<Days>0</Days>", Err(ErrorCode::InvalidArgument)),
             ("<Days>many</Days>", Err(ErrorCode::MalformedXml)),
             ("<Days>1</Days><Tier>Slow</Tier>", Err(ErrorCode::MalformedXml)),

@@ -65,7 +65,13 @@ pub(super) fn lock((is_compliance, counts_years, count): (bool, bool, u32)) -> B
 }
 
 /// Sets and activates the lifecycle rules in `document`. The bucket must not be bound to a replication source.
+///
+/// Transitions may lead to classes that are not defined, because a restore must not fail at its end in a new cluster.
+/// The data of such a class stays in the pool of `STANDARD`.
 pub(super) async fn set_lifecycle(frontend: &Frontend, bucket: &Bucket, document: &Lifecycle) -> Result<()> {
+    if !document.transition_classes().is_empty() {
+        frontend.store.buckets().check_allows_transitions(bucket)?;
+    }
     let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
     let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
     Ok(frontend.store.buckets().set_lifecycle(bucket, Some(lifecycle)).await?)

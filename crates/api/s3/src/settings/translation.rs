@@ -51,6 +51,10 @@ pub(super) async fn check(
     match kind {
         Acl::KIND => require(owner == bucket.owner, "this bucket belongs to another account"),
         BucketEncryption::KIND => check_key(frontend, bucket, text).await,
+        Lifecycle::KIND => {
+            let classes = Lifecycle::parse(text.as_bytes(), &bucket.name)?.transition_classes();
+            Ok(frontend.store.buckets().check_transitions(bucket, classes).await?)
+        }
         LoggingStatus::KIND => {
             let LoggingStatus(Some(logging)) = LoggingStatus::parse(text.as_bytes(), &bucket.name)? else {
                 return Ok(());

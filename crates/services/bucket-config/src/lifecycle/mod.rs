@@ -1,11 +1,13 @@
 //! The lifecycle rules of a bucket.
 
+mod transition;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use env::UnixMillis;
 use meta::lifecycle::{DAY_MILLIS, Expiration, Facts, Filter, LifecycleRule, Noncurrent};
-use meta::record::LIFECYCLE_DOCUMENT;
+use meta::record::{LIFECYCLE_DOCUMENT, StorageClass};
 use s3_wire::timestamp;
 use s3_wire::xml::{Element, Writer};
 use s3_wire::{Error, ErrorCode, Result};
@@ -25,8 +27,7 @@ const KEEP_MAX: u32 = 100;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lifecycle {
     rules: Vec<Rule>,
-    /// The minimum object size for transitions. Transitions are not supported, but the value is stored, because clients
-    /// wait until they read it back.
+    /// The minimum object size for transitions.
     pub small_objects: SmallObjects,
 }
 
@@ -108,9 +109,17 @@ impl Lifecycle {
         document
     }
 
-    /// Returns the enabled rules.
+    /// Returns the enabled rules, with the minimum object size of each transition.
     pub fn enabled(&self) -> Vec<LifecycleRule> {
-        self.rules.iter().filter(|rule| rule.is_enabled).map(|rule| rule.rule.clone()).collect()
+        let enabled = self.rules.iter().filter(|rule| rule.is_enabled);
+        enabled.map(|rule| transition::with_minimum_sizes(rule.rule.clone(), self.small_objects)).collect()
+    }
+
+    /// Returns the storage classes that the transitions of all rules lead to, including those of disabled rules.
+    pub fn transition_classes(&self) -> BTreeSet<StorageClass> {
+        let current = self.rules.iter().flat_map(|rule| &rule.rule.transitions).map(|it| it.class);
+        let noncurrent = self.rules.iter().flat_map(|rule| &rule.rule.noncurrent_transitions).map(|it| it.class);
+        current.chain(noncurrent).collect()
     }
 
     /// Returns the expiration time of an object that was written at `modified`, and the ID of the rule.
@@ -172,16 +181,17 @@ impl Rule {
             (None, Some(prefix)) => (Form::Legacy, true, Filter { prefix: prefix.to_owned(), ..Filter::default() }),
             _ => return Err(ErrorCode::MalformedXml.into()),
         };
-        refuse_transitions(element)?;
+        let (transitions, noncurrent_transitions) = transition::parse_all(element)?;
         let expiration = element.child("Expiration")?.map(parse_expiration).transpose()?;
         let noncurrent = element.child("NoncurrentVersionExpiration")?.map(parse_noncurrent).transpose()?;
         let abort_days = element.child("AbortIncompleteMultipartUpload")?.map(parse_abort).transpose()?;
-        if expiration.is_none() && noncurrent.is_none() && abort_days.is_none() {
+        let (has_expiration, expiration) = (expiration.is_some(), expiration.flatten());
+        let rule = LifecycleRule { filter, expiration, noncurrent, abort_days, transitions, noncurrent_transitions };
+        if !has_expiration && !has_other_actions(&rule) {
             return Err(refuse("At least one action needs to be specified in a rule"));
         }
-        let expiration = expiration.flatten();
-        let rule = LifecycleRule { filter, expiration, noncurrent, abort_days };
         check_filter(&rule)?;
+        transition::check_order(&rule)?;
         Ok(Self { id, is_enabled, form, has_prefix, rule })
     }
 
@@ -226,8 +236,8 @@ impl Rule {
 
     fn write_actions(&self, document: &mut Writer) {
         let LifecycleRule { expiration, noncurrent, abort_days, .. } = &self.rule;
-        let nothing = noncurrent.is_none() && abort_days.is_none();
-        if expiration.is_some() || nothing {
+        transition::write_all(&self.rule, document);
+        if expiration.is_some() || !has_other_actions(&self.rule) {
             document.open("Expiration");
             match expiration {
                 Some(Expiration::Days(days)) => document.value("Days", days),
@@ -237,12 +247,9 @@ impl Rule {
             }
             document.close();
         }
-        if let Some(Noncurrent { days, keep }) = noncurrent {
+        if let Some(noncurrent) = noncurrent {
             document.open("NoncurrentVersionExpiration");
-            document.value("NoncurrentDays", days);
-            if 0 < *keep {
-                document.value("NewerNoncurrentVersions", keep);
-            }
+            write_noncurrent(*noncurrent, document);
             document.close();
         }
         if let Some(days) = abort_days {
@@ -250,6 +257,18 @@ impl Rule {
             document.value("DaysAfterInitiation", days);
             document.close();
         }
+    }
+}
+
+/// Returns whether a rule has an action other than `Expiration`.
+fn has_other_actions(rule: &LifecycleRule) -> bool {
+    rule.noncurrent.is_some() || rule.abort_days.is_some() || rule.has_transitions()
+}
+
+fn write_noncurrent(Noncurrent { days, keep }: Noncurrent, document: &mut Writer) {
+    document.value("NoncurrentDays", days);
+    if 0 < keep {
+        document.value("NewerNoncurrentVersions", keep);
     }
 }
 
@@ -328,40 +347,23 @@ fn parse_expiration(element: &Element) -> Result<Option<Expiration>> {
 
 fn parse_noncurrent(element: &Element) -> Result<Noncurrent> {
     let days = element.child_text("NoncurrentDays")?.ok_or(ErrorCode::MalformedXml)?;
-    let keep = match element.child_text("NewerNoncurrentVersions")? {
-        None => 0,
-        Some(text) => {
-            let keep = parse_days(text, "NewerNoncurrentVersions")?;
-            if KEEP_MAX < keep {
-                let message = "'NewerNoncurrentVersions' must be from 1 to 100";
-                return Err(invalid(message, "NewerNoncurrentVersions", text));
-            }
-            keep
-        }
-    };
+    let keep = parse_keep(element)?;
     Ok(Noncurrent { days: parse_days(days, "NoncurrentDays")?, keep })
+}
+
+/// Parses the `NewerNoncurrentVersions` of an action. Returns 0 if it has none.
+fn parse_keep(action: &Element) -> Result<u32> {
+    let Some(text) = action.child_text("NewerNoncurrentVersions")? else { return Ok(0) };
+    let keep = parse_days(text, "NewerNoncurrentVersions")?;
+    if KEEP_MAX < keep {
+        return Err(invalid("'NewerNoncurrentVersions' must be from 1 to 100", "NewerNoncurrentVersions", text));
+    }
+    Ok(keep)
 }
 
 fn parse_abort(element: &Element) -> Result<u32> {
     let days = element.child_text("DaysAfterInitiation")?.ok_or(ErrorCode::MalformedXml)?;
     parse_days(days, "DaysAfterInitiation")
-}
-
-/// Rejects transitions, because this server has no other storage tier to move objects to.
-fn refuse_transitions(element: &Element) -> Result<()> {
-    let transitions = element.children("Transition").chain(element.children("NoncurrentVersionTransition"));
-    let mut count = 0;
-    for transition in transitions {
-        if let Some(date) = transition.child_text("Date")? {
-            parse_date(date)?;
-        }
-        count += 1;
-    }
-    if count == 0 {
-        return Ok(());
-    }
-    let message = "Transitions are not implemented: this server has no other storage class to move objects to";
-    Err(Error::with_message(ErrorCode::NotImplemented, message))
 }
 
 /// Rejects an empty size range. Also rejects tag and size conditions for delete markers and uploads, which have

@@ -90,10 +90,6 @@ fn what_no_rule_can_be_is_refused() {
                 .to_owned(),
             argument,
         ),
-        (
-            "<Filter/><Transition><Days>1</Days><StorageClass>GLACIER</StorageClass></Transition>".to_owned(),
-            ErrorCode::NotImplemented,
-        ),
     ] {
         assert_eq!(parse(&rule(&inside)), Err(code), "{inside}");
     }
@@ -102,4 +98,84 @@ fn what_no_rule_can_be_is_refused() {
     assert_eq!(parse(&rule(&format!("<Prefix/>{days}")).repeat(2)), Err(argument));
     assert_eq!(parse(&format!("<Rule><Status>enabled</Status><Prefix/>{days}</Rule>")), Err(malformed));
     assert_eq!(parse(""), Err(malformed));
+}
+
+const DATE: &str = "<Date>2030-01-01T00:00:00Z</Date>";
+
+fn current(time: &str, class: &str) -> String {
+    format!("<Transition>{time}<StorageClass>{class}</StorageClass></Transition>")
+}
+
+fn after(days: i64, class: &str) -> String {
+    current(&format!("<Days>{days}</Days>"), class)
+}
+
+fn noncurrent(days: i64, class: &str) -> String {
+    format!(
+        "<NoncurrentVersionTransition><NoncurrentDays>{days}</NoncurrentDays><NewerNoncurrentVersions>2\
+         </NewerNoncurrentVersions><StorageClass>{class}</StorageClass></NoncurrentVersionTransition>"
+    )
+}
+
+#[test]
+fn transitions_are_written_as_they_were_put() {
+    for (actions, classes) in [
+        (after(0, "GLACIER"), vec![StorageClass::Glacier]),
+        (current(DATE, "ONEZONE_IA"), vec![StorageClass::OnezoneIa]),
+        (
+            after(9, "DEEP_ARCHIVE") + &after(1, "STANDARD_IA") + &noncurrent(0, "GLACIER_IR"),
+            vec![StorageClass::StandardIa, StorageClass::GlacierIr, StorageClass::DeepArchive],
+        ),
+    ] {
+        let document = parse(&rule(&format!("<Filter/>{actions}"))).unwrap();
+        assert!(document.write().contains(&format!("</Status>{actions}</Rule>")), "{}", document.write());
+        assert_eq!(Vec::from_iter(document.transition_classes()), classes);
+        check_round_trip(&document);
+    }
+}
+
+#[test]
+fn invalid_transitions_are_refused() {
+    let (malformed, argument, request) =
+        (ErrorCode::MalformedXml, ErrorCode::InvalidArgument, ErrorCode::InvalidRequest);
+    let expiration = "<Expiration><Days>3</Days></Expiration>";
+    let noncurrent_expiration =
+        "<NoncurrentVersionExpiration><NoncurrentDays>3</NoncurrentDays></NoncurrentVersionExpiration>";
+    for (actions, code) in [
+        (after(1, "STANDARD"), malformed),
+        (after(1, "REDUCED_REDUNDANCY"), malformed),
+        (after(1, "COLD"), malformed),
+        (current("", "GLACIER"), malformed),
+        (current(&format!("<Days>1</Days>{DATE}"), "GLACIER"), malformed),
+        (current("<Date>2030-01-01T00:00:01Z</Date>", "GLACIER"), argument),
+        (after(-1, "GLACIER"), argument),
+        (after(1 << 31, "GLACIER"), argument),
+        (after(1, "GLACIER") + &after(2, "GLACIER"), request),
+        (after(1, "STANDARD_IA") + &current(DATE, "GLACIER"), request),
+        (current(DATE, "GLACIER") + expiration, request),
+        (after(2, "STANDARD_IA") + &after(2, "GLACIER"), argument),
+        (after(3, "GLACIER") + expiration, argument),
+        (noncurrent(2, "STANDARD_IA") + &noncurrent(1, "GLACIER"), argument),
+        (noncurrent(3, "GLACIER") + noncurrent_expiration, argument),
+    ] {
+        assert_eq!(parse(&rule(&format!("<Filter/>{actions}"))), Err(code), "{actions}");
+    }
+}
+
+#[test]
+fn small_objects_stay_unless_the_filter_or_the_default_admits_them() {
+    let actions = after(1, "GLACIER_IR") + &after(2, "GLACIER") + &noncurrent(1, "STANDARD_IA");
+    let size = 128 * 1024;
+    for (filter, small_objects, expected) in [
+        ("", SmallObjects::StayEverywhere, [size, size, size]),
+        ("", SmallObjects::StayUnlessArchived, [size, 0, size]),
+        ("<ObjectSizeGreaterThan>0</ObjectSizeGreaterThan>", SmallObjects::StayEverywhere, [0, 0, 0]),
+        ("<ObjectSizeLessThan>9</ObjectSizeLessThan>", SmallObjects::StayEverywhere, [0, 0, 0]),
+    ] {
+        let document = parse(&rule(&format!("<Filter>{filter}</Filter>{actions}"))).unwrap();
+        let rule = Lifecycle { small_objects, ..document }.enabled().remove(0);
+        let sizes =
+            [rule.transitions[0].size_min, rule.transitions[1].size_min, rule.noncurrent_transitions[0].size_min];
+        assert_eq!(sizes, expected, "{filter} {small_objects:?}");
+    }
 }

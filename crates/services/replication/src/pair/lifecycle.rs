@@ -30,11 +30,17 @@ pub(super) async fn check_new_pair(buckets: &Buckets<'_>, pair: &Pair, found: &F
     Ok(())
 }
 
-/// Returns the enabled lifecycle rules that expire versions, without their actions on multipart uploads.
+/// Returns the enabled lifecycle rules that expire versions, without their transitions and their actions on uploads.
 pub(super) fn expiring_rules(settings: &Settings, bucket: &str) -> Result<Vec<LifecycleRule>> {
     let Some(text) = settings.configurations.get(&Lifecycle::KIND) else { return Ok(Vec::new()) };
     let lifecycle = Lifecycle::parse(text.as_bytes(), bucket);
     let rules = lifecycle.map_err(|_| Error::Invalid("the lifecycle rules of a bucket cannot be parsed"))?.enabled();
     let expiring = rules.into_iter().filter(|rule| rule.expiration.is_some() || rule.noncurrent.is_some());
-    Ok(expiring.map(|rule| LifecycleRule { abort_days: None, ..rule }).collect())
+    let expirations = |LifecycleRule { filter, expiration, noncurrent, .. }| LifecycleRule {
+        filter,
+        expiration,
+        noncurrent,
+        ..LifecycleRule::default()
+    };
+    Ok(expiring.map(expirations).collect())
 }
