@@ -162,6 +162,24 @@ pub enum Error {
     /// (501).
     #[error("{}", meta::Error::UpgradeUnfinished)]
     UpgradeUnfinished,
+    /// The request names a storage class that is not defined or not allowed here: `InvalidStorageClass`.
+    #[error("the storage class is not valid")]
+    InvalidStorageClass,
+    /// RestoreObject names an object whose storage class is not a tier: `InvalidObjectState`.
+    #[error("the object is not stored at a tier")]
+    NotArchived,
+    /// The definition of a storage class is invalid, or does not fit the disks, their space or the tier.
+    #[error("{reason}")]
+    ClassRefused {
+        /// The cause, with the relevant numbers.
+        reason: String,
+    },
+    /// The change of a storage class lowers the fault tolerance. Repeat it with the operator's consent.
+    #[error("{reason}")]
+    ConsentNeeded {
+        /// The fault tolerance before and after the change.
+        reason: String,
+    },
     /// The body failed.
     #[error(transparent)]
     Body(#[from] BodyError),
@@ -184,6 +202,12 @@ pub enum Error {
         taking: usize,
         /// Disks that a write quorum needs.
         needed: usize,
+    },
+    /// The tier that stores the object does not respond or refuses access: `ServiceUnavailable`.
+    #[error("the tier is unavailable: {reason}")]
+    TierUnavailable {
+        /// The cause.
+        reason: String,
     },
     /// Too few disks respond, or the metadata is unavailable: `ServiceUnavailable`. The client can retry later.
     #[error("unavailable: {reason}")]
@@ -319,6 +343,9 @@ impl From<Refusal> for Error {
             Refusal::VersioningLocked => Self::InvalidBucketState(
                 "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.",
             ),
+            Refusal::ClassChanged => Self::ConcurrentChange,
+            Refusal::InvalidClass => Self::ClassRefused { reason: refusal.to_string() },
+            Refusal::NotArchived => Self::NotArchived,
             // These refusals mean that the metadata changed during the write, so a retry can succeed.
             Refusal::IntentEpochPassed { .. }
             | Refusal::WriteIdUsed
@@ -328,6 +355,12 @@ impl From<Refusal> for Error {
             | Refusal::NoSuchShard { .. }
             | Refusal::NotDue
             | Refusal::Preparing
+            | Refusal::NoSuchPool
+            | Refusal::PoolInUse
+            | Refusal::PoolSealed
+            | Refusal::LayoutChanged
+            | Refusal::NotHome
+            | Refusal::Incomplete
             | Refusal::StillNamed(_) => Self::Unavailable { reason: refusal.to_string() },
             Refusal::InvalidManifest(_) => {
                 tracing::error!(%refusal, "the metadata service rejected a manifest that this node created");

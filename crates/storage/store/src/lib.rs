@@ -8,14 +8,16 @@
 //! The read path is in `read`. A GET (`read::get`) reads the manifest at a read index. `read::stripe_reader` fetches
 //! only the blocks in the range, verifies each, and reconstructs missing shards from parity. `read::decrypt` follows.
 //!
-//! Background work is in `maintenance`: repair, rebuild, shard audit (`shard_audit`), scrubbing, garbage collection and
-//! lifecycle expiration. The offline check (`fsck`) is there too.
+//! Background work is in `maintenance`: repair, rebuild, shard audit (`shard_audit`), scrubbing, garbage collection,
+//! lifecycle expiration, and the rewriter (`rewrite`), which moves data between pools. The offline check (`fsck`) is
+//! there too.
 //!
 //! [`Store`] has the object operations, and returns a handle for each other area:
 //!
 //! * `Buckets` (`bucket`), `Listings` (`list`, `version`), `Annotations` (`annotation`) and `ObjectSettings`
 //!   (`object_settings`).
 //! * `Uploads` (`multipart`): multipart uploads.
+//! * `StorageClasses` (`class`): defines and changes storage classes. `tier` stores data in remote buckets.
 //! * `Snapshots` (`snapshot`): snapshots, restores, forks and merges.
 //! * `Records` (`replication`): exports and imports versions for replication and backups.
 //! * `Shadows` (`shadow`): fetches objects from a migration source on demand.
@@ -33,6 +35,7 @@
 
 pub mod annotation;
 pub mod bucket;
+pub mod class;
 pub mod documents;
 pub mod events;
 pub mod lifecycle;
@@ -44,6 +47,7 @@ pub mod read;
 pub mod replication;
 pub mod shadow;
 pub mod snapshot;
+pub mod tier;
 pub mod version;
 pub mod write;
 
@@ -73,9 +77,9 @@ pub use error::{Error, Result};
 pub use etag::Etag;
 pub use keys::{ObjectEncryption, ObjectKeys};
 pub use maintenance::{
-    Background, BackupAges, FsckReport, HealReport, LostVersion, Maintenance, NodeWork, Problem, Queues,
-    RebalanceReport, RepairProgress, ScrubProgress, ScrubReport, ShardAudit, ShardAuditReport, ShardWork, Status,
-    Tally, VersionCursor, Waiting, WorkReport,
+    Background, BackupAges, ClassReport, Freshness, FsckReport, HealReport, LostVersion, Maintenance, NodeWork,
+    PoolReport, Problem, Queues, RebalanceReport, RepairProgress, RewriteReport, Rewriter, ScrubProgress, ScrubReport,
+    ShardAudit, ShardAuditReport, ShardWork, Status, Tally, UnreadableWrite, VersionCursor, Waiting, WorkReport,
 };
 pub use object::{Attributes, Object, PartSummary};
 pub use read::get::{ByteRange, GetRequest, ObjectReader, Selection};

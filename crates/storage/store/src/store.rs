@@ -7,17 +7,18 @@ use cluster::{Cluster, HealthStatus};
 use disk::Disk;
 use env::Env;
 use meta::level;
-use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+use tokio::sync::mpsc;
 
 use crate::annotation::Annotations;
 use crate::body_store::BodyStore;
 use crate::bucket::Buckets;
-use crate::budget::MemoryBudget;
-use crate::error::{Error, Result};
+use crate::budget::{MemoryBudget, Reservation, STRIPES_MIN, widest_stripe_size};
+use crate::class::StorageClasses;
+use crate::error::Result;
 use crate::events::Events;
 use crate::keys::ObjectKeys;
 use crate::list::Listings;
-use crate::maintenance::{Maintenance, Queues};
+use crate::maintenance::{Maintenance, Queues, RewriteHints};
 use crate::metadata::Metadata;
 use crate::multipart::upload::Uploads;
 use crate::object_settings::ObjectSettings;
@@ -25,13 +26,11 @@ use crate::replication::Scans;
 use crate::shadow::{ShadowState, Shadows};
 use crate::shards::Shards;
 use crate::snapshot::{HeldCache, Schedule, Snapshots};
+use crate::tier::Tiers;
 use crate::write::etag_hasher::EtagHasher;
 
 /// Capacity of the repair and discard queues. The shard audit and orphan collection find whatever overflows.
 const QUEUE_SIZE: usize = 4096;
-
-/// The memory budget holds at least this many stripes. Each multiple of that size allows one concurrent copy.
-const STRIPES_MIN: usize = 8;
 
 /// Settings of a store.
 #[derive(Clone, Debug)]
@@ -62,8 +61,11 @@ pub struct StoreConfig {
     pub lifecycle_day: Duration,
     /// How far a version id from another cluster or a backup may be ahead of this cluster's clock.
     pub version_id_lead_max: Duration,
-    /// Rate limit of repair I/O, in bytes per second. It does not apply to stripes without a spare shard.
-    pub repair_rate: u64,
+    /// Rate limit of repair I/O, in bytes per second. It does not apply to stripes without a spare shard. `None`
+    /// derives the limit from the number of this node's disks.
+    pub repair_rate: Option<u64>,
+    /// The shortest pause between two passes of the rewriter that find nothing to move.
+    pub rewrite_pause_min: Duration,
     /// The default snapshot schedule, for buckets that have none of their own. It does not apply to forks.
     pub snapshots: Option<Schedule>,
     /// The age at which a backup is overdue, if the operator has set one.
@@ -90,7 +92,8 @@ impl Default for StoreConfig {
             audit_period: DAY,
             lifecycle_day: DAY,
             version_id_lead_max: Duration::from_secs(3600),
-            repair_rate: 200 << 20,
+            repair_rate: None,
+            rewrite_pause_min: Duration::from_secs(5),
             snapshots: None,
             backup_age_max: None,
             scan_step_size: 4096,
@@ -112,7 +115,7 @@ struct Shared {
     metadata: Arc<Metadata>,
     bodies: Arc<BodyStore>,
     keys: ObjectKeys,
-    copies: Semaphore,
+    rewrite_hints: RewriteHints,
     held: HeldCache,
     shadows: ShadowState,
     scans: Scans,
@@ -128,23 +131,24 @@ impl Store {
     pub async fn open(env: Env, cluster: Arc<Cluster>, config: StoreConfig) -> Result<(Self, Maintenance, Queues)> {
         let (fault_sender, faults) = mpsc::channel(QUEUE_SIZE);
         let (discards, discarded) = mpsc::channel(QUEUE_SIZE);
-        let stripe_size = cluster.topology().table().profile().shards() * config.shard_unit;
+        let stripe_size = widest_stripe_size(&cluster.topology(), config.shard_unit);
         let memory_size = config.memory_size_max.max(STRIPES_MIN * stripe_size);
         let metadata = Metadata::open(env.clone(), cluster.clone()).await?;
+        let keys = ObjectKeys::default();
         let bodies = BodyStore {
             metadata: metadata.clone(),
             budget: MemoryBudget::new(memory_size, STRIPES_MIN * stripe_size, config.timeout, env.clock.clone()),
             etags: EtagHasher::new(env.spawn.as_ref(), config.etag_threads),
+            tiers: Tiers::new(&env, cluster.clone(), &config, keys.clone()),
             shards: Shards::new(env, cluster.clone(), &config, fault_sender),
             shard_unit: config.shard_unit,
             discards,
         };
         let held = HeldCache::new(bodies.env().clock.clone());
-        let copies = Semaphore::new(memory_size / (STRIPES_MIN * stripe_size));
-        let (bodies, keys) = (Arc::new(bodies), ObjectKeys::default());
+        let (bodies, rewrite_hints) = (Arc::new(bodies), RewriteHints::default());
         let (shadows, scans) = (ShadowState::default(), Scans::default());
-        let store =
-            Self { shared: Arc::new(Shared { cluster, config, metadata, bodies, keys, copies, held, shadows, scans }) };
+        let shared = Shared { cluster, config, metadata, bodies, keys, rewrite_hints, held, shadows, scans };
+        let store = Self { shared: Arc::new(shared) };
         let maintenance = Maintenance::new(store.clone(), memory_size);
         maintenance.register_query_handler();
         Ok((store, maintenance, Queues { faults, discarded }))
@@ -165,6 +169,11 @@ impl Store {
             held: &self.shared.held,
             keys: self.keys(),
         }
+    }
+
+    /// Returns the handle for defining and changing storage classes.
+    pub fn classes(&self) -> StorageClasses<'_> {
+        StorageClasses { store: self }
     }
 
     /// Returns the handle for listing keys and versions.
@@ -269,6 +278,10 @@ impl Store {
         &self.shared.shadows
     }
 
+    pub(crate) fn rewrite_hints(&self) -> &RewriteHints {
+        &self.shared.rewrite_hints
+    }
+
     pub(crate) fn scans(&self) -> &Scans {
         &self.shared.scans
     }
@@ -279,11 +292,8 @@ impl Store {
 
     /// Waits for a permit to copy an object. A copy holds memory for reading while it waits for more for writing. The
     /// limit on concurrent copies leaves half of the memory to their writes, which prevents deadlock.
-    pub(crate) async fn begin_copy(&self) -> Result<SemaphorePermit<'_>> {
-        tokio::select! {
-            biased;
-            turn = self.shared.copies.acquire() => turn.map_err(|_| Error::SlowDown),
-            () = self.env().clock.sleep(self.config().timeout) => Err(Error::SlowDown),
-        }
+    pub(crate) async fn begin_copy(&self) -> Result<Reservation> {
+        let stripe_size = widest_stripe_size(&self.cluster().topology(), self.config().shard_unit);
+        self.bodies().budget.turn_to_copy(stripe_size).await
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use meta::Consensus;
 use meta::command::SetTable;
 use meta::record::DiskPool;
-use meta::{Consensus, View};
 use placement::{DiskId, DiskSpec, DiskState, FaultTolerance, NodeId, PoolId, Profile, RackId, Table};
 
 use crate::cluster::Cluster;
@@ -49,19 +49,13 @@ impl Cluster {
         Ok(in_service.map(|DiskSpec { id, node, rack, .. }| (id, (node, rack))).collect())
     }
 
-    /// Plans the first placement table of the new pool `id`, for the disks in the state `view`. Changes nothing.
+    /// Plans the first placement table of the new pool `id`. Changes nothing.
     ///
     /// # Errors
     ///
     /// [`Error::Meta`](crate::Error::Meta), [`Error::Placement`](crate::Error::Placement).
-    pub async fn plan_pool(
-        &self,
-        view: Arc<dyn View>,
-        id: PoolId,
-        profile: Profile,
-        pool: DiskPool,
-    ) -> Result<PlannedPool> {
-        let down = self.down_nodes();
+    pub async fn plan_pool(&self, id: PoolId, profile: Profile, pool: DiskPool) -> Result<PlannedPool> {
+        let (view, down) = (self.consensus.read().await?.view, self.down_nodes());
         let planned = self.env.blocking(move || tables::first_table(view.as_ref(), &down, id, profile, &pool));
         let (table, command) = planned.await?;
         let mirror_count = self.mirrors_wanted().max(mirrors_of_profile(profile, &self.consensus));

@@ -1,0 +1,111 @@
+//! Defines, changes and removes storage classes.
+//!
+//! A change is first planned (`planner`): it must fit the disks (`spread`) and their space (`space`), and it needs the
+//! operator's consent if it lowers the fault tolerance. One metadata command then opens the new pool and closes the old
+//! one. The rewriter (`maintenance::rewrite`) moves the existing data.
+
+mod planner;
+mod request;
+mod space;
+mod spread;
+
+pub use meta::record::StorageClass;
+pub use placement::{PoolId, Profile};
+pub use request::{ClassPlan, ClassRequest, Consent, DiskRequest};
+pub use space::FILL_PERCENT_MAX;
+
+pub use crate::tier::TierRequest;
+
+use meta::{Command, Refusal, level, query};
+
+use self::planner::{Planned, Planner};
+use crate::error::{Error, ProposeError, Result};
+use crate::store::Store;
+
+/// Maximum number of attempts to set a class while classes or placement tables change concurrently.
+const ATTEMPTS_MAX: usize = 32;
+
+/// The handle for storage classes.
+#[derive(Clone, Copy)]
+pub struct StorageClasses<'a> {
+    pub(crate) store: &'a Store,
+}
+
+impl StorageClasses<'_> {
+    /// Returns the effects that `request` would have on `class`, and changes nothing. Reads the whole write index.
+    ///
+    /// # Errors
+    ///
+    /// `ClassRefused` if the request does not fit the disks, the space or the tier; `UpgradeUnfinished`; `Unavailable`.
+    pub async fn plan(&self, class: StorageClass, request: &ClassRequest) -> Result<ClassPlan> {
+        self.require_classes().await?;
+        Ok(Planner::new(self.store, class, request).await?.plan().await?.plan)
+    }
+
+    /// Changes `class` as requested, and returns the effects. Durable on return. New objects use the new pool at once,
+    /// and existing data follows in the background.
+    ///
+    /// # Errors
+    ///
+    /// As [`StorageClasses::plan`]; `ConsentNeeded` if the change lowers the fault tolerance and `consent` is absent;
+    /// `ConcurrentChange`.
+    pub async fn set(&self, class: StorageClass, request: &ClassRequest, consent: Consent) -> Result<ClassPlan> {
+        self.require_classes().await?;
+        let mut planner = Planner::new(self.store, class, request).await?;
+        for _ in 0..ATTEMPTS_MAX {
+            let Planned { plan, command } = planner.plan().await?;
+            let Some(command) = command else { return Ok(plan) };
+            if plan.lowers_tolerance && consent == Consent::Absent {
+                return Err(Error::ConsentNeeded { reason: plan.lower_tolerance() });
+            }
+            match self.store.metadata().propose(Command::SetClass(command)).await {
+                Ok(_) => {
+                    tracing::info!(%class, plan.rewrite_bytes, "storage class changed");
+                    self.store.cluster().publish_changes().await.map_err(of_cluster)?;
+                    return Ok(plan);
+                }
+                Err(ProposeError::Refused(Refusal::ClassChanged | Refusal::VersionChanged { .. })) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(Error::ConcurrentChange)
+    }
+
+    /// Returns whether `class` has a pool of its own, as far as this node knows.
+    pub fn is_defined(&self, class: StorageClass) -> bool {
+        self.store.cluster().topology().classes().is_defined(class)
+    }
+
+    /// Returns whether the data of `class` belongs at a tier, as far as this node knows.
+    pub fn is_tier(&self, class: StorageClass) -> bool {
+        let topology = self.store.cluster().topology();
+        topology.classes().tier(topology.classes().open_pool(class)).is_some()
+    }
+
+    /// Returns the default profile for the disks in service, if it is better than the present profile of `STANDARD`.
+    /// Returns `None` while the feature level does not allow a change.
+    pub fn suggestion(&self) -> Option<Profile> {
+        self.store.require_level(level::CLASSES).ok()?;
+        let topology = self.store.cluster().topology();
+        let settings = topology.classes().disk_pool(topology.classes().standard_pool())?;
+        let disks = self.store.cluster().disks_for(settings).ok()?;
+        spread::better_profile(topology.standard_table().profile(), &disks.into_values().collect::<Vec<_>>())
+    }
+
+    /// Returns the command that applies [`StorageClasses::suggestion`].
+    pub fn suggested_command(&self) -> Option<String> {
+        self.suggestion().map(|profile| format!("stonecrop admin class set STANDARD --erasure {profile}"))
+    }
+
+    /// Fails until the feature level allows classes, and the write index shows the pool of every write.
+    async fn require_classes(&self) -> Result<()> {
+        let view = self.store.metadata().read().await?.view;
+        level::require(view.as_ref(), level::CLASSES)?;
+        if query::are_manifests_gathered(view.as_ref())? { Ok(()) } else { Err(Error::UpgradeUnfinished) }
+    }
+}
+
+/// Converts a failure of the cluster layer to `Unavailable`.
+fn of_cluster(error: cluster::Error) -> Error {
+    Error::metadata(&error)
+}
