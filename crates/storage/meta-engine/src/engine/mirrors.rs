@@ -90,3 +90,70 @@ impl MetaEngine {
         self.env.blocking(move || mirror.release()).await
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use env::{Failure, SimFiles};
+
+    use super::*;
+    use crate::engine::tests::{check_recovered, config, replay, run};
+    use crate::engine::{MetaConfig, Opened};
+    use crate::may_be_mirror;
+    use crate::sim::{block_on, directories, env_of, new_files};
+
+    fn open(files: &SimFiles, directories: &[PathBuf], config: MetaConfig) -> Opened {
+        block_on(MetaEngine::open(&env_of(files, 1), directories, config)).unwrap()
+    }
+
+    #[test]
+    fn a_mirror_is_released_only_while_two_others_remain() {
+        let (files, all) = (new_files(3, 1), directories(3));
+        let opened = open(&files, &all, config());
+        run(&opened, 1..31);
+        block_on(opened.engine.release_mirror(&all[0])).unwrap();
+        assert!(matches!(block_on(opened.engine.release_mirror(&all[1])), Err(Error::Unavailable)));
+        let mirrors: Vec<_> = opened.engine.mirrors().into_iter().map(|it| (it.directory, it.in_service)).collect();
+        assert_eq!(mirrors, [(all[1].clone(), true), (all[2].clone(), true)]);
+        assert!(!may_be_mirror(&env_of(&files, 1), &all[0]));
+        assert_eq!(run(&opened, 31..61), (60, 60));
+        block_on(opened.engine.replace_mirror(&all[0])).unwrap();
+        assert_eq!(run(&opened, 61..70), (69, 69));
+        block_on(opened.engine.close());
+        let opened = open(&files, &all[..1], config());
+        check_recovered(&opened, replay(&opened).unwrap(), (69, 69), "from the directory that was used again");
+        block_on(opened.engine.close());
+    }
+
+    #[test]
+    fn a_power_cut_during_a_release_and_the_loss_of_another_mirror_lose_nothing() {
+        for crash_at in 0.. {
+            let (files, all) = (new_files(3, crash_at), directories(3));
+            let opened = open(&files, &all, config());
+            assert_eq!(run(&opened, 1..16), (15, 15));
+            files.fail_call(files.calls() + crash_at, Failure::Crash);
+            let released = block_on(opened.engine.release_mirror(&all[0]));
+            let is_finished = released.is_ok() && !files.has_crashed();
+            let files = files.power_cut(crash_at);
+            block_on(opened.engine.close());
+            let opened = open(&files, &all[..2], config());
+            check_recovered(&opened, replay(&opened).unwrap(), (15, 15), &format!("crash at call {crash_at}"));
+            block_on(opened.engine.close());
+            if is_finished {
+                assert!(10 < crash_at, "a release makes more calls than {crash_at}");
+                return;
+            }
+        }
+    }
+
+    #[test]
+    fn a_start_keeps_surplus_mirrors_up_to_the_limit() {
+        let (files, all) = (new_files(5, 1), directories(5));
+        for (mirror_count, mirrors_kept, expected) in [(5, 0, 5), (3, 5, 5), (3, 4, 4), (3, 0, 3), (3, 5, 3)] {
+            let opened = open(&files, &all, MetaConfig { mirror_count, mirrors_kept, ..config() });
+            assert_eq!(opened.engine.mirrors().len(), expected, "{mirror_count} wanted, {mirrors_kept} kept");
+            block_on(opened.engine.close());
+        }
+    }
+}
