@@ -26,7 +26,7 @@ struct Checked {
     missing_disks: Vec<MissingDisk>,
     #[serde(skip)]
     disk_count: usize,
-    /// Number of shards that a stripe can lose.
+    /// Number of shards that a stripe can lose in every pool.
     #[serde(skip)]
     parity: usize,
 }
@@ -75,7 +75,7 @@ impl Checked {
             keys,
             missing_disks: missing.collect(),
             disk_count: health.disks.len(),
-            parity: usize::from(health.profile.parity()),
+            parity: cluster.topology().tables().map(|table| table.profile().parity()).min().map_or(0, usize::from),
         })
     }
 
@@ -107,6 +107,9 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
         count(report.stripes, "stripe"),
         count(report.shards, "shard")
     )?;
+    if 0 < report.tier_writes {
+        writeln!(text, "not checked: {} at a tier", count(report.tier_writes, "write"))?;
+    }
     let mut unknown = 0;
     for problem in &report.problems {
         if checked.explains(problem) {

@@ -19,6 +19,7 @@ mod certificates;
 mod config;
 mod credentials;
 mod descriptors;
+mod first_classes;
 mod fsck;
 mod fsck_keys;
 mod hooks;

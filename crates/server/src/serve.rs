@@ -35,6 +35,7 @@ use crate::banner::{Banner, redundancy};
 use crate::certificates::KeptCertificates;
 use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
 use crate::descriptors::Descriptors;
+use crate::first_classes::FirstClasses;
 use crate::keyring::{self, Keyring, MissingKeys, Origin};
 use crate::memory::{Memory, System};
 use crate::operators::{self, Services};
@@ -185,7 +186,7 @@ async fn run_node(
     let mut respond_early = |listener| Startup::begin(&env, tasks, listener, acceptor.clone(), limits.clone());
     let (startup, admin_startup) = (respond_early(listener)?, admin_listener.map(respond_early).transpose()?);
     let opened = tokio::select! {
-        opened = open(&env, stack, &config, &authorities, resources) => opened?,
+        opened = open(&env, stack, tasks, &config, &authorities, resources) => opened?,
         // Startup may wait for other nodes. A signal can safely interrupt it, because the next start resumes it.
         () = signals.end() => {
             tracing::info!("stopped before startup was complete");
@@ -247,6 +248,7 @@ async fn run_node(
         has_tls: acceptor.is_some(),
         region: &config.s3.region,
         redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status()),
+        suggestion: stack.store.classes().suggested_command(),
         credentials: &pair,
         origin,
         kept_in: credentials_file.map_or_else(|| "the other nodes".to_owned(), |file| file.display().to_string()),
@@ -312,6 +314,7 @@ struct Opened<'a> {
 async fn open<'a>(
     env: &Env,
     slot: &'a mut Option<Stack>,
+    tasks: &mut Tasks,
     config: &Config,
     authorities: &[u8],
     resources: Resources,
@@ -324,14 +327,21 @@ async fn open<'a>(
     keyring.check_named_keys(&stack.store, &master, &config.keys).await?;
     let may_lack_keys = keyring.may_lack_keys(&config.keys).await?;
     stack.store.keys().unlock(keys::envelopes(&env, master, &config.keys, authorities)?);
+    tier::S3Connector::install(&env, &stack.store, authorities);
     let (pair, origin, directory) = keyring.root(config).await?;
     let directories = keyring.directories();
     let token = match &config.cluster.node {
         Some(node) if node.entry == Entry::Init => Some(stack.cluster.create_join_token(TOKEN_VALIDITY).await?),
         _ => None,
     };
+    let first_classes = FirstClasses::pending(config, stack).await?;
     carry_out(&config.plan, &env, stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
+    if let Some(classes) = first_classes
+        && let Some(pending) = classes.attempt().await
+    {
+        tasks.start("first classes", pending.retry(env.clock.clone()));
+    }
     Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory), keyring, may_lack_keys })
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use cli::arguments::read_span;
+use cli::arguments::{read_size, read_span};
 use s3_client::ETags;
 use serde::Deserialize;
 use store::StoreConfig;
@@ -12,6 +12,9 @@ use store::snapshot::Schedule;
 use super::{Error, whole_number};
 
 const DAY_SECONDS: u32 = 86_400;
+
+/// The lowest repair rate, in bytes per second. A smaller number probably lacks its unit.
+const REPAIR_RATE_MIN: u64 = 1 << 20;
 
 #[derive(Debug, Default, Args, Deserialize)]
 #[command(next_help_heading = "Background work")]
@@ -22,6 +25,13 @@ pub(super) struct BackgroundSettings {
     /// Scrubbing rereads all data to detect corruption.
     #[arg(long, value_name = "DAYS", env = "STONECROP_SCRUB_DAYS", value_parser = whole_number)]
     scrub_days: Option<u32>,
+
+    /// Limit repair to this size per second, such as 500MiB [default: 50MiB per disk, at least 200MiB].
+    ///
+    /// The minimum is 1MiB. The limit is per node, and also applies to rebuilding and rebalancing. It does not apply to
+    /// stripes that cannot lose another shard.
+    #[arg(long, value_name = "SIZE", env = "STONECROP_REPAIR_RATE")]
+    repair_rate: Option<String>,
 
     /// Set the snapshot schedule for buckets without their own, such as "hourly:24 daily:30" [default: off].
     ///
@@ -74,6 +84,7 @@ impl BackgroundSettings {
 
     pub(super) fn check(self, store: &mut StoreConfig, s3: &mut s3::Config) -> Result<(), Error> {
         store.scrub_period = check_scrub_days(self.scrub_days.unwrap_or(14))?;
+        store.repair_rate = self.repair_rate.as_deref().map(check_repair_rate).transpose()?;
         store.snapshots = check_schedule(self.snapshots.as_deref().unwrap_or_default())?;
         store.backup_age_max = self.backup_max_age.as_deref().map(check_backup_age).transpose()?;
         let takes = "--lifecycle-day takes 1 to 86400 seconds";
@@ -84,6 +95,12 @@ impl BackgroundSettings {
         store.version_id_lead_max = check_lead_hours(self.version_id_lead_hours.unwrap_or(1))?;
         Ok(())
     }
+}
+
+fn check_repair_rate(text: &str) -> Result<u64, Error> {
+    const TAKES: &str = "--repair-rate takes a size per second of at least 1MiB, such as 500MiB";
+    let size = read_size(text.strip_suffix("/s").unwrap_or(text));
+    size.ok().filter(|rate| REPAIR_RATE_MIN <= *rate).ok_or_else(|| Error::value(TAKES, text))
 }
 
 fn check_schedule(rules: &str) -> Result<Option<Schedule>, Error> {

@@ -54,7 +54,8 @@ pub(super) struct BasicSettings {
 
     /// Set the erasure code as data and parity shards, such as 4+2 [default: depends on the number of disks and nodes].
     ///
-    /// The value is fixed at the first start, and the server refuses to start with another. The default is 1+0 (no
+    /// The value applies at the first start. Change it later with `stonecrop admin class set STANDARD --erasure K+M`.
+    /// The server starts with any code that the store has or had, and refuses another. The default is 1+0 (no
     /// redundancy) for one disk, 1+1 for two, 1+2 for three, 2+2 for four or five, and 4+2 for more. It is 8+4 for at
     /// least 12 disks on at least three nodes. With --init and join tokens, only the disks of the first node count. See
     /// docs/operate/planning.md.

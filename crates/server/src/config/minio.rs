@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::{Args, Command, FromArgMatches};
 use zeroize::Zeroizing;
 
-use super::{Error, Settings};
+use super::{Error, MinioClasses, Settings};
 use crate::arguments::ServerArguments;
 
 /// The supported MinIO environment variables, and the settings that they map to.
@@ -52,6 +52,8 @@ pub(crate) struct MinioVariables {
     pub(crate) disable_console: bool,
     /// MinIO's default directory of certificates, if it is used.
     pub(crate) certificates: Option<PathBuf>,
+    /// The storage classes that MinIO's environment variables request for a new store.
+    pub(crate) classes: MinioClasses,
 }
 
 /// Applies MinIO's `variables` to the settings for which `is_set` is false.
@@ -76,6 +78,7 @@ pub(super) fn fill(
             None if name == KEY => settings.encryption.key_of_minio = Some(Zeroizing::new(value.clone())),
             None if name == "MINIO_BROWSER" => found.disable_console = super::minio_protection::is_off(value),
             None if name == FLAGS => line.extend(flags(value, &mut found.unknown)),
+            None if found.classes.read(name, value)? => {}
             None => {
                 found.unknown.push(name.clone());
                 continue;

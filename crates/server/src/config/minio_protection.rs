@@ -1,7 +1,7 @@
 //! Refuses a start whose MinIO variables request protection that this server would not apply.
 //!
-//! Other unknown `MINIO_…` variables only cause a warning. Ignoring one of these would store plain text, keep less
-//! parity than the operator expects, or grant access that MinIO denied.
+//! Other unknown `MINIO_…` variables only cause a warning. Ignoring one of these would store plain text, lose
+//! audit events, or grant access that MinIO denied.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ const fn audit(variable: &'static str) -> Protection {
     Protection { variable, is_requested: |value| !is_off(value), replaced_by: &["audit_webhook"], remedy }
 }
 
-const PROTECTIONS: [Protection; 11] = [
+const PROTECTIONS: [Protection; 10] = [
     Protection {
         variable: "MINIO_CONFIG_ENV_FILE",
         is_requested: |_| true,
@@ -62,12 +62,6 @@ const PROTECTIONS: [Protection; 11] = [
     },
     audit("MINIO_AUDIT_WEBHOOK_ENABLE"),
     audit("MINIO_AUDIT_KAFKA_ENABLE"),
-    Protection {
-        variable: "MINIO_STORAGE_CLASS_STANDARD",
-        is_requested: |value| value.trim() != "EC:0",
-        replaced_by: &["erasure"],
-        remedy: "choose the data and parity shards of a new store with --erasure, such as 4+2",
-    },
 ];
 
 /// Returns whether `value` turns a MinIO switch off.
@@ -106,7 +100,6 @@ mod tests {
             ("MINIO_AUDIT_WEBHOOK_ENABLE_primary", "on", "audit_webhook", true),
             ("MINIO_KMS_KES_ENDPOINT", "https://kes:7373", "key_file", false),
             ("MINIO_KMS_KES_ENDPOINT", "https://kes:7373", "sse_s3_key", true),
-            ("MINIO_STORAGE_CLASS_STANDARD", "EC:4", "", false),
             ("MINIO_KMS_SECRET_KEY", "name:key", "", true),
         ] {
             let checked = check(&[(name.to_owned(), value.to_owned())].into(), |setting| setting == own_setting);

@@ -18,6 +18,7 @@ mod login;
 mod machines;
 mod memory;
 mod minio;
+mod minio_classes;
 mod minio_protection;
 mod nodes;
 mod observers;
@@ -58,6 +59,7 @@ pub(crate) use log::LogFormat;
 pub(crate) use login::LoginConfig;
 pub(crate) use memory::MemoryBounds;
 pub(crate) use minio::MinioVariables;
+pub(crate) use minio_classes::MinioClasses;
 pub(crate) use observers::ObserversConfig;
 pub(crate) use root::{KeyPair, RootConfig};
 pub(crate) use tls::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
@@ -128,7 +130,8 @@ impl Config {
         let unknown_variables = variables::check(environment().keys())?;
         let checked =
             Settings::load(arguments, files).and_then(|(settings, minio)| Ok((settings.check(files)?, minio)));
-        let (config, minio) = checked.inspect_err(|_| unknown_variables.iter().for_each(UnknownVariable::print))?;
+        let (mut config, minio) = checked.inspect_err(|_| unknown_variables.iter().for_each(UnknownVariable::print))?;
+        config.cluster.parity = minio.classes.standard_parity.filter(|_| config.cluster.profile.is_none());
         Ok(Self { minio, unknown_variables, ..config })
     }
 }

@@ -35,6 +35,14 @@ fn flags_override_the_file_and_the_file_the_defaults() {
 }
 
 #[test]
+fn the_repair_rate_has_a_unit_and_no_fixed_default() {
+    let rate = |flags| load(flags, "").unwrap().store.repair_rate;
+    assert_eq!(rate(&["a"]), None);
+    assert_eq!(rate(&["a", "--repair-rate", "500MiB"]), Some(500 << 20));
+    assert_eq!(rate(&["a", "--repair-rate", "1GiB/s"]), Some(1 << 30));
+}
+
+#[test]
 fn a_file_that_is_too_large_is_refused_and_not_truncated() {
     let file = format!("#{}\nregion = 'x'", "-".repeat(1 << 20));
     assert!(matches!(load(&["a"], &file), Err(Error::Read { .. })));
@@ -42,7 +50,7 @@ fn a_file_that_is_too_large_is_refused_and_not_truncated() {
 
 #[test]
 fn wrong_settings_are_refused_by_name() {
-    let cases: [(&[&str], &str, &str); 29] = [
+    let cases: [(&[&str], &str, &str); 31] = [
         (&[], "", "no storage directory"),
         (&["a", "./a"], "", "given twice"),
         (&["a", "--erasure", "4"], "", "--erasure"),
@@ -56,6 +64,8 @@ fn wrong_settings_are_refused_by_name() {
         (&["a"], "public_url = 'https://example.com/s3'", "--public-url"),
         (&["a"], "public_url = 'https://$(id)'", "--public-url"),
         (&["a", "--scrub-days", "0"], "", "--scrub-days"),
+        (&["a", "--repair-rate", "200"], "", "--repair-rate takes"),
+        (&["a"], "repair_rate = 'fast'", "--repair-rate takes"),
         (&["a", "--snapshots", "often"], "", "--snapshots"),
         (&["a", "--lifecycle-day", "86401"], "", "--lifecycle-day"),
         (&["a", "--access-log-delivery", "86401"], "", "--access-log-delivery"),
