@@ -81,6 +81,7 @@ pub use maintenance::{
     PoolReport, Problem, Queues, RebalanceReport, RepairProgress, RewriteReport, Rewriter, ScrubProgress, ScrubReport,
     ShardAudit, ShardAuditReport, ShardWork, Status, Tally, UnreadableWrite, VersionCursor, Waiting, WorkReport,
 };
+pub use meta::record::PoolState;
 pub use object::{Attributes, Object, PartSummary};
 pub use read::get::{ByteRange, GetRequest, ObjectReader, Selection};
 pub use store::{Store, StoreConfig};

@@ -58,7 +58,7 @@ impl StorageClasses<'_> {
             if plan.lowers_tolerance && consent == Consent::Absent {
                 return Err(Error::ConsentNeeded { reason: plan.lower_tolerance() });
             }
-            match self.store.metadata().propose(Command::SetClass(command)).await {
+            match self.store.metadata().propose(Command::SetClass(Box::new(command))).await {
                 Ok(_) => {
                     tracing::info!(%class, plan.rewrite_bytes, "storage class changed");
                     self.store.cluster().publish_changes().await.map_err(of_cluster)?;
