@@ -13,6 +13,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::log::LogEntry;
+use crate::mirror::Mirror;
 use crate::sim::{block_on, case_factor, directories, env_of, new_files};
 
 /// Returns an engine configuration with small limits, so that every mechanism is exercised.
