@@ -55,6 +55,7 @@ pub(crate) fn rewrite(report: &RewriteReport) -> Rewrite {
         finished: report.is_finished,
         stuck: report.is_stuck,
         bytes_left: report.bytes_left,
+        pools_left: report.closed_pools.len() as u64,
         bytes_done: report.bytes_done,
         rate: Some(report.bytes_per_second).filter(|rate| 0 < *rate),
         rate_max: report.rate_max,
@@ -62,7 +63,7 @@ pub(crate) fn rewrite(report: &RewriteReport) -> Rewrite {
         obstacle: report.obstacle.clone(),
         mirrors_complete: report.has_mirrors,
         unreadable_count: report.unreadable_count,
-        unreadable_objects: report.unreadable.iter().map(|write| format!("{}/{}", write.bucket, write.key)).collect(),
+        unreadable_objects: report.unreadable.iter().map(|write| write.name.clone()).collect(),
     }
 }
 

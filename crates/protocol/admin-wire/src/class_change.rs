@@ -62,11 +62,12 @@ pub struct ClassPlan {
     pub needed_bytes: u64,
     /// The total size of the disks that the storage class can use, in bytes.
     pub capacity_bytes: u64,
-    /// The losses that the data tolerates before the change. Null for a tier, and if it is not known.
+    /// The losses that the data tolerates before the change. If `lowers_tolerance` is set, they are those of the data
+    /// that loses tolerance. Null for a tier, and if they are not known.
     pub tolerance_before: Option<Losses>,
-    /// The losses that the data tolerates after the change. Null for a tier, and if it is not known.
+    /// The losses that the data tolerates after the change. Null for a tier, and if they are not known.
     pub tolerance_after: Option<Losses>,
-    /// Whether some data will tolerate the loss of fewer disks, nodes or racks. Such a change must be confirmed.
+    /// Whether some data will have less parity, or tolerate fewer losses. Such a change must be confirmed.
     pub lowers_tolerance: bool,
 }
 
@@ -104,10 +105,12 @@ impl ClassPlan {
 
     fn tolerance(&self) -> Option<String> {
         match (self.lowers_tolerance, self.tolerance_before, self.tolerance_after) {
-            (true, Some(before), Some(after)) if before != after => {
+            (true, Some(before), Some(after))
+                if after.disks < before.disks || after.nodes < before.nodes || after.racks < before.racks =>
+            {
                 Some(format!("This lowers the fault tolerance from {before} to {after}."))
             }
-            (true, ..) => Some("This lowers the fault tolerance of some data.".to_owned()),
+            (true, ..) => Some("This lowers the fault tolerance: some data will have fewer parity shards.".to_owned()),
             (false, _, after) => after.map(|after| format!("The data will tolerate the loss of {after}.")),
         }
     }
@@ -135,8 +138,8 @@ pub struct Swept {
     pub bytes: u64,
     /// The number of objects that are kept, because they are in use or were not written by a rewriter.
     pub kept: u64,
-    /// The number of unknown objects that are skipped, because their upload may still complete. A sweep after 20 minutes
-    /// deletes them if they are still unknown.
+    /// The number of unknown objects that are skipped, because their upload may still complete. A sweep after
+    /// 20 minutes deletes them if they are still unknown.
     pub recent: u64,
 }
 

@@ -131,6 +131,8 @@ pub struct Rewrite {
     pub stuck: bool,
     /// The size of the data that has yet to be rewritten, in bytes.
     pub bytes_left: u64,
+    /// The number of closed pools that have yet to be dropped.
+    pub pools_left: u64,
     /// The size of the data that has been rewritten, in bytes.
     pub bytes_done: u64,
     /// The recent throughput of the rewriter, in bytes per second. Null if nothing was rewritten recently.
@@ -150,23 +152,25 @@ pub struct Rewrite {
 }
 
 impl Rewrite {
+    /// Returns whether data or closed pools are left. Without them, a rewrite is unfinished only while metadata mirrors
+    /// are missing or a node does not respond.
+    pub fn has_work(&self) -> bool {
+        0 < self.bytes_left || 0 < self.pools_left
+    }
+
     /// Describes the remaining work in one line. `size` formats bytes, and `span` formats seconds.
     pub fn summary(&self, size: fn(u64) -> String, span: fn(u64) -> String) -> String {
-        if self.finished {
-            return "all data is in the pool of its storage class".to_owned();
+        match (self.bytes_left, &self.obstacle) {
+            _ if self.finished => "all data is in the pool of its storage class".to_owned(),
+            (0, None) => "checking for remaining data".to_owned(),
+            (0, Some(obstacle)) => format!("waiting, because {obstacle}"),
+            (left, Some(obstacle)) => format!("{} left, but {obstacle}", size(left)),
+            (left, None) => {
+                let rate = self.rate.map(|rate| format!(", at {}/s", size(rate))).unwrap_or_default();
+                let time = self.seconds_left.map(|left| format!(", time left: about {}", span(left)));
+                format!("{} left{rate}{}", size(left), time.unwrap_or_default())
+            }
         }
-        let mut parts = vec![match self.bytes_left {
-            0 if !self.mirrors_complete => "waiting for metadata mirrors".to_owned(),
-            0 => "checking for remaining data".to_owned(),
-            left => format!("{} left", size(left)),
-        }];
-        if let Some(obstacle) = &self.obstacle {
-            parts.push(format!("waiting: {obstacle}"));
-        } else if 0 < self.bytes_left {
-            parts.extend(self.rate.map(|rate| format!("at {}/s", size(rate))));
-            parts.extend(self.seconds_left.map(|seconds| format!("time left: about {}", span(seconds))));
-        }
-        parts.join(", ")
     }
 }
 
@@ -202,14 +206,14 @@ mod tests {
 
     #[test]
     fn the_summary_of_a_rewrite_gives_the_obstacle_in_place_of_an_estimate() {
-        let idle = Rewrite { mirrors_complete: true, ..Rewrite::default() };
+        let idle = Rewrite::default();
         let running = Rewrite { bytes_left: 90, rate: Some(9), seconds_left: Some(10), ..idle.clone() };
         for (rewrite, expected) in [
             (Rewrite { finished: true, ..idle.clone() }, "all data is in the pool of its storage class"),
-            (Rewrite::default(), "waiting for metadata mirrors"),
+            (Rewrite { obstacle: Some("node 2 is down".into()), ..idle.clone() }, "waiting, because node 2 is down"),
             (idle, "checking for remaining data"),
             (running.clone(), "90 B left, at 9 B/s, time left: about 10 s"),
-            (Rewrite { obstacle: Some("no space".into()), ..running }, "90 B left, waiting: no space"),
+            (Rewrite { obstacle: Some("it is paused".into()), ..running }, "90 B left, but it is paused"),
         ] {
             assert_eq!(rewrite.summary(|size| format!("{size} B"), |seconds| format!("{seconds} s")), expected);
         }

@@ -31,13 +31,12 @@ pub(super) const CLASSES: &[Metric] = &[
         "Time of the last count of the storage classes, in Unix time, or 0. A store with a single pool counts only for \
          `stonecrop admin class list`.",
     ),
-    (Gauge, "stonecrop_rewrite_finished", &[], "1 if all data is in the pool of its storage class, otherwise 0."),
     (Gauge, "stonecrop_rewrite_left_bytes", &[], "Size of the data in the cluster that has yet to be rewritten."),
     (
         Gauge,
         "stonecrop_rewrite_waiting",
         &[],
-        "1 if the rewriter is paused, or waits for repair, space, a disk, a node or a tier, otherwise 0.",
+        "1 if a rewrite is paused, or waits for repair, space, a disk, a node or a tier, otherwise 0.",
     ),
     (
         Gauge,
@@ -89,9 +88,9 @@ pub(super) fn set_gauges(report: &RewriteReport) {
     set("stonecrop_pools_open", report.classes.len() as u64);
     set("stonecrop_pools_closed", report.closed_pools.len() as u64);
     set("stonecrop_class_counted_seconds", report.counted_at.map_or(0, |counted| counted.0 / 1000));
-    set("stonecrop_rewrite_finished", u64::from(report.is_finished));
+    let has_work = 0 < report.bytes_left || !report.closed_pools.is_empty();
     set("stonecrop_rewrite_left_bytes", report.bytes_left);
-    set("stonecrop_rewrite_waiting", u64::from(report.obstacle.is_some()));
+    set("stonecrop_rewrite_waiting", u64::from(has_work && report.obstacle.is_some()));
     set("stonecrop_rewrite_unreadable", report.unreadable_count);
     // Undefined classes are set too, because the gauge of a removed class would otherwise keep its last value.
     for class in StorageClass::ALL {

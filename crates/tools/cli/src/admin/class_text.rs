@@ -136,7 +136,9 @@ mod tests {
             unreadable_objects: vec!["photos/a.jpg".to_owned()],
             ..Rewrite::default()
         };
-        let class = json!({ "name": "STANDARD", "pool": pool("open", "4+2", 2), "bytes": 2048, "writes": 2, "bytes_left": 1024 });
+        let class = json!({
+            "name": "STANDARD", "pool": pool("open", "4+2", 2), "bytes": 2048, "writes": 2, "bytes_left": 1024,
+        });
         let seen = json!({
             "classes": [class], "closed_pools": [pool("closed", "1+0", 0)], "counted": 1000, "rewrite": rewrite,
         });

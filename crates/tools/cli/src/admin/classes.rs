@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use admin_wire::class_change::{ClassPlan, NewClass, Sweep};
 use admin_wire::classes::{Classes, RewriteRate};
+use admin_wire::cluster::Overview;
 use http::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -96,18 +97,23 @@ async fn wait(session: &Session) -> anyhow::Result<()> {
     let status = StatusLine::with_bar();
     let mut polls = 0_u64;
     loop {
-        let Classes { rewrite, .. } = read_plain(&session.request(Request::get("classes")).await?)?;
-        if rewrite.finished {
-            return Ok(());
-        }
-        if rewrite.stuck {
-            anyhow::bail!("the rewrite cannot finish: {}", class_text::unreadable(&rewrite).trim_end());
-        }
-        status.set_left(rewrite.bytes_left);
-        status.set(rewrite.summary(bytes, span));
+        // The overview is also served without a quorum, so an election does not end the wait.
+        let seen: Overview = read_plain(&session.request(Request::get("cluster")).await?)?;
+        let progress = match seen.rewrite {
+            None => "the progress is unknown, because the metadata is unavailable".to_owned(),
+            Some(rewrite) if rewrite.finished => return Ok(()),
+            Some(rewrite) if rewrite.stuck => {
+                anyhow::bail!("the rewrite cannot finish: {}", class_text::unreadable(&rewrite).trim_end())
+            }
+            Some(rewrite) => {
+                status.set_left(rewrite.bytes_left);
+                rewrite.summary(bytes, span)
+            }
+        };
         if status.is_hidden() && polls.is_multiple_of(LOOKS_PER_LINE) {
-            eprintln!("{}", rewrite.summary(bytes, span));
+            eprintln!("{progress}");
         }
+        status.set(progress);
         polls += 1;
         session.env.clock.sleep(PERIOD).await;
     }

@@ -39,7 +39,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     writeln!(out, "data placement: {}", placement(seen))?;
     work(&mut out, "repair", "STOPPED by an operator", &seen.heal)?;
     work(&mut out, "rebalancing", "PAUSED by an operator", &seen.rebalance)?;
-    out.extend(seen.rewrite.iter().map(class_text::progress));
+    out.extend(seen.rewrite.iter().filter(|rewrite| rewrite.has_work()).map(class_text::progress));
     out.extend(seen.suggestion.iter().map(class_text::suggestion));
     if let Some(seconds) = seen.unproven_seconds.filter(|seconds| CLOCK_ERROR_SECONDS < *seconds) {
         writeln!(

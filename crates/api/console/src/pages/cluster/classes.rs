@@ -48,7 +48,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
         }
         div id="rewrite" data-live { (card("Rewrite", rewrite(request, &seen.rewrite))) }
         (card("Define a class", html! {
-            (hint("A class that is not defined is stored like STANDARD. GLACIER and DEEP_ARCHIVE must be defined first."))
+            (hint("An undefined class is stored like STANDARD. GLACIER and DEEP_ARCHIVE must be defined before use."))
             .tools { @for name in undefined { a.button href=(class::link(name, "")) { (name) } } }
         }))
     }))
@@ -95,9 +95,10 @@ pub(super) fn suggestion(Suggestion { erasure, command }: &Suggestion) -> Markup
     }
 }
 
-/// Renders a line about the rewrite that links to this page, unless the rewrite has finished.
+/// Renders a line about the rewrite that links to this page, if any work is left.
 pub(super) fn progress_line(rewrite: &Rewrite) -> Option<Markup> {
-    (!rewrite.finished)
+    rewrite
+        .has_work()
         .then(|| html! { p { a href=(LINK) { "Rewrite" } ": " (short(&rewrite.summary(size, span), 500)) } })
 }
 

@@ -1,5 +1,6 @@
 //! The health status banner, with a button for the recommended next step.
 
+use admin_wire::classes::Rewrite;
 use admin_wire::cluster::{DiskState, NodeState, Overview, VerdictState};
 use maud::{Markup, html};
 
@@ -64,7 +65,7 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
         work::button(request, "rebalance/resume", "Resume rebalancing")
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
         link("Remove the unused disk", &disk::link(&unused.id))
-    } else if cluster.rewrite.as_ref().is_some_and(|rewrite| !rewrite.finished) {
+    } else if cluster.rewrite.as_ref().is_some_and(Rewrite::has_work) {
         link("View rewrite progress", classes::LINK)
     } else if let Some(suggestion) = cluster.suggestion.as_ref().filter(|_| cluster.profile.ends_with("+0")) {
         link("Add parity", &class::link("STANDARD", &suggestion.erasure))
