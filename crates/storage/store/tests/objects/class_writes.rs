@@ -1,0 +1,146 @@
+//! New writes go to the pool of their storage class, and stay within its disks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use disk::InventoryEntry;
+use env::SimFiles;
+use futures_util::{FutureExt, StreamExt, stream};
+use placement::{GroupId, PoolId};
+use store::bucket::NewBucket;
+use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
+use store::multipart::upload::CreateUploadRequest;
+use store::write::append::Append;
+use store::write::copy::{CopyRequest, CopySource};
+use store::write::put::ExpectedBody;
+use store::{PutRequest, ReadConditions, StoreConfig, StreamBody};
+use tokio::sync::oneshot;
+
+use crate::node::{Node, bytes, disk_path, held_by};
+
+const UNIT: usize = 64 << 10;
+const CLASS: StorageClass = StorageClass::StandardIa;
+
+/// Defines or changes a class on disks, and returns its open pool.
+pub async fn set_class(node: &Node, class: StorageClass, request: DiskRequest) -> PoolId {
+    node.store.classes().set(class, &ClassRequest::Disks(request), Consent::LowerTolerance).await.unwrap();
+    node.cluster.topology().classes().open_pool(class)
+}
+
+/// Returns all shards on the disks of a node.
+pub fn all_shards(node: &Node) -> Vec<InventoryEntry> {
+    node.cluster.topology().local_disks().flat_map(|disk| held_by(disk)).collect()
+}
+
+fn shards_by_pool(node: &Node) -> BTreeMap<PoolId, usize> {
+    let mut counts = BTreeMap::new();
+    for shard in all_shards(node) {
+        *counts.entry(GroupId(shard.entry.group).pool()).or_insert(0) += 1;
+    }
+    counts
+}
+
+fn erasure(profile: &str) -> DiskRequest {
+    DiskRequest { profile: Some(profile.parse().unwrap()), ..DiskRequest::default() }
+}
+
+fn in_class(class: StorageClass) -> PutRequest {
+    PutRequest { storage_class: Some(class.name().to_owned()), ..PutRequest::default() }
+}
+
+async fn put_in(node: &Node, class: StorageClass, key: &str, body: &[u8]) {
+    let body = Box::new(Bytes::copy_from_slice(body));
+    node.store.put_object(&node.bucket().await, key, in_class(class), body).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn objects_parts_and_appends_use_the_pool_of_their_class() {
+    let (node, body) = (Node::start(6, "4+2").await, bytes(1, UNIT));
+    let (pool, bucket) = (set_class(&node, CLASS, erasure("2+1")).await, node.bucket().await);
+    put_in(&node, CLASS, "defined", &body).await;
+    put_in(&node, StorageClass::OnezoneIa, "undefined", &body).await;
+    assert_eq!(shards_by_pool(&node), [(PoolId::FIRST, 6), (pool, 3)].into());
+
+    let request = CreateUploadRequest { storage_class: Some(CLASS.name().to_owned()), ..Default::default() };
+    let upload = node.store.uploads().create(&bucket, "upload", request).await.unwrap();
+    let part = Box::new(Bytes::from(body.clone()));
+    node.store.uploads().put_part(&bucket, &upload.id, 1, ExpectedBody::default(), part).await.unwrap();
+    assert_eq!(shards_by_pool(&node), [(PoolId::FIRST, 6), (pool, 6)].into());
+
+    // The first append also moves the inline body into a stripe. Both take the class of the object, not of the request.
+    put_in(&node, CLASS, "log", b"first").await;
+    let (append, added) = (Append { offset: 5, names_encryption: false }, Box::new(Bytes::from(", second")));
+    node.store.append_object(&bucket, "log", &append, PutRequest::default(), added).await.unwrap();
+    assert_eq!(shards_by_pool(&node), [(PoolId::FIRST, 6), (pool, 12)].into());
+    assert_eq!(node.get("log").await.unwrap(), b"first, second");
+    assert!(node.get("defined").await.unwrap() == body && node.get("undefined").await.unwrap() == body);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_put_keeps_its_pool_when_the_class_changes_and_delays_the_sealing() {
+    let (node, body) = (Node::start(6, "4+2").await, Bytes::from(bytes(1, 12 * UNIT)));
+    let ((paused, is_paused), (resume, is_resumed)) = (oneshot::channel(), oneshot::channel());
+    let (first, rest) = (body.slice(..5 * UNIT), body.slice(5 * UNIT..));
+    let rest = async move {
+        paused.send(()).unwrap();
+        is_resumed.await.unwrap();
+        Ok(rest)
+    };
+    let chunks = Box::new(StreamBody(stream::iter([Ok(first)]).chain(rest.into_stream()).boxed()));
+    let change = async {
+        is_paused.await.unwrap();
+        set_class(&node, StorageClass::Standard, erasure("2+2")).await;
+        for _ in 0..3 {
+            node.maintenance.rewriter().run_pass().await.unwrap();
+        }
+        resume.send(()).unwrap();
+    };
+    let bucket = node.bucket().await;
+    let (put, ()) = tokio::join!(node.store.put_object(&bucket, "key", PutRequest::default(), chunks), change);
+    put.unwrap();
+    assert_eq!(shards_by_pool(&node), [(PoolId::FIRST, 18)].into());
+    assert!(node.get("key").await.unwrap() == body);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pool_of_hard_disks_has_larger_shards_and_hands_off_only_to_hard_disks() {
+    let files = SimFiles::new(1);
+    (0..4).for_each(|disk| files.set_solid_state(&disk_path(disk)));
+    (4..9).for_each(|disk| files.set_rotational(&disk_path(disk)));
+    let node = Node::open(files, 9, "2+2").await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    set_class(&node, CLASS, DiskRequest { disk_kind: Some(Some("hdd".to_owned())), ..DiskRequest::default() }).await;
+    node.lose(&[8]).await;
+
+    let body = bytes(1, 12 * 8 * UNIT);
+    put_in(&node, CLASS, "key", &body).await;
+    let sizes: Vec<usize> = all_shards(&node).iter().map(|shard| shard.entry.size as usize).collect();
+    assert_eq!(sizes, [4 * UNIT; 12 * 4], "no shard is missing");
+    let topology = node.cluster.topology();
+    let used = topology.disks().values().filter(|disk| disk.local().is_some_and(|disk| !held_by(disk).is_empty()));
+    let used: BTreeSet<_> = used.map(|disk| disk.path.clone()).collect();
+    assert_eq!(used, (4..8).map(disk_path).collect());
+    assert!(node.get("key").await.unwrap() == body);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_smallest_memory_budget_serves_copies_to_a_pool_that_is_opened_later() {
+    let config = StoreConfig { memory_size_max: 0, timeout: 100 * Node::config().timeout, ..Node::config() };
+    let node = Node::open_with(SimFiles::new(1), 12, "1+0", config).await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    set_class(&node, StorageClass::Standard, erasure("8+4")).await;
+    set_class(&node, CLASS, erasure("10+2")).await;
+    let (bucket, body) = (node.bucket().await, bytes(1, 40 * UNIT));
+    node.put("source", body.clone()).await.unwrap();
+
+    let (key, conditions) = ("source".to_owned(), ReadConditions::default());
+    let source = CopySource { bucket: bucket.clone(), key, version: None, conditions, customer_key: None };
+    let request = CopyRequest { storage_class: Some(CLASS.name().to_owned()), ..CopyRequest::default() };
+    let keys = ["first", "second", "third"];
+    let copies = keys.map(|key| node.store.copy_object(&source, &bucket, key, request.clone()));
+    futures_util::future::try_join_all(copies).await.unwrap();
+    assert_eq!(node.shard_count(), 12 * (5 + 3 * 4), "the copies have their own shards");
+    for key in keys {
+        assert!(node.get(key).await.unwrap() == body);
+    }
+}
