@@ -102,6 +102,12 @@ impl Index {
         self.slots.front()
     }
 
+    /// Returns the newest entry whose record is not after `sequence`. It can be the last purged entry.
+    pub(super) fn last_up_to(&self, sequence: Sequence) -> Option<LogId> {
+        let count = self.slots.partition_point(|slot| slot.place.sequence <= sequence);
+        count.checked_sub(1).map(|position| self.slots[position].id).or(self.purged)
+    }
+
     /// Returns the entries of `range` that the log holds.
     pub(super) fn range(&self, range: &Range<u64>) -> impl Iterator<Item = &Slot> {
         let first = self.slots.front().map_or(0, |slot| slot.id.index);

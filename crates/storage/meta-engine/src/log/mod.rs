@@ -248,6 +248,12 @@ impl MetaLog {
         Ok(entries)
     }
 
+    /// Returns the newest entry that is durable on every working mirror. An acknowledged entry may be on only two.
+    pub(crate) fn last_on_all_mirrors(&self) -> Option<LogId> {
+        let state = self.shared.state.lock();
+        state.index.last_up_to(state.stream.durable_everywhere()?)
+    }
+
     /// Returns whether the log can accept more entries: a mirror works, and none is waiting for disk space.
     pub(crate) fn admits(&self) -> bool {
         let state = self.shared.state.lock();

@@ -147,6 +147,13 @@ impl Stream {
         self.counted().filter(|member| end <= member.durable + 1).map(|member| member.mirror.clone()).collect()
     }
 
+    /// Returns the newest log record that is durable on all working mirrors, or `None` if no mirror works. Joining
+    /// mirrors are included, because a restart can use one before it counts toward acknowledgements.
+    pub(super) fn durable_everywhere(&self) -> Option<Sequence> {
+        let working = self.members.iter().filter(|member| member.state != MemberState::Gone);
+        working.map(|member| member.durable).min().filter(|_| self.is_alive())
+    }
+
     fn counted(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| member.state == MemberState::Counted)
     }

@@ -421,6 +421,39 @@ fn a_mirror_joins_while_the_log_is_written() {
 }
 
 #[test]
+fn an_entry_that_is_on_all_mirrors_survives_the_loss_of_all_but_any_one() {
+    for seed in 0..10 * case_factor() {
+        let (files, all) = (new_files(3, seed), directories(3));
+        let (log, _) = open(&files, &all, seed).unwrap();
+        // The steps contain no truncation after step 40, so an entry that is reported stays in the log.
+        run(&log, Model::default(), 0..42 + seed % 8);
+        let mirrored = log.last_on_all_mirrors();
+        let files = files.power_cut(seed);
+        for survivor in all.chunks(1).filter(|_| mirrored.is_some()) {
+            let (log, _) = open(&files, survivor, seed).unwrap();
+            let kept = log.state().last.map(|id| id.index);
+            assert!(mirrored.map(|id| id.index) <= kept, "seed {seed}: {mirrored:?} was reported, {kept:?} is kept");
+            block_on(log.close());
+        }
+    }
+}
+
+#[test]
+fn a_lagging_mirror_holds_back_the_position_until_it_is_removed() {
+    let (files, all) = (new_files(3, 1), directories(3));
+    let mut stream = Stream::new(0);
+    let add = |directory: &PathBuf| stream.add_counted(Mirror::vacant(&env_of(&files, 1), directory.clone()).unwrap());
+    let members: Vec<MemberId> = all.iter().map(add).collect();
+    stream.push(Operation::Write { offset: 0, bytes: Bytes::new(), last: 7 });
+    members[..2].iter().for_each(|member| stream.complete(*member, 1, Some(7)).announce());
+    assert_eq!((stream.acknowledged(), stream.durable_everywhere()), (7, Some(0)));
+    stream.remove(members[2]).announce();
+    assert_eq!(stream.durable_everywhere(), Some(7));
+    members[..2].iter().for_each(|member| stream.remove(*member).announce());
+    assert_eq!(stream.durable_everywhere(), None);
+}
+
+#[test]
 fn purged_segments_are_removed_and_a_purge_beyond_the_end_moves_the_log() {
     let files = new_files(1, 1);
     let all = directories(1);

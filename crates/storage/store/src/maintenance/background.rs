@@ -53,6 +53,7 @@ impl Background {
             };
             maintenance.shared.store.env().spawn.task(name, Box::pin(task))
         };
+        let rewriter = || maintenance.rewriter().clone();
         let tasks = vec![
             spawn("repair on read", Box::pin(repair_on_read(maintenance.clone(), faults))),
             spawn("repair", Box::pin(repair(maintenance.clone()))),
@@ -65,6 +66,12 @@ impl Background {
             spawn("collect", Box::pin(collect(maintenance.clone()))),
             spawn("follow-epoch", Box::pin(follow_epoch(maintenance.clone()))),
             spawn("snapshots", Box::pin(snapshots(maintenance.clone()))),
+            spawn("rewrite", Box::pin(rewriter().run_passes())),
+            spawn("rewrite hinted", Box::pin(rewriter().run_hinted())),
+            spawn("count pools", Box::pin(rewriter().run_surveys())),
+            spawn("pools", Box::pin(rewriter().run_pools())),
+            spawn("tier deletions", Box::pin(rewriter().run_tier_deletions())),
+            spawn("tier audit", Box::pin(rewriter().run_tier_audits())),
         ];
         Self { tasks, cancelled }
     }
@@ -283,7 +290,7 @@ async fn follow_epoch(maintenance: Maintenance) {
     }
 }
 
-fn log_failure<T>(work: &'static str, result: Result<T>) {
+pub(super) fn log_failure<T>(work: &'static str, result: Result<T>) {
     if let Err(error) = result {
         tracing::warn!(work, %error, "background task failed and will be retried");
     }

@@ -158,6 +158,7 @@ impl Maintenance {
             .boxed()
         };
         self.shared.store.cluster().queries(Topic::Work).respond(Arc::new(respond));
+        self.rewriter().register_query_handler();
     }
 
     /// Executes a query about background work on this node. Returns the node's report if one was requested.
@@ -275,7 +276,6 @@ impl Maintenance {
             .iter()
             .filter(|(_, cluster_disk)| cluster_disk.node.0 != node && cluster_disk.is_responsive());
         let others: BTreeSet<_> = cluster_disks.map(|(disk, _)| *disk).collect();
-        let table = topology.table().clone();
         let endangered = move |view: &dyn View| {
             let mut count = 0_u64;
             let mut after: Option<RepairEntry> = None;
@@ -286,8 +286,8 @@ impl Maintenance {
                     let Some(segment) = manifests.find(entry.write_id)? else { continue };
                     let stripe = Stripe::of(segment, entry.stripe);
                     let is_left = |index: &u8| {
-                        let is_there = stripe.locations(&table, *index).iter().any(|disk| others.contains(disk));
-                        let waits = stripe.is_being_rebuilt(&table, *index) && !stripe.is_elsewhere(*index);
+                        let is_there = stripe.locations(&topology, *index).iter().any(|disk| others.contains(disk));
+                        let waits = stripe.is_being_rebuilt(&topology, *index) && !stripe.is_elsewhere(*index);
                         !stripe.is_missing(*index) && !waits && is_there
                     };
                     count += u64::from(stripe.indices().filter(is_left).count() < stripe.geometry.data_count());
@@ -310,7 +310,7 @@ impl Maintenance {
 
     fn count_slots(&self, is_counted: fn(&Slot) -> bool) -> usize {
         let topology = self.shared.store.cluster().topology();
-        topology.table().groups().flat_map(|(_, group)| &group.slots).filter(|slot| is_counted(slot)).count()
+        topology.slots().filter(is_counted).count()
     }
 }
 

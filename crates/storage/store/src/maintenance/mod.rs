@@ -9,6 +9,7 @@
 //! * [`garbage`] deletes the shards that can no longer be needed. [`intent_epochs`] determines which writes can still
 //!   be committed. [`reclaim`] finds unreferenced writes. [`expiration`] enforces lifecycle rules. [`snapshots`] takes
 //!   and deletes snapshots on schedule.
+//! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
 //! * [`fsck`] is the full consistency check of an idle store.
 //! * [`loss`] determines whether unreadable objects are lost, and [`lost_versions`] lists them.
 //! * [`work_progress`] tracks progress, in the units of [`shard_work`]. [`status`] reports it to this process,
@@ -31,6 +32,8 @@ mod garbage;
 mod intent_epochs;
 mod reclaim;
 mod snapshots;
+
+pub(crate) mod rewrite;
 
 mod fsck;
 mod loss;
@@ -69,14 +72,16 @@ pub use fsck::{FsckReport, Problem};
 pub use lost_versions::{LostVersion, VersionCursor};
 pub use queues::Queues;
 pub use repair::RepairProgress;
+pub(crate) use rewrite::RewriteHints;
+pub use rewrite::{ClassReport, Freshness, PoolReport, RewriteReport, Rewriter, UnreadableWrite};
 pub use scrub::ScrubProgress;
 pub use shard_audit::ShardAudit;
 pub use shard_work::{ShardWork, Tally};
 pub use status::Status;
 pub use work_report::{ScrubReport, ShardAuditReport, WorkReport};
 
-/// The memory budget for bodies, divided by this number, gives the separate budget for repairs. A stripe that exceeds
-/// it is repaired alone.
+/// The memory budget for bodies, divided by this number, gives the separate budget for repair and rewriting. A stripe
+/// that exceeds it is handled alone.
 const REPAIR_MEMORY_SHARE: usize = 8;
 
 /// The maintenance workers of a node's [`Store`], and their progress. This type starts no task: [`Background`] calls
@@ -99,6 +104,7 @@ struct Shared {
     intent_epochs: IntentEpochs,
     expirer: Expirer,
     reclaimer: Reclaimer,
+    rewriter: Rewriter,
 }
 
 impl Maintenance {
@@ -108,6 +114,12 @@ impl Maintenance {
         let budget = MemoryBudget::new(repair_size, repair_size, store.config().timeout, clock);
         let (progress, stray_deletion) = (Arc::<WorkProgress>::default(), StrayDeletion::default());
         let intent_epochs = IntentEpochs::new(store.clone());
+        let garbage_collector = GarbageCollector {
+            store: store.clone(),
+            intent_epochs: intent_epochs.clone(),
+            stray_deletion: stray_deletion.clone(),
+        };
+        let rewriter = Rewriter::new(store.clone(), progress.clone(), budget.clone(), garbage_collector.clone());
         let repairer = Repairer {
             store: store.clone(),
             progress: progress.clone(),
@@ -119,7 +131,7 @@ impl Maintenance {
                 store: store.clone(),
                 progress: progress.clone(),
                 repairer: repairer.clone(),
-                stray_deletion: stray_deletion.clone(),
+                stray_deletion,
             },
             shard_auditor: ShardAuditor {
                 store: store.clone(),
@@ -132,18 +144,15 @@ impl Maintenance {
                 repairer: repairer.clone(),
                 requests: Arc::default(),
             },
-            garbage_collector: GarbageCollector {
-                store: store.clone(),
-                intent_epochs: intent_epochs.clone(),
-                stray_deletion,
-            },
             expirer: Expirer { store: store.clone() },
             reclaimer: Reclaimer::new(store.clone()),
             heal_requests: watch::Sender::default(),
             store,
             progress,
             repairer,
+            garbage_collector,
             intent_epochs,
+            rewriter,
         };
         Self { shared: Arc::new(shared) }
     }
@@ -186,6 +195,11 @@ impl Maintenance {
     /// Returns the worker that finds and retires unreferenced writes.
     pub fn reclaimer(&self) -> &Reclaimer {
         &self.shared.reclaimer
+    }
+
+    /// Returns the worker that copies writes to their home pool.
+    pub fn rewriter(&self) -> &Rewriter {
+        &self.shared.rewriter
     }
 
     /// Runs the full consistency check. The store should be idle.

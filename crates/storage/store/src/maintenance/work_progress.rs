@@ -22,6 +22,8 @@ pub(crate) struct WorkProgress {
 struct Entries {
     waiting_stripes: u64,
     placed: BTreeMap<Reason, Meter>,
+    /// The monotonic time at which repair or a rebuild last placed a shard.
+    last_repair: Option<Duration>,
     /// The shards that are missing from slots being rebuilt or moved, as of the last count.
     left: RemainingWork,
     audit: Option<(UnixMillis, LastAudit)>,
@@ -43,11 +45,19 @@ impl WorkProgress {
     pub(crate) fn add_placed(&self, reason: Reason, now: Duration, placed: Tally) {
         let mut entries = self.state.lock();
         entries.placed.entry(reason).or_default().add(now, placed);
+        if reason != Reason::Move {
+            entries.last_repair = Some(now);
+        }
         if let Some(left) = entries.left.shards.get_mut(&reason) {
             *left = left.without(placed);
         }
         drop(entries);
         metrics::counter!("stonecrop_shards_repaired_total").increment(placed.shards);
+    }
+
+    /// Returns the monotonic time at which repair or a rebuild last placed a shard.
+    pub(crate) fn last_repair(&self) -> Option<Duration> {
+        self.state.lock().last_repair
     }
 
     /// Records the shards that are still missing from slots being rebuilt or moved.

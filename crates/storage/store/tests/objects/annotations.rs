@@ -58,14 +58,14 @@ async fn names(node: &Node, key: &str) -> Vec<String> {
 }
 
 /// Puts an object with one annotation of each size, named after that size.
-async fn put_annotated(node: &Node, key: &str) {
+pub async fn put_annotated(node: &Node, key: &str) {
     node.put(key, b"body".to_vec()).await.unwrap();
     for size in SIZES {
         annotate(node, key, &size.to_string(), &text(size, size)).await.unwrap();
     }
 }
 
-async fn assert_annotated(node: &Node, key: &str) {
+pub async fn assert_annotated(node: &Node, key: &str) {
     for size in SIZES {
         assert!(read(node, key, &size.to_string()).await.unwrap() == text(size, size), "{size} of {key}");
     }

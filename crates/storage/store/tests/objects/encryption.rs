@@ -53,20 +53,20 @@ pub fn protections() -> [Protection; 4] {
     ]
 }
 
-fn key_of(protection: Option<&Protection>) -> Option<CustomerKey> {
+pub fn key_of(protection: Option<&Protection>) -> Option<CustomerKey> {
     match protection {
         Some(Protection::Customer(key)) => Some(key.clone()),
         _ => None,
     }
 }
 
-async fn put(node: &Node, key: &str, body: &[u8], protection: Option<&Protection>) -> store::PutResult {
+pub async fn put(node: &Node, key: &str, body: &[u8], protection: Option<&Protection>) -> store::PutResult {
     let request = PutRequest { protection: protection.cloned(), ..PutRequest::default() };
     let body = Box::new(Bytes::copy_from_slice(body));
     node.store.put_object(&node.bucket().await, key, request, body).await.unwrap()
 }
 
-async fn get(node: &Node, key: &str, protection: Option<&Protection>) -> Result<(Object, Vec<u8>)> {
+pub async fn get(node: &Node, key: &str, protection: Option<&Protection>) -> Result<(Object, Vec<u8>)> {
     node.get_with(key, GetRequest { customer_key: key_of(protection), ..GetRequest::default() }).await
 }
 
@@ -149,12 +149,12 @@ async fn etags_are_digests_only_where_aws_has_them_so() {
     }
 }
 
-async fn create(node: &Node, protection: Option<&Protection>) -> Upload {
+pub async fn create(node: &Node, protection: Option<&Protection>) -> Upload {
     let request = CreateUploadRequest { protection: protection.cloned(), ..CreateUploadRequest::default() };
     node.store.uploads().create(&node.bucket().await, "parts", request).await.unwrap()
 }
 
-fn completed(number: u16, put: &store::PutResult) -> CompletedPart {
+pub fn completed(number: u16, put: &store::PutResult) -> CompletedPart {
     CompletedPart { number, etag: put.etag.to_string(), checksum: None }
 }
 

@@ -82,7 +82,7 @@ async fn a_shard_that_is_being_deleted_where_it_was_is_not_counted_there_again()
 }
 
 fn is_holder(topology: &Topology, disk: DiskId) -> bool {
-    let mut slots = topology.table().groups().flat_map(|(_, group)| &group.slots);
+    let mut slots = topology.standard_table().groups().flat_map(|(_, group)| &group.slots);
     slots.any(|slot| slot.write_target() == Some(disk))
 }
 
@@ -92,7 +92,7 @@ async fn settle(node: &Node, wish: impl Fn(bool) -> bool, disk: DiskId) {
         let mut topologies = node.cluster.subscribe();
         node.maintenance.rebuilder().run().await.unwrap();
         let topology = node.cluster.topology();
-        let mut slots = topology.table().groups().flat_map(|(_, group)| &group.slots);
+        let mut slots = topology.standard_table().groups().flat_map(|(_, group)| &group.slots);
         if wish(is_holder(&topology, disk)) && slots.all(|slot| slot.is_stable()) {
             return;
         }

@@ -127,7 +127,7 @@ async fn nightly_a_disk_more_moves_its_share_and_a_disk_less_is_made_up_for() {
 async fn nightly_groups_split_when_a_cluster_grows_and_every_object_stays() {
     let store = StoreConfig { shard_unit: 16 << 10, inline_size_max: 1 << 10, ..Node::config() };
     let mut world = World::start(Settings::new("2+2", store), 1, 4).await;
-    let groups = |world: &World| world.members[0].cluster.topology().table().groups().len();
+    let groups = |world: &World| world.members[0].cluster.topology().standard_table().groups().len();
     let groups_before = groups(&world);
     let mut objects = BTreeMap::new();
     for number in 0..20 {

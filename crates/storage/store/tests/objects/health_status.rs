@@ -135,7 +135,7 @@ async fn nightly_one_rack_may_go_and_no_node_after_it() {
 /// groups.
 fn unreadable_groups(topology: &Topology) -> (usize, usize) {
     let is_lost = |slot: &&Slot| slot.write_target().is_none_or(|disk| !topology.disks()[&disk].is_responsive());
-    let groups = topology.table().groups();
+    let groups = topology.standard_table().groups();
     let all = groups.len();
     (groups.filter(|(_, group)| 4 < group.slots.iter().filter(is_lost).count()).count(), all)
 }

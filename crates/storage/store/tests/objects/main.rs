@@ -10,6 +10,7 @@
 
 mod annotations;
 mod append;
+mod compression;
 mod conditions;
 mod degraded;
 mod encryption;
@@ -17,6 +18,7 @@ mod full;
 mod garbage;
 mod growth;
 mod health_status;
+mod layouts;
 mod members;
 mod memory;
 mod multipart;
@@ -24,7 +26,9 @@ mod node;
 mod nodes;
 mod removal;
 mod repair;
+mod rewrite;
 mod rot;
 mod round_trip;
+mod tiers;
 mod versions;
 mod workload;

@@ -261,7 +261,7 @@ fn holders(topology: &Topology) -> BTreeSet<DiskId> {
 }
 
 fn slots(topology: &Topology) -> impl Iterator<Item = &Slot> {
-    topology.table().groups().flat_map(|(_, group)| &group.slots)
+    topology.standard_table().groups().flat_map(|(_, group)| &group.slots)
 }
 
 async fn free_address(env: &Env) -> String {

@@ -10,7 +10,8 @@ use disk::{Disk, InventoryEntry};
 use env::{Env, Files, SimFiles};
 use futures_util::{FutureExt, TryStreamExt};
 use store::bucket::{Bucket, NewBucket};
-use store::{GetRequest, Maintenance, Object, PutRequest, PutResult, Queues, Result, Store, StoreConfig};
+use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
+use store::{Freshness, GetRequest, Maintenance, Object, PutRequest, PutResult, Queues, Result, Store, StoreConfig};
 
 /// A running node. The tests run its background work step by step.
 pub struct Node {
@@ -108,7 +109,7 @@ impl Node {
         // Wait for the placement table too: a new disk joins the cluster first, and the table afterwards.
         let mut topologies = self.cluster.subscribe();
         let planned = topologies.wait_for(|topology| {
-            let mut slots = topology.table().groups().flat_map(|(_, group)| &group.slots);
+            let mut slots = topology.standard_table().groups().flat_map(|(_, group)| &group.slots);
             slots.all(|slot| slot.write_target().is_some_and(|disk| topology.disk(disk).is_some()))
         });
         planned.await.unwrap();
@@ -132,6 +133,16 @@ impl Node {
         let writable =
             topologies.wait_for(|topology| topology.disks().values().all(|member| !member.state().is_full()));
         writable.await.unwrap();
+    }
+
+    /// Changes the erasure coding profile of `STANDARD`.
+    pub async fn set_profile(&self, profile: &str) {
+        set_profile(&self.store, profile).await;
+    }
+
+    /// Runs the rewriter until every write is in its home pool and all closed pools are dropped.
+    pub async fn finish_rewriting(&self) {
+        finish_rewriting(&[&self.maintenance]).await;
     }
 
     /// Number of shards on all disks.
@@ -191,6 +202,30 @@ impl Node {
         assert_eq!(bytes.len() as u64, size, "the body has the size announced");
         Ok((reader.object, bytes))
     }
+}
+
+/// Changes the erasure coding profile of `STANDARD`, even if that lowers the fault tolerance.
+pub async fn set_profile(store: &Store, profile: &str) {
+    let request = DiskRequest { profile: Some(profile.parse().unwrap()), ..DiskRequest::default() };
+    store.classes().set(StorageClass::Standard, &ClassRequest::Disks(request), Consent::LowerTolerance).await.unwrap();
+}
+
+/// Runs the rewriters of all nodes in turn until the first one reports that the work is finished.
+pub async fn finish_rewriting(nodes: &[&Maintenance]) {
+    let report = || nodes[0].rewriter().report(Freshness::LastPass);
+    let finishing = async {
+        loop {
+            for node in nodes {
+                node.rewriter().run_pass().await.unwrap();
+            }
+            if report().await.unwrap().is_finished {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let finished = tokio::time::timeout(Duration::from_secs(120), finishing).await;
+    assert!(finished.is_ok(), "the rewriter does not finish: {:?}", report().await);
 }
 
 /// The bucket that the tests use.

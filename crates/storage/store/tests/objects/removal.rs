@@ -47,7 +47,7 @@ fn disk_at(node: &Node, number: usize) -> DiskId {
 }
 
 fn has_slot(topology: &Topology, wish: impl Fn(&Slot) -> bool) -> bool {
-    topology.table().groups().flat_map(|(_, group)| &group.slots).any(wish)
+    topology.standard_table().groups().flat_map(|(_, group)| &group.slots).any(wish)
 }
 
 async fn wait_for(node: &Node, wish: impl Fn(&Topology) -> bool) {
@@ -175,7 +175,7 @@ async fn an_undrain_and_a_drain_during_a_scan_lose_nothing() {
         // reference it for the shards of its former slots.
         let topology = history.node.cluster.topology();
         let seen = |(group, row): (GroupId, &Group)| SlotSeen { group, index: 0, slot: row.slots[0], epoch: row.epoch };
-        let moving = topology.table().groups().map(seen).filter(|seen| !seen.slot.is_stable());
+        let moving = topology.standard_table().groups().map(seen).filter(|seen| !seen.slot.is_stable());
         history.node.cluster.settle(&moving.skip(1).collect::<Vec<_>>()).await.unwrap();
         history.end_upload().await;
         drain(&history.node, history.disk).await;

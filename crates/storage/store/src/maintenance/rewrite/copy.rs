@@ -1,0 +1,271 @@
+//! Rewrites one write: copies its bytes into a new layout, verifies the copy, and proposes the switch.
+//!
+//! Ciphertext is copied as it is, so no key of an object is needed.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use env::Bug;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use meta::command::SwitchLayout;
+use meta::query::{self, LiveWrite};
+use meta::record::{DiskPool, Medium, PoolState, Segment, WriteId};
+use meta::{Command, Refusal};
+use placement::PoolId;
+use twox_hash::XxHash3_128;
+
+use super::Rewriter;
+use super::survey::Entry;
+use crate::active::ActiveWrite;
+use crate::error::{Error, ProposeError, Result};
+use crate::layout::shard_unit;
+use crate::maintenance::shard_work::Tally;
+use crate::read::stored::{CacheUse, memory_size, read_range};
+use crate::shards::WriteTicket;
+use crate::tier;
+use crate::write::complete::{CompleteStripe, complete_segment, footprint, write_complete_stripe};
+
+/// Stripes of one write that are copied concurrently, memory permitting.
+const STRIPES_AT_ONCE: usize = 3;
+
+/// Maximum number of copies of one write in a row, if the placement table changes during each of them.
+const ATTEMPTS_MAX: usize = 3;
+
+/// Up to this size in bytes, a stripe is hashed on the reactor, in less than 100 µs.
+const INLINE_HASH_SIZE_MAX: u64 = 1 << 20;
+
+/// The reason why a write was not rewritten.
+#[derive(Debug)]
+pub(super) enum Failure {
+    /// The write needs no rewriting any more: it was deleted or rewritten, or has another home.
+    Obsolete,
+    /// The old layout cannot be read.
+    Unreadable(Error),
+    /// The new layout cannot be written or committed now.
+    Failed(Error),
+}
+
+/// The old layout and the destination of one copy to disks.
+struct DiskCopy<'a> {
+    rewriter: &'a Rewriter,
+    old: &'a Segment,
+    ticket: WriteTicket,
+    disks: &'a DiskPool,
+    shard_size: u32,
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl Failure {
+    /// Classifies an error of reading the old layout. A tier that is down does not make its writes unreadable.
+    fn of_source(error: Error) -> Self {
+        if matches!(error, Error::Unavailable { .. }) { Self::Unreadable(error) } else { Self::Failed(error) }
+    }
+}
+
+impl Rewriter {
+    /// Rewrites the write of `entry` into its home pool. Safe to cancel: orphan collection finds the shards.
+    pub(super) async fn rewrite(&self, entry: Entry) -> Result<(), Failure> {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let old = self.layout_to_replace(entry).await?;
+            let write = self.store().bodies().begin_write();
+            let new = match self.copy(&write, &old, entry.position.home).await {
+                Ok(new) => new,
+                Err(failure) => {
+                    self.discard_shards(write).await;
+                    // A read also fails if the old layout has been replaced or retired, and deleted, in the meantime.
+                    let is_same = self.layout_to_replace(entry).await?.write_id == old.write_id;
+                    return Err(if is_same { failure } else { Failure::Obsolete });
+                }
+            };
+            match self.switch(write, entry.write_id, old.write_id, new).await {
+                Ok(()) => return Ok(()),
+                Err(ProposeError::Refused(Refusal::StaleGroup { .. } | Refusal::IntentEpochPassed { .. }))
+                    if attempts < ATTEMPTS_MAX => {}
+                Err(ProposeError::Refused(
+                    Refusal::NoSuchWrite | Refusal::LayoutChanged | Refusal::NotHome | Refusal::PoolSealed,
+                )) => return Err(Failure::Obsolete),
+                Err(error) => return Err(Failure::Failed(error.into())),
+            }
+        }
+    }
+
+    /// Returns the present layout of the write, if it still has the pool and the home that `entry` states.
+    async fn layout_to_replace(&self, entry: Entry) -> Result<Segment, Failure> {
+        let metadata = self.store().metadata();
+        let reading = metadata.read().await?;
+        let write = metadata.query_small(reading, move |view| query::live_write(view, entry.write_id)).await?;
+        let now = self.store().cluster().confirmed_time();
+        let is_unchanged = |write: &LiveWrite| {
+            Entry::of(write, &self.classes(), now).is_some_and(|found| found.position == entry.position)
+        };
+        write.filter(is_unchanged).map(|write| write.layout).ok_or(Failure::Obsolete)
+    }
+
+    /// Stores the bytes of `old` in the pool `home`, and returns the verified manifest.
+    async fn copy(&self, write: &ActiveWrite, old: &Segment, home: PoolId) -> Result<Segment, Failure> {
+        let classes = self.classes();
+        let pool = classes.pool(home).ok_or(Failure::Obsolete)?;
+        write.set_pool(home);
+        let Medium::Disks(disks) = &pool.medium else {
+            self.shared.pacer.wait_for_turn(old.size).await;
+            let new = tier::upload(self.store().bodies(), write, home, old).await.map_err(Failure::of_source)?;
+            self.note_copied(old.size);
+            return Ok(new);
+        };
+        let shards = self.store().shards();
+        // Each stripe is charged when it is copied. The surcharge for seeks on hard disks is charged here.
+        self.shared.pacer.wait_for_turn(shards.read_charge(old).saturating_sub(old.size)).await;
+        let shard_size = new_shard_size(old.shard_size, shard_unit(self.store().config().shard_unit, disks));
+        DiskCopy { rewriter: self, old, ticket: shards.ticket(write, home)?, disks, shard_size }.run().await
+    }
+
+    /// Proposes the switch to `new`, and deletes `new` if the switch is refused. After an unknown outcome, the switch
+    /// may still take effect, so the copy is left to orphan collection.
+    async fn switch(
+        &self,
+        write: ActiveWrite,
+        write_id: WriteId,
+        old_layout: WriteId,
+        new: Segment,
+    ) -> Result<(), ProposeError> {
+        let switch = SwitchLayout { write_id, old_layout, layout: new.clone(), intent_epoch: write.intent_epoch() };
+        let switched = self.store().metadata().propose(Command::SwitchLayout(Box::new(switch))).await;
+        match &switched {
+            Err(ProposeError::Unknown(_)) if Bug::UnknownOutcomeDiscards.is_injected() => {
+                self.shared.garbage_collector.delete_writes(&[new.write_id]).await;
+            }
+            Ok(_) | Err(ProposeError::Unknown(_)) => {}
+            Err(_) if new.is_at_tier() => self.discard_upload(&new).await,
+            Err(_) => self.discard_shards(write).await,
+        }
+        switched.map(drop)
+    }
+
+    /// Deletes the shards of a copy that will never be adopted. After a failure, orphan collection finds them.
+    async fn discard_shards(&self, write: ActiveWrite) {
+        let layout = write.write_id();
+        drop(write);
+        if let Err(error) = self.shared.garbage_collector.delete_discarded(layout).await {
+            tracing::debug!(%error, "cannot delete the shards of an unused copy");
+        }
+    }
+
+    /// Deletes a refused copy from its tier. After a failure, its objects remain until the tier is swept.
+    async fn discard_upload(&self, new: &Segment) {
+        let layout = new.write_id;
+        let discarding = async {
+            // The refusal may be that of a repeated proposal whose first instance was adopted.
+            let is_adopted = self.store().metadata().query(move |view| query::is_referenced(view, layout)).await?;
+            if is_adopted { Ok(()) } else { tier::delete(self.store().bodies(), new).await }
+        };
+        if let Err(error) = discarding.await {
+            tracing::warn!(%error, "cannot delete an unused copy from a tier");
+        }
+    }
+
+    fn note_copied(&self, bytes: u64) {
+        self.shared.state.lock().meter.add(self.monotonic(), Tally { shards: 0, bytes });
+    }
+}
+
+impl DiskCopy<'_> {
+    async fn run(&self) -> Result<Segment, Failure> {
+        let count = u32::try_from(self.old.size.div_ceil(self.stripe_size())).unwrap_or(u32::MAX);
+        let copies = stream::iter(0..count).map(|number| self.copy_stripe(number).boxed()).buffered(STRIPES_AT_ONCE);
+        let copied: Vec<(CompleteStripe, u128)> = copies.boxed().try_collect().await?;
+        let (stripes, hashes): (Vec<CompleteStripe>, Vec<u128>) = copied.into_iter().unzip();
+        let new = complete_segment(&self.ticket, self.old.size, self.shard_size, &stripes);
+        if Bug::NoReadBack.is_injected() {
+            return Ok(new);
+        }
+        let reads = stream::iter(0..count).map(|number| self.read_back(&new, number).boxed()).buffered(STRIPES_AT_ONCE);
+        let found: Vec<u128> = reads.boxed().try_collect().await?;
+        if found != hashes {
+            tracing::error!(layout = %format_args!("{:032x}", new.write_id.0), "a copy differs from its source");
+            return Err(Error::Unavailable { reason: "a copy differs from its source".to_owned() }.into());
+        }
+        Ok(new)
+    }
+
+    /// Writes stripe `number` of the new layout. Returns it with the hash of its bytes.
+    async fn copy_stripe(&self, number: u32) -> Result<(CompleteStripe, u128), Failure> {
+        let (shared, range) = (&self.rewriter.shared, self.range(number));
+        let size = range.end - range.start;
+        shared.pacer.wait_for_turn(size).await;
+        if self.rewriter.classes().pool(self.ticket.pool).is_none_or(|pool| pool.state != PoolState::Open) {
+            return Err(Failure::Obsolete);
+        }
+        let written_size = footprint(&self.ticket, usize::try_from(size).unwrap_or(usize::MAX), self.disks);
+        let _memory = shared.budget.reserve_without_timeout(memory_size(self.old, &range) + written_size).await?;
+        let read = read_range(shared.store.bodies(), self.old, range, CacheUse::Bypass).await;
+        let pieces = read.map_err(Failure::of_source)?;
+        let hash = self.hash(pieces.clone()).await;
+        let stripe = write_complete_stripe(shared.store.shards(), &self.ticket, number, pieces, self.disks).await?;
+        self.rewriter.note_copied(size);
+        Ok((stripe, hash))
+    }
+
+    /// Reads stripe `number` of the new layout from its disks, and returns the hash of its bytes.
+    async fn read_back(&self, new: &Segment, number: u32) -> Result<u128> {
+        let (shared, range) = (&self.rewriter.shared, self.range(number));
+        shared.pacer.wait_for_turn(0).await;
+        let _memory = shared.budget.reserve_without_timeout(memory_size(new, &range)).await?;
+        let pieces = read_range(shared.store.bodies(), new, range, CacheUse::Bypass).await?;
+        Ok(self.hash(pieces).await)
+    }
+
+    async fn hash(&self, pieces: Vec<Bytes>) -> u128 {
+        let size: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
+        let hash = move || {
+            let mut hasher = XxHash3_128::new();
+            pieces.iter().for_each(|piece| hasher.write(piece));
+            hasher.finish_128()
+        };
+        if size <= INLINE_HASH_SIZE_MAX { hash() } else { self.rewriter.store().env().blocking(hash).await }
+    }
+
+    fn stripe_size(&self) -> u64 {
+        self.ticket.geometry.data_count() as u64 * u64::from(self.shard_size)
+    }
+
+    /// Returns the bytes of the write that stripe `number` of the new layout holds.
+    fn range(&self, number: u32) -> Range<u64> {
+        let start = u64::from(number) * self.stripe_size();
+        start..self.old.size.min(start + self.stripe_size())
+    }
+}
+
+/// Returns the multiple of `old` that is nearest to the pool's shard size `unit`. The shards of an encrypted write hold
+/// whole chunks, and a multiple preserves that.
+fn new_shard_size(old: u32, unit: usize) -> u32 {
+    let (old, unit) = (old.max(1), u32::try_from(unit).unwrap_or(u32::MAX / 2));
+    if Bug::ShardSizeNotKept.is_injected() {
+        return unit;
+    }
+    old * (unit.saturating_add(old / 2) / old).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_new_shard_size_is_the_nearest_multiple_of_the_old(old in 1_u32..8 << 20, unit in 1_u32..8 << 20) {
+            let new = new_shard_size(old, unit as usize);
+            prop_assert!(old <= new && new.is_multiple_of(old));
+            prop_assert!(new.abs_diff(unit) <= (new + old).abs_diff(unit));
+            prop_assert!(new == old || new.abs_diff(unit) <= (new - old).abs_diff(unit));
+            prop_assert_eq!(new_shard_size(new, unit as usize), new, "repeated rewriting does not grow the shards");
+        }
+    }
+}

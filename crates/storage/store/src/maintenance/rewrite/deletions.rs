@@ -1,0 +1,141 @@
+//! Deletes the layouts on the deletion lists of the pools. Only the leader does this.
+//!
+//! A replaced layout is deleted only when every node has its switch on all working metadata mirrors. No node's metadata
+//! can then name a deleted layout, even after a take-over. There is no timeout. Readers are not waited for, because they
+//! continue from the new layout.
+
+use env::Bug;
+use futures_util::future::join_all;
+use meta::command::FreeLayouts;
+use meta::record::{DeletionId, Segment, WriteId};
+use meta::{Command, View, query};
+use placement::PoolId;
+
+use super::Rewriter;
+use super::node_report::{NodeReports, Question};
+use crate::error::{Error, Result};
+use crate::tier;
+
+/// Layouts on disks that are deleted in one step and freed in one command.
+const PAGE_SIZE: usize = 512;
+
+/// Layouts at a tier that are deleted concurrently.
+const TIER_PAGE_SIZE: usize = 16;
+
+impl NodeReports {
+    /// Returns the log index up to which every staying node has all switches, or `None` if one did not respond.
+    pub(super) fn switched_everywhere(&self) -> Option<u64> {
+        let all_respond = self.silent().next().is_none() || Bug::SilentNodeIgnored.is_injected();
+        // A node that joins after `index` was not asked, so later switches have to wait for the next query.
+        all_respond.then(|| self.of_staying().map(|report| report.mirrored_index).fold(self.index, u64::min))
+    }
+}
+
+impl Rewriter {
+    /// Returns those of `pools` whose deletion list is not empty in this node's newest view. It contacts no other node.
+    pub(super) async fn pools_with_deletions(&self, pools: Vec<PoolId>) -> Result<Vec<PoolId>> {
+        let look = move |view: &dyn View| {
+            let mut found = Vec::new();
+            for &pool in &pools {
+                found.extend(query::deletions(view, pool, u64::MAX, None, 1)?.first().map(|_| pool));
+            }
+            Ok(found)
+        };
+        self.store().metadata().query_small(self.store().cluster().consensus().newest(), look).await
+    }
+
+    /// Deletes the shards of the layouts that entered the deletion list of `pool` up to the log index `up_to`. The shards
+    /// on unreachable disks are collected later as orphans.
+    pub(super) async fn free_on_disks(&self, pool: PoolId, up_to: u64) -> Result<()> {
+        loop {
+            let read = move |view: &dyn View| {
+                let page = query::deletions(view, pool, up_to, None, PAGE_SIZE)?;
+                Ok(page.into_iter().map(|(id, _)| id).collect::<Vec<DeletionId>>())
+            };
+            let ids = self.store().metadata().query(read).await?;
+            if ids.is_empty() {
+                return Ok(());
+            }
+            let layouts: Vec<WriteId> = ids.iter().map(|id| id.layout).collect();
+            self.shared.garbage_collector.delete_writes(&layouts).await;
+            self.free(ids).await?;
+        }
+    }
+
+    /// Deletes the listed layouts of all tiers. A tier that fails does not hold up the others.
+    pub(super) async fn free_at_tiers(&self) -> Result<()> {
+        let classes = self.classes();
+        let tiers = classes.pools.keys().copied().filter(|pool| classes.tier(*pool).is_some()).collect();
+        let tiers = self.pools_with_deletions(tiers).await?;
+        let up_to = if tiers.is_empty() { None } else { self.deletable_at_tiers().await? };
+        let mut obstacle = None;
+        if let Some(up_to) = up_to {
+            for freed in join_all(tiers.into_iter().map(|pool| self.free_at_tier(pool, up_to))).await {
+                obstacle = obstacle.or(freed?.map(|error| format!("old copies cannot be deleted ({error})")));
+            }
+        }
+        self.shared.state.lock().deletion_obstacle = obstacle;
+        Ok(())
+    }
+
+    /// Returns the log index up to which the layouts at tiers may be deleted, or `None` if a node did not respond. Their
+    /// lists also hold retired layouts, so the downloads of deleted objects are waited for, as on disks.
+    async fn deletable_at_tiers(&self) -> Result<Option<u64>> {
+        let Some(switched) = self.query_nodes(Question::Report).await?.switched_everywhere() else { return Ok(None) };
+        let elsewhere = self.store().cluster().read_watermark_elsewhere().await;
+        Ok(elsewhere.map(|elsewhere| elsewhere.min(self.store().metadata().read_watermark()).min(switched)))
+    }
+
+    /// Deletes the listed layouts of one tier, and frees those that the tier confirms. Returns the last error of the
+    /// tier. It stops after a step in which every deletion has failed.
+    async fn free_at_tier(&self, pool: PoolId, up_to: u64) -> Result<Option<Error>> {
+        let (mut after, mut failure) = (None, None);
+        loop {
+            let read = move |view: &dyn View| query::deletions(view, pool, up_to, after, TIER_PAGE_SIZE);
+            let page: Vec<(DeletionId, Segment)> = self.store().metadata().query(read).await?;
+            after = page.last().map(|(id, _)| *id);
+            let deletions: Vec<_> =
+                page.iter().map(|(_, layout)| tier::delete(self.store().bodies(), layout)).collect();
+            let mut confirmed = Vec::new();
+            for (deleted, (id, _)) in join_all(deletions).await.into_iter().zip(&page) {
+                match deleted {
+                    Err(error) if !Bug::TierDeleteForgotten.is_injected() => failure = Some(error),
+                    _ => confirmed.push(*id),
+                }
+            }
+            if confirmed.is_empty() {
+                return Ok(failure);
+            }
+            self.free(confirmed).await?;
+        }
+    }
+
+    async fn free(&self, layouts: Vec<DeletionId>) -> Result<()> {
+        let count = layouts.len() as u64;
+        self.store().metadata().propose(Command::FreeLayouts(FreeLayouts { layouts })).await?;
+        metrics::counter!("stonecrop_layouts_freed_total").increment(count);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use placement::NodeId;
+
+    use super::super::node_report::NodeReport;
+    use super::*;
+
+    fn switched(index: u64, staying: &[u64], mirrored: &[(u64, u64)]) -> Option<u64> {
+        let report = |&(node, mirrored_index)| (NodeId(node), NodeReport { mirrored_index, ..NodeReport::default() });
+        let (reports, staying) = (mirrored.iter().map(report).collect(), staying.iter().copied().map(NodeId).collect());
+        NodeReports { index, reports, staying, rate_max: None }.switched_everywhere()
+    }
+
+    #[test]
+    fn deletion_waits_for_every_node_that_stays() {
+        assert_eq!(switched(50, &[1, 2, 3], &[(1, 50), (2, 40), (3, 45)]), Some(40));
+        assert_eq!(switched(50, &[1, 2, 3], &[(1, 50), (3, 45)]), None, "node 2 is silent");
+        assert_eq!(switched(50, &[1, 3], &[(1, 50), (2, 40), (3, 45)]), Some(45), "node 2 is leaving");
+        assert_eq!(switched(50, &[1], &[(1, 60)]), Some(50), "a node may have joined since");
+    }
+}

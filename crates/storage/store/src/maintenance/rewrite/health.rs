@@ -1,0 +1,133 @@
+//! The phrases that the rewriter adds to the health status of the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cluster::HealthStatus;
+use meta::query::Classes;
+
+use super::Rewriter;
+use super::node_report::NodeReports;
+use super::report::{RewriteReport, UnreadableWrite};
+use crate::error::Result;
+
+impl Rewriter {
+    /// Describes the findings of the last audit of each tier.
+    pub(super) async fn tier_warnings(&self, classes: &Classes, nodes: &NodeReports) -> Result<Vec<String>> {
+        // A former leader can still report its findings for a while, so each tier is taken only once.
+        let findings: BTreeMap<_, _> = nodes.reports.values().flat_map(|node| &node.tier_findings).collect();
+        let mut warnings = Vec::new();
+        for (pool, found) in findings {
+            let Some(url) = classes.tier(*pool).map(|tier| &tier.url) else { continue };
+            if 0 < found.missing_count {
+                let names = name_list(&self.describe(found.missing.clone()).await?);
+                warnings.push(format!("data is missing at the tier {url} (objects: {}{names})", found.missing_count));
+            }
+            if 0 < found.unknown_objects {
+                warnings.push(format!(
+                    "the tier {url} has unused objects ({}; `stonecrop admin class sweep` deletes them)",
+                    found.unknown_objects
+                ));
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+impl RewriteReport {
+    /// Adds the progress of rewriting to a health status, and appends warnings about unreadable writes and about tiers.
+    #[must_use]
+    pub fn add_to(&self, status: HealthStatus) -> HealthStatus {
+        let mut warnings = status.warnings.clone();
+        if 0 < self.unreadable_count {
+            let (count, names) = (self.unreadable_count, name_list(&self.unreadable));
+            warnings.push(format!("unreadable data cannot be rewritten (objects: {count}{names})"));
+        }
+        warnings.extend(self.tier_warnings.iter().cloned());
+        let status = status.with_warnings(warnings);
+        match self.progress_phrase() {
+            Some(phrase) => status.with_rewriting(phrase),
+            None => status,
+        }
+    }
+
+    /// Describes the data in closed pools on disks, such as `690 GiB is still stored as 1+0 (62% rewritten, 70 min
+    /// left)`.
+    fn progress_phrase(&self) -> Option<String> {
+        let pools = || self.closed_pools.iter().filter(|pool| 0 < pool.bytes && pool.profile.is_some());
+        let profiles: BTreeSet<String> = pools().filter_map(|pool| Some(pool.profile?.to_string())).collect();
+        let bytes: u64 = pools().map(|pool| pool.bytes).sum();
+        let percent = u128::from(self.bytes_done) * 100 / u128::from(self.bytes_done + self.bytes_left).max(1);
+        let outlook = match (&self.obstacle, self.time_left) {
+            (Some(obstacle), _) => format!(", but {obstacle}"),
+            (None, Some(left)) => format!(", {} left", span_text(left)),
+            (None, None) => String::new(),
+        };
+        let profiles = Vec::from_iter(profiles).join(" or ");
+        (0 < bytes)
+            .then(|| format!("{} is still stored as {profiles} ({percent}% rewritten{outlook})", size_text(bytes)))
+    }
+}
+
+/// Formats the first names for a warning, as `, such as a/b, c/d`.
+fn name_list(writes: &[UnreadableWrite]) -> String {
+    const NAMED_MAX: usize = 3;
+    let names: Vec<&str> = writes.iter().take(NAMED_MAX).map(|write| write.name.as_str()).collect();
+    if names.is_empty() { String::new() } else { format!(", such as {}", names.join(", ")) }
+}
+
+/// Formats a size with at least two digits, such as `690 GiB`.
+fn size_text(bytes: u64) -> String {
+    const UNITS: [&str; 7] = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
+    let power = (bytes / 10).max(1).ilog2() / 10;
+    format!("{} {}", bytes >> (10 * power), UNITS[power as usize])
+}
+
+/// Formats an estimated time, such as `70 min`.
+fn span_text(span: Duration) -> String {
+    match span.as_secs() {
+        seconds @ 0..120 => format!("{seconds} s"),
+        seconds @ 120..7200 => format!("{} min", seconds / 60),
+        seconds @ 7200..172_800 => format!("{} h", seconds / 3600),
+        seconds => format!("{} d", seconds / 86_400),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use meta::record::{PoolState, StorageClass};
+    use placement::PoolId;
+
+    use super::super::report::PoolReport;
+    use super::*;
+
+    #[test]
+    fn the_phrase_gives_the_size_the_progress_and_the_outlook() {
+        let closed = PoolReport {
+            pool: PoolId::FIRST,
+            class: StorageClass::Standard,
+            state: PoolState::Sealed,
+            profile: Some("1+0".parse().unwrap()),
+            disk_kind: None,
+            is_compressed: false,
+            survives_rack: false,
+            tier: None,
+            bytes: 690 << 30,
+            stored_bytes: 690 << 30,
+            tolerance: None,
+        };
+        let mut report = RewriteReport {
+            closed_pools: vec![closed],
+            bytes_left: 690 << 30,
+            bytes_done: 1130 << 30,
+            time_left: Some(Duration::from_secs(4200)),
+            ..RewriteReport::default()
+        };
+        assert_eq!(report.progress_phrase().unwrap(), "690 GiB is still stored as 1+0 (62% rewritten, 70 min left)");
+        report.obstacle = Some("repair comes first".to_owned());
+        assert!(report.progress_phrase().unwrap().ends_with("(62% rewritten, but repair comes first)"));
+        report.closed_pools[0].bytes = 0;
+        assert_eq!(report.progress_phrase(), None);
+        assert_eq!([0, 10_239, 10_240, u64::MAX].map(size_text), ["0 bytes", "10239 bytes", "10 KiB", "15 EiB"]);
+    }
+}

@@ -1,0 +1,282 @@
+//! One pass of the rewriter: counts the misplaced writes, and rewrites those that fall to this node.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::{NoGroup, Topology};
+use futures_util::{FutureExt, StreamExt, stream};
+use meta::View;
+use meta::query::{self, Classes};
+use meta::record::WriteId;
+use parking_lot::Mutex;
+use placement::{PoolId, StripeId};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
+
+use super::copy::Failure;
+use super::survey::{Entry, Homes, Scan, Share, Survey};
+use super::{Rewriter, current_classes};
+use crate::class::FILL_PERCENT_MAX;
+use crate::error::{Error, Result};
+
+/// Writes that are rewritten concurrently, so that their shards share syncs and their switches share log entries.
+const WRITES_AT_ONCE: usize = 8;
+
+/// Maximum total size of the writes that are rewritten concurrently, in KiB. A larger write is rewritten alone. The
+/// limit bounds the work that a crash wastes.
+const KIB_AT_ONCE: u32 = 16 << 10;
+
+/// Queued writes that are looked up at a time.
+const HINTS_AT_ONCE: usize = 256;
+
+/// Maximum number of unreadable writes that are listed individually.
+pub(super) const UNREADABLE_MAX: usize = 20;
+
+/// The writes that a pass could not rewrite.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Failures {
+    /// The first reason why a readable write was not rewritten.
+    pub(super) obstacle: Option<String>,
+    pub(super) unreadable_count: u64,
+    /// The first writes whose old layout cannot be read.
+    pub(super) unreadable: Vec<WriteId>,
+}
+
+/// The figures of a pass that determine when the next one begins.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct PassSummary {
+    /// The misplaced writes of the whole cluster at the start of the pass.
+    pub(super) misplaced: u64,
+    /// The writes that this node has rewritten.
+    pub(super) switched: u64,
+    /// The time that counting the writes took.
+    pub(super) counting: Duration,
+}
+
+/// The rewriting of a series of writes under one assignment of classes to pools.
+struct Batch<'a> {
+    rewriter: &'a Rewriter,
+    homes: Homes,
+    kib_free: Semaphore,
+    progress: Mutex<BatchProgress>,
+}
+
+#[derive(Default)]
+struct BatchProgress {
+    switched: u64,
+    failures: Failures,
+    /// The pairs of pool and home pool that are skipped, because a tier among them has failed.
+    blocked: BTreeSet<(PoolId, PoolId)>,
+}
+
+/// A guard that keeps the other tasks of this node from copying the same write.
+struct Claim<'a> {
+    rewriter: &'a Rewriter,
+    write_id: WriteId,
+}
+
+impl Rewriter {
+    /// Counts the live writes, and rewrites the misplaced ones in this node's share. The pools with the least parity
+    /// come first. The pass ends early if a class changes or an operator pauses rebalancing.
+    pub(super) async fn pass(&self) -> Result<PassSummary> {
+        let (classes, index) = current_classes(self.store()).await?;
+        self.forget_failures_unless(&Homes::of(&classes));
+        let share = self.refresh_limits().await?;
+        let started = self.monotonic();
+        let survey = self.survey().await?;
+        let counting = self.monotonic().saturating_sub(started);
+        let batch = Batch::new(self, &classes);
+        tokio::select! {
+            biased;
+            rewritten = batch.rewrite_share(&survey, share, classes, index) => rewritten?,
+            never = self.keep_limits_fresh() => match never {},
+        }
+        let BatchProgress { switched, failures, .. } = batch.progress.into_inner();
+        self.shared.state.lock().failures = failures;
+        Ok(PassSummary { misplaced: survey.misplaced_writes(), switched, counting })
+    }
+
+    /// Rewrites the writes that requests have queued, until the queue is empty. The next pass retries any that fail.
+    pub(super) async fn rewrite_hinted(&self) {
+        let rewriting = async {
+            loop {
+                let hinted = self.store().rewrite_hints().take(HINTS_AT_ONCE);
+                if hinted.is_empty() {
+                    return Ok(());
+                }
+                self.rewrite_listed(hinted).await?;
+            }
+        };
+        let rewritten: Result<()> = tokio::select! {
+            biased;
+            rewritten = rewriting => rewritten,
+            never = self.keep_limits_fresh() => match never {},
+        };
+        if let Err(error) = rewritten {
+            tracing::warn!(%error, "cannot look up the queued writes; the next pass will rewrite them");
+        }
+    }
+
+    async fn rewrite_listed(&self, writes: Vec<WriteId>) -> Result<()> {
+        let (classes, _) = current_classes(self.store()).await?;
+        let (batch, now) = (Batch::new(self, &classes), self.store().cluster().confirmed_time());
+        let look_up = move |view: &dyn View| {
+            let mut entries = Vec::new();
+            for write_id in writes {
+                entries.extend(query::live_write(view, write_id)?.and_then(|write| Entry::of(&write, &classes, now)));
+            }
+            entries.retain(|entry| entry.position.is_misplaced());
+            Ok(entries)
+        };
+        let entries = self.store().metadata().query(look_up).await?;
+        if !entries.is_empty() {
+            self.refresh_limits_if_stale().await?;
+            batch.rewrite_all(entries).await;
+        }
+        Ok(())
+    }
+
+    /// Follows changes of the rate limit and of the free space for as long as the future is polled.
+    async fn keep_limits_fresh(&self) -> Infallible {
+        loop {
+            self.store().env().clock.sleep(self.limits_lifetime()).await;
+            if let Err(error) = self.refresh_limits_if_stale().await {
+                tracing::debug!(%error, "cannot refresh the limits of the rewriter");
+            }
+        }
+    }
+
+    /// Clears the failures of the last pass unless it ran under `homes`.
+    fn forget_failures_unless(&self, homes: &Homes) {
+        let mut state = self.shared.state.lock();
+        if state.survey.as_ref().is_none_or(|survey| survey.homes != *homes) {
+            state.failures = Failures::default();
+        }
+    }
+}
+
+impl<'a> Batch<'a> {
+    fn new(rewriter: &'a Rewriter, classes: &Classes) -> Self {
+        let kib_free = Semaphore::new(KIB_AT_ONCE as usize);
+        Self { rewriter, homes: Homes::of(classes), kib_free, progress: Mutex::default() }
+    }
+
+    /// Scans the write index once for each degree of parity among the pools that `share` has to leave.
+    async fn rewrite_share(&self, survey: &Survey, share: Share, classes: Arc<Classes>, index: u64) -> Result<()> {
+        let topology = self.rewriter.store().cluster().topology();
+        // Tiers have no table, and come last.
+        let parity = |pool| topology.table_of(pool).map_or(u8::MAX, |table| table.profile().parity());
+        let parities: BTreeSet<u8> = survey.own_bytes_left.keys().map(|position| parity(position.pool)).collect();
+        for wanted in parities {
+            let mut scan = Scan::new(self.rewriter.store(), classes.clone(), index);
+            while !self.is_over() {
+                let Some(mut page) = scan.next_page().await? else { break };
+                page.retain(|Entry { write_id, position, .. }| {
+                    position.is_misplaced() && share.contains(*write_id) && parity(position.pool) == wanted
+                });
+                self.rewrite_all(page).await;
+            }
+        }
+        Ok(())
+    }
+
+    fn is_over(&self) -> bool {
+        self.rewriter.store().cluster().paused_work().rebalance || Homes::of(&self.rewriter.classes()) != self.homes
+    }
+
+    async fn rewrite_all(&self, entries: Vec<Entry>) {
+        let rewrites = stream::iter(entries).map(|entry| self.rewrite(entry).boxed());
+        rewrites.buffer_unordered(WRITES_AT_ONCE).boxed().collect::<()>().await;
+    }
+
+    async fn rewrite(&self, entry: Entry) {
+        let kib = u32::try_from(entry.amount.bytes >> 10).unwrap_or(u32::MAX).min(KIB_AT_ONCE);
+        let Ok(_turn) = self.kib_free.acquire_many(kib).await else { return };
+        if self.is_over() || self.progress.lock().blocked.contains(&(entry.position.pool, entry.position.home)) {
+            return;
+        }
+        if let Some(obstacle) = self.obstacle(&self.rewriter.store().cluster().topology(), &entry) {
+            return self.note_obstacle(obstacle);
+        }
+        let Some(_claim) = Claim::new(self.rewriter, entry.write_id) else { return };
+        let outcome = match self.rewriter.rewrite(entry).await {
+            Ok(()) => {
+                self.note_switched(&entry);
+                "switched"
+            }
+            Err(Failure::Obsolete) => "obsolete",
+            Err(Failure::Unreadable(error)) => {
+                self.note_unreadable(&entry, &error);
+                "unreadable"
+            }
+            Err(Failure::Failed(error)) => {
+                if matches!(error, Error::TierUnavailable { .. }) {
+                    self.progress.lock().blocked.insert((entry.position.pool, entry.position.home));
+                }
+                self.note_obstacle(error.to_string());
+                "failed"
+            }
+        };
+        metrics::counter!("stonecrop_rewrites_total", "outcome" => outcome).increment(1);
+    }
+
+    /// Returns the reason why the disks of the write's home pool cannot take it now.
+    fn obstacle(&self, topology: &Topology, entry: &Entry) -> Option<String> {
+        let profile = topology.table_of(entry.position.home)?.profile();
+        match topology.choose_complete(entry.position.home, StripeId { write_id: entry.write_id.0, number: 0 }) {
+            Ok(_) => {}
+            Err(NoGroup::DisksFull) => return Some(format!("{profile} needs disks that are full")),
+            Err(_) => return Some(format!("{profile} needs disks that do not respond")),
+        }
+        let new_size = entry.amount.bytes.div_ceil(u64::from(profile.data())) * profile.shards() as u64;
+        let disk = self.rewriter.shared.state.lock().crowded.burdened_by(entry, new_size)?;
+        let disk = topology.disks().get(&disk)?;
+        Some(format!("disk {} of node {} is more than {FILL_PERCENT_MAX}% full", disk.path.display(), disk.node.0))
+    }
+
+    fn note_switched(&self, entry: &Entry) {
+        self.progress.lock().switched += 1;
+        metrics::counter!("stonecrop_rewritten_bytes_total").increment(entry.amount.bytes);
+        let mut state = self.rewriter.shared.state.lock();
+        // A write was rewritten, so the obstacle of the last pass may be gone.
+        state.failures.obstacle = None;
+        let is_own = state.share.contains(entry.write_id);
+        let left = state.survey.as_mut().and_then(|survey| survey.own_bytes_left.get_mut(&entry.position));
+        if let Some(left) = left.filter(|_| is_own) {
+            *left = left.saturating_sub(entry.amount.bytes);
+        }
+    }
+
+    fn note_unreadable(&self, entry: &Entry, error: &Error) {
+        let failures = &mut self.progress.lock().failures;
+        failures.unreadable_count += 1;
+        if failures.unreadable.len() < UNREADABLE_MAX {
+            failures.unreadable.push(entry.write_id);
+            let write = format!("{:032x}", entry.write_id.0);
+            tracing::debug!(write, %error, "cannot read a write to rewrite it");
+        }
+    }
+
+    fn note_obstacle(&self, obstacle: String) {
+        self.progress.lock().failures.obstacle.get_or_insert(obstacle);
+    }
+}
+
+impl<'a> Claim<'a> {
+    /// Returns `None` if another task is copying the write.
+    fn new(rewriter: &'a Rewriter, write_id: WriteId) -> Option<Self> {
+        let mut state = rewriter.shared.state.lock();
+        if state.copying.is_empty() {
+            rewriter.shared.pacer.resume();
+        }
+        state.copying.insert(write_id).then(|| Self { rewriter, write_id })
+    }
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        self.rewriter.shared.state.lock().copying.remove(&self.write_id);
+    }
+}

@@ -1,0 +1,186 @@
+//! The background tasks of the rewriter. A store with a single pool does no work in any of them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use meta::query::Classes;
+
+use super::pass::PassSummary;
+use super::{Rewriter, has_several_pools};
+use crate::maintenance::background::log_failure;
+
+/// Ratio of the pause between passes to the time that counting takes, and the longest pause.
+const PAUSE_FACTOR: u32 = 100;
+const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// Ratio of the pause to the time that a pass has spent on writes that it could not rewrite. It also replaces
+/// `PAUSE_FACTOR` if writes are left and the topology has changed, because a disk or a node may have returned.
+const RETRY_FACTOR: u32 = 10;
+
+/// Interval between the leader's checks of the pools while layouts or pools wait for deletion, and at other times.
+const BUSY_PERIOD: Duration = Duration::from_millis(250);
+const IDLE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The time from the end of a pass to the next one, unless a class changes or an operator resumes rebalancing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Pause {
+    /// The time after which a change of the topology starts the next pass.
+    shortest: Duration,
+    longest: Duration,
+}
+
+impl Pause {
+    /// Returns the pause after a pass that took the time `took`.
+    fn after(pass: PassSummary, took: Duration, pause_min: Duration) -> Self {
+        let bounded = |pause: Duration| pause.min(PAUSE_MAX).max(pause_min);
+        let longest = bounded(pass.counting * PAUSE_FACTOR + took.saturating_sub(pass.counting) * RETRY_FACTOR);
+        match pass {
+            PassSummary { switched: 1.., .. } => Self { shortest: Duration::ZERO, longest: Duration::ZERO },
+            PassSummary { misplaced: 1.., .. } => Self { shortest: bounded(pass.counting * RETRY_FACTOR), longest },
+            PassSummary { .. } => Self { shortest: longest, longest },
+        }
+    }
+}
+
+impl Rewriter {
+    /// Runs passes over the write index for as long as there are several pools.
+    pub(crate) async fn run_passes(self) {
+        let mut paused = self.store().cluster().subscribe_paused_work();
+        loop {
+            let classes = self.wait_for_classes(has_several_pools).await;
+            paused.mark_unchanged();
+            let mut topologies = self.store().cluster().subscribe();
+            let pause = self.timed_pass().await;
+            let clock = &self.store().env().clock;
+            let topology_changed = async {
+                clock.sleep(pause.shortest).await;
+                topologies.changed().await
+            };
+            tokio::select! {
+                biased;
+                () = clock.sleep(pause.longest) => {}
+                _ = self.wait_for_classes(|now| *now != *classes) => {}
+                Ok(()) = paused.changed() => {}
+                Ok(()) = topology_changed => {}
+            }
+        }
+    }
+
+    async fn timed_pass(&self) -> Pause {
+        let (started, pause_min) = (self.monotonic(), self.store().config().rewrite_pause_min);
+        let passed = self.pass().await;
+        let pass = *passed.as_ref().unwrap_or(&PassSummary::default());
+        if passed.is_err() {
+            log_failure("rewrite", passed);
+            return Pause { shortest: pause_min, longest: pause_min };
+        }
+        let is_crowded = self.shared.state.lock().crowded.includes(self.store().cluster().node());
+        if 0 < pass.misplaced && pass.switched == 0 && is_crowded {
+            // Rebalancing leaves its old shards for garbage collection, which would otherwise run only minutes later.
+            log_failure("collect", self.shared.garbage_collector.run().await);
+        }
+        Pause::after(pass, self.monotonic().saturating_sub(started), pause_min)
+    }
+
+    /// Rewrites the writes that requests queue.
+    pub(crate) async fn run_hinted(self) {
+        loop {
+            self.store().rewrite_hints().wait().await;
+            self.rewrite_hinted().await;
+        }
+    }
+
+    /// Completes the surveys that took too long for the request that started them.
+    pub(crate) async fn run_surveys(self) {
+        loop {
+            self.shared.survey_requests.notified().await;
+            log_failure("count", self.survey().await);
+        }
+    }
+
+    /// On the leader, deletes replaced layouts on disks, and seals and drops closed pools.
+    pub(crate) async fn run_pools(self) {
+        loop {
+            self.wait_for_classes(has_several_pools).await;
+            let tended = if self.store().is_leader() { self.tend_pools().await } else { Ok(false) };
+            let period = if matches!(tended, Ok(true)) { BUSY_PERIOD } else { IDLE_PERIOD };
+            log_failure("pools", tended);
+            self.store().env().clock.sleep(period).await;
+        }
+    }
+
+    /// On the leader, deletes the listed layouts at tiers. It is a task of its own, because a tier can hang.
+    pub(crate) async fn run_tier_deletions(self) {
+        loop {
+            self.wait_for_classes(has_tier).await;
+            if self.store().is_leader() {
+                log_failure("tier deletions", self.free_at_tiers().await);
+            } else {
+                self.shared.state.lock().deletion_obstacle = None;
+            }
+            let has_failed = self.shared.state.lock().deletion_obstacle.is_some();
+            let period = if has_failed { self.store().config().rewrite_pause_min } else { IDLE_PERIOD };
+            self.store().env().clock.sleep(period).await;
+        }
+    }
+
+    /// On the leader, audits the tiers once per scrub period. The schedule is kept in memory, so a new leader audits
+    /// within one intent epoch. An audit that has failed or has found differences is repeated after the audit period.
+    pub(crate) async fn run_tier_audits(self) {
+        let (config, mut due) = (self.store().config(), Duration::ZERO);
+        loop {
+            self.wait_for_classes(has_tier).await;
+            tokio::select! {
+                biased;
+                () = self.shared.audit_requests.notified() => due = Duration::ZERO,
+                () = self.store().env().clock.sleep(config.epoch_period.min(config.scrub_period)) => {}
+            }
+            if !self.store().is_leader() {
+                self.shared.state.lock().tier_findings.clear();
+                due = Duration::ZERO;
+            } else if due <= self.monotonic() {
+                let audited = self.audit_tiers().await;
+                let period = if matches!(audited, Ok(true)) { config.scrub_period } else { config.audit_period };
+                due = self.monotonic() + period.min(config.scrub_period);
+                log_failure("tier audit", audited);
+            }
+        }
+    }
+
+    /// Waits until the classes and pools satisfy `is_wanted`, and returns them.
+    async fn wait_for_classes(&self, is_wanted: impl Fn(&Classes) -> bool) -> Arc<Classes> {
+        let mut topologies = self.store().cluster().subscribe();
+        let found = topologies.wait_for(|topology| is_wanted(topology.classes())).await;
+        let found = found.map(|topology| topology.classes().clone());
+        match found {
+            Ok(classes) => classes,
+            // The topology channel closes only when the node stops.
+            Err(_) => std::future::pending().await,
+        }
+    }
+}
+
+fn has_tier(classes: &Classes) -> bool {
+    classes.pools.keys().any(|pool| classes.tier(*pool).is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the shortest and the longest pause in seconds, after a pass that counted for `counting` milliseconds.
+    fn pause(misplaced: u64, switched: u64, counting: u64, took: u64) -> (u64, u64) {
+        let pass = PassSummary { misplaced, switched, counting: Duration::from_millis(counting) };
+        let pause = Pause::after(pass, Duration::from_millis(took), Duration::from_secs(5));
+        (pause.shortest.as_secs(), pause.longest.as_secs())
+    }
+
+    #[test]
+    fn passes_that_rewrite_nothing_take_a_hundredth_of_the_time() {
+        assert_eq!(pause(9, 1, 60_000, 90_000), (0, 0));
+        assert_eq!(pause(0, 0, 1, 1), (5, 5));
+        assert_eq!(pause(0, 0, 60_000, 60_000), (6000, 6000));
+        assert_eq!(pause(0, 0, 3_600_000, 3_600_000), (86_400, 86_400));
+        assert_eq!(pause(9, 0, 1000, 31_000), (10, 400));
+    }
+}

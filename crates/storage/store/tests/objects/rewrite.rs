@@ -1,0 +1,273 @@
+//! The rewriter moves existing data to a new profile, reports its progress, and loses nothing when it is interrupted.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cluster::{NodeCommand, Work};
+use env::SimFiles;
+use erasure::ShardIdentity;
+use store::bucket::NewBucket;
+use store::{Background, Deletion, Error, Freshness, Maintenance, RewriteReport, StoreConfig};
+
+use crate::members::{Settings, World};
+use crate::node::{Node, bytes, disk_path, finish_rewriting, held_by, set_profile};
+
+const SIZES: [usize; 8] = [0, 900, (16 << 10) + 1, 64 << 10, 100_000, 256 << 10, (512 << 10) + 1, 1_300_000];
+
+type Objects = BTreeMap<String, Vec<u8>>;
+
+fn objects(count: usize) -> Objects {
+    (0..count).map(|number| (format!("key-{number}"), bytes(number as u64, SIZES[number % SIZES.len()]))).collect()
+}
+
+/// Returns the total size of the objects that are not stored inline.
+fn striped_bytes(objects: &Objects) -> u64 {
+    objects.values().map(|body| body.len() as u64).filter(|size| 16 << 10 < *size).sum()
+}
+
+async fn node_with(objects: &Objects, disk_count: usize, profile: &str) -> Node {
+    let node = Node::start(disk_count, profile).await;
+    for (key, body) in objects {
+        node.put(key, body.clone()).await.unwrap();
+    }
+    node
+}
+
+async fn assert_readable(node: &Node, objects: &Objects, when: &str) {
+    for (key, body) in objects {
+        assert!(node.get(key).await.unwrap() == *body, "{key} {when}");
+    }
+}
+
+fn shard_bytes(node: &Node) -> u64 {
+    let topology = node.cluster.topology();
+    topology.local_disks().flat_map(|disk| held_by(disk)).map(|shard| u64::from(shard.entry.size)).sum()
+}
+
+fn identities(node: &Node) -> Vec<ShardIdentity> {
+    node.cluster.topology().local_disks().flat_map(|disk| held_by(disk)).map(|shard| shard.identity).collect()
+}
+
+async fn report(maintenance: &Maintenance) -> RewriteReport {
+    maintenance.rewriter().report(Freshness::LastPass).await.unwrap()
+}
+
+async fn run_passes(maintenance: &Maintenance) -> RewriteReport {
+    for _ in 0..4 {
+        maintenance.rewriter().run_pass().await.unwrap();
+    }
+    report(maintenance).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_change_of_the_profile_leaves_the_shards_of_a_fresh_store() {
+    let objects = objects(16);
+    let node = node_with(&objects, 12, "1+0").await;
+    let appended = || node.cluster.topology().local_disks().map(|disk| disk.stats().appended_bytes).sum::<u64>();
+    for profile in ["1+1", "4+2", "8+4", "2+2"] {
+        let appended_before = appended();
+        node.set_profile(profile).await;
+        node.finish_rewriting().await;
+        let fresh = shard_bytes(&node_with(&objects, 12, profile).await);
+        assert_eq!((shard_bytes(&node), appended() - appended_before), (fresh, fresh), "{profile}");
+        assert_readable(&node, &objects, profile).await;
+        let fsck = node.maintenance.fsck().await.unwrap();
+        assert!(fsck.is_clean(), "{profile}: {fsck:?}");
+    }
+    node.lose(&[0, 5]).await;
+    assert_readable(&node, &objects, "without two disks").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_report_follows_a_change_from_the_pause_to_the_end() {
+    let objects = objects(8);
+    let (node, total) = (node_with(&objects, 6, "1+0").await, striped_bytes(&objects));
+    let idle = report(&node.maintenance).await;
+    assert!(idle.is_finished && idle.counted_at.is_none(), "{idle:?}");
+    let counted = node.maintenance.rewriter().report(Freshness::Now).await.unwrap();
+    assert_eq!((counted.classes[0].bytes, counted.classes[0].writes), (total, 6));
+
+    node.cluster.pause(Work::Rebalance).await.unwrap();
+    node.cluster.subscribe_paused_work().wait_for(|paused| paused.rebalance).await.unwrap();
+    node.set_profile("4+2").await;
+    assert_eq!(report(&node.maintenance).await.bytes_left, total, "before the first pass");
+    let paused = run_passes(&node.maintenance).await;
+    assert_eq!((paused.bytes_left, paused.closed_pools[0].bytes, paused.is_finished), (total, total, false));
+    let sentence = paused.add_to(node.store.health_status()).sentence();
+    assert!(sentence.contains("is still stored as 1+0 (0% rewritten, but rebalancing is paused)"), "{sentence}");
+
+    node.cluster.resume(Work::Rebalance).await.unwrap();
+    node.finish_rewriting().await;
+    let done = report(&node.maintenance).await;
+    assert_eq!((done.bytes_left, done.classes[0].pool.bytes, done.obstacle), (0, total, None));
+    assert_eq!((done.classes[0].pool.stored_bytes, done.closed_pools), (shard_bytes(&node), Vec::new()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rate_limit_survives_a_restart_and_zero_is_refused() {
+    let node = Node::start(1, "1+0").await;
+    assert!(matches!(node.maintenance.rewriter().set_rate(Some(0)).await, Err(Error::InvalidRequest(_))));
+    node.maintenance.rewriter().set_rate(Some(5 << 20)).await.unwrap();
+    let node = Node::open(node.stop().await, 1, "1+0").await;
+    assert_eq!(report(&node.maintenance).await.rate_max, Some(5 << 20));
+    node.maintenance.rewriter().set_rate(None).await.unwrap();
+    assert_eq!(report(&node.maintenance).await.rate_max, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unreadable_object_is_named_and_keeps_its_shards_and_its_pool() {
+    let node = Node::start(6, "1+0").await;
+    node.put("damaged", bytes(1, 300_000)).await.unwrap();
+    let disk = node.cluster.topology().local_disks().find(|disk| !held_by(disk).is_empty()).unwrap().clone();
+    disk.delete(vec![held_by(&disk)[0].identity]).await.unwrap();
+    let (kept, objects) = (identities(&node), Objects::from([("intact".to_owned(), bytes(2, 100_000))]));
+    node.put("intact", objects["intact"].clone()).await.unwrap();
+    node.set_profile("4+2").await;
+
+    let stuck = run_passes(&node.maintenance).await;
+    assert!(stuck.is_stuck && !stuck.is_finished && stuck.closed_pools.len() == 1, "{stuck:?}");
+    assert_eq!((stuck.unreadable_count, stuck.unreadable[0].name.as_str()), (1, "bucket/damaged"));
+    assert!(stuck.add_to(node.store.health_status()).sentence().contains("bucket/damaged"));
+    assert!(kept.iter().all(|shard| identities(&node).contains(shard)), "a shard of the damaged object was deleted");
+
+    node.store.delete_object(&node.bucket().await, Deletion::of("damaged")).await.unwrap();
+    node.finish_rewriting().await;
+    assert_readable(&node, &objects, "at the end").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_moves_while_a_disk_of_every_group_is_absent() {
+    let objects = objects(8);
+    let node = node_with(&objects, 6, "2+2").await;
+    node.set_profile("4+2").await;
+    let before = node.shard_count();
+    node.lose(&[3]).await;
+    let waiting = run_passes(&node.maintenance).await;
+    assert_eq!(waiting.obstacle.as_deref(), Some("4+2 needs disks that do not respond"));
+    assert_eq!((waiting.bytes_left, waiting.is_stuck), (striped_bytes(&objects), false));
+    node.lose(&[]).await;
+    assert_eq!(node.shard_count(), before);
+    node.finish_rewriting().await;
+    assert_readable(&node, &objects, "after the disk has returned").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_narrower_profile_frees_disks_that_are_nearly_full() {
+    let files = SimFiles::new(1);
+    (0..6).for_each(|disk| files.set_capacity(&disk_path(disk), 120 << 20));
+    let node = Node::open(files, 6, "3+3").await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    let mut objects = Objects::new();
+    while node.cluster.file_system_space().await.iter().all(|space| space.live < 11 * space.free) {
+        let (key, body) = (format!("key-{}", objects.len()), bytes(objects.len() as u64, 1 << 20));
+        if node.put(&key, body.clone()).await.is_err() {
+            break;
+        }
+        objects.insert(key, body);
+    }
+    let before = shard_bytes(&node);
+    node.set_profile("4+2").await;
+    for _ in 0..objects.len() {
+        node.maintenance.rewriter().run_pass().await.unwrap();
+        for disk in node.cluster.topology().local_disks() {
+            disk.compact().await.unwrap();
+        }
+    }
+    node.finish_rewriting().await;
+    assert!(shard_bytes(&node) < before / 5 * 4);
+    assert_readable(&node, &objects, "at the end").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn power_failures_during_a_rewrite_lose_nothing_and_leave_nothing() {
+    let objects = objects(32);
+    let mut node = node_with(&objects, 6, "1+1").await;
+    node.set_profile("4+2").await;
+    for seed in 0..6 {
+        // The power fails once the pass has written a number of shards that varies with the seed.
+        let target = node.shard_count() + 7 + 11 * seed as usize;
+        let progress = async {
+            while node.shard_count() < target {
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::select! {
+            passed = node.maintenance.rewriter().run_pass() => passed.unwrap(),
+            () = progress => {}
+        }
+        node = Node::open(node.cut_power(seed).await, 6, "1+1").await;
+        assert_readable(&node, &objects, &format!("after power failure {seed}")).await;
+    }
+    node.finish_rewriting().await;
+    for _ in 0..3 {
+        node.maintenance.intent_epochs().advance().await.unwrap();
+        node.maintenance.garbage_collector().run().await.unwrap();
+    }
+    assert_eq!(shard_bytes(&node), shard_bytes(&node_with(&objects, 6, "4+2").await));
+    assert_readable(&node, &objects, "at the end").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_background_tasks_finish_two_changes_while_objects_are_overwritten() {
+    let config = StoreConfig { rewrite_pause_min: Duration::from_millis(20), ..Node::config() };
+    let Node { store, maintenance, queues, cluster, .. } = Node::open_with(SimFiles::new(1), 6, "1+0", config).await;
+    store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    let (background, mut objects) = (Background::start(&maintenance, queues), Objects::new());
+    for number in 0..200 {
+        let (key, body) = (format!("key-{}", number % 40), bytes(number, SIZES[number as usize % 7]));
+        crate::members::put(&store, &key, body.clone()).await.unwrap();
+        objects.insert(key, body);
+        match number {
+            40 => set_profile(&store, "2+1").await,
+            50 => set_profile(&store, "4+2").await,
+            _ => {}
+        }
+    }
+    let finishing = async {
+        while !report(&maintenance).await.is_finished {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let finished = tokio::time::timeout(Duration::from_secs(120), finishing).await;
+    assert!(finished.is_ok(), "{:?}", report(&maintenance).await);
+    for (key, body) in &objects {
+        assert!(crate::members::get(&store, key).await.unwrap() == *body, "{key}");
+    }
+    background.stop().await;
+    cluster.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave() {
+    let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("1+1", Node::config()) };
+    let (mut world, objects) = (World::start(settings, 4, 1).await, objects(32));
+    for (key, body) in &objects {
+        world.members[0].put(key, body.clone()).await.unwrap();
+    }
+    set_profile(&world.members[0].store, "2+1").await;
+    let position = world.members.iter().rposition(|member| !member.cluster.is_leader()).unwrap();
+    let silent = world.members.remove(position);
+    let (silent_node, old_shards) = (silent.cluster.node(), world.inventory());
+    silent.kill().await;
+
+    let nodes: Vec<&Maintenance> = world.members.iter().map(|member| &member.maintenance).collect();
+    let mut waiting = report(nodes[0]).await;
+    while waiting.bytes_done == 0 {
+        for node in &nodes {
+            waiting = run_passes(node).await;
+        }
+    }
+    assert!(!waiting.is_finished && waiting.obstacle.is_some(), "{waiting:?}");
+    let shards = world.inventory();
+    assert!(old_shards.keys().all(|shard| shards.contains_key(shard)), "an old shard was deleted");
+
+    world.members[0].cluster.command_node(silent_node.0, NodeCommand::Remove).await.unwrap();
+    world.settle().await;
+    finish_rewriting(&nodes).await;
+    let shards = world.inventory();
+    assert!(old_shards.keys().all(|shard| !shards.contains_key(shard)), "an old shard is left");
+    for (key, body) in &objects {
+        assert!(world.members[1].get(key).await.unwrap() == *body, "{key}");
+    }
+    world.close().await;
+}
