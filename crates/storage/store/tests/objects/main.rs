@@ -10,6 +10,8 @@
 
 mod annotations;
 mod append;
+mod class_changes;
+mod class_writes;
 mod compression;
 mod conditions;
 mod degraded;
