@@ -4,6 +4,7 @@
 
 mod consensus;
 mod disks;
+mod kinds;
 mod levels;
 mod machines;
 mod pools;
