@@ -31,7 +31,7 @@ pub use file::{
 };
 pub use memory::{memory_allowed, memory_installed};
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive};
-pub use probe::{Bug, CoveragePoint};
+pub use probe::{Bug, CoveragePoint, Mishap};
 pub use process::ProcessUsage;
 pub use task::{DeferredWork, DeferringSpawn, Pace, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker};
 pub use throttle::Throttle;
