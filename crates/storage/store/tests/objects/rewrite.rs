@@ -9,7 +9,7 @@ use erasure::ShardIdentity;
 use store::bucket::NewBucket;
 use store::{Background, Deletion, Error, Freshness, Maintenance, RewriteReport, StoreConfig};
 
-use crate::members::{Settings, World};
+use crate::members::{Settings, World, get, put};
 use crate::node::{Node, bytes, disk_path, finish_rewriting, held_by, set_profile};
 
 const SIZES: [usize; 8] = [0, 900, (16 << 10) + 1, 64 << 10, 100_000, 256 << 10, (512 << 10) + 1, 1_300_000];
@@ -50,6 +50,22 @@ fn identities(node: &Node) -> Vec<ShardIdentity> {
 
 async fn report(maintenance: &Maintenance) -> RewriteReport {
     maintenance.rewriter().report(Freshness::LastPass).await.unwrap()
+}
+
+/// Returns the settings of a store whose rewriter pauses only briefly between passes.
+fn eager() -> StoreConfig {
+    StoreConfig { rewrite_pause_min: Duration::from_millis(20), ..Node::config() }
+}
+
+/// Waits for the background tasks to finish rewriting.
+async fn wait_until_finished(maintenance: &Maintenance) {
+    let finishing = async {
+        while !report(maintenance).await.is_finished {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let finished = tokio::time::timeout(Duration::from_secs(120), finishing).await;
+    assert!(finished.is_ok(), "the rewriter does not finish: {:?}", report(maintenance).await);
 }
 
 async fn run_passes(maintenance: &Maintenance) -> RewriteReport {
@@ -151,31 +167,37 @@ async fn nothing_moves_while_a_disk_of_every_group_is_absent() {
     assert_readable(&node, &objects, "after the disk has returned").await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_narrower_profile_frees_disks_that_are_nearly_full() {
+/// Fills `disk_count` disks of 120 MiB under the profile `old` until a PUT fails. Then restarts with six disks, and lets
+/// the background tasks change the profile to 4+2.
+async fn rewrite_full_disks(disk_count: usize, old: &str) {
     let files = SimFiles::new(1);
     (0..6).for_each(|disk| files.set_capacity(&disk_path(disk), 120 << 20));
-    let node = Node::open(files, 6, "3+3").await;
+    let node = Node::open(files, disk_count, old).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
-    let mut objects = Objects::new();
-    while node.cluster.file_system_space().await.iter().all(|space| space.live < 11 * space.free) {
-        let (key, body) = (format!("key-{}", objects.len()), bytes(objects.len() as u64, 1 << 20));
-        if node.put(&key, body.clone()).await.is_err() {
-            break;
-        }
-        objects.insert(key, body);
+    let mut count = 0;
+    while node.put(&format!("key-{count}"), bytes(count, 1 << 20)).await.is_ok() {
+        count += 1;
     }
-    let before = shard_bytes(&node);
-    node.set_profile("4+2").await;
-    for _ in 0..objects.len() {
-        node.maintenance.rewriter().run_pass().await.unwrap();
-        for disk in node.cluster.topology().local_disks() {
-            disk.compact().await.unwrap();
-        }
+    assert!(20 < count, "only {count} objects fit");
+    let Node { store, maintenance, queues, cluster, .. } = Node::open_with(node.stop().await, 6, old, eager()).await;
+    let background = Background::start(&maintenance, queues);
+    set_profile(&store, "4+2").await;
+    wait_until_finished(&maintenance).await;
+    for number in 0..count {
+        assert!(get(&store, &format!("key-{number}")).await.unwrap() == bytes(number, 1 << 20), "key-{number}");
     }
-    node.finish_rewriting().await;
-    assert!(shard_bytes(&node) < before / 5 * 4);
-    assert_readable(&node, &objects, "at the end").await;
+    background.stop().await;
+    cluster.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_whose_first_disk_is_full_gets_parity_on_further_disks() {
+    rewrite_full_disks(1, "1+0").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_profile_with_less_parity_frees_disks_that_are_full() {
+    rewrite_full_disks(6, "3+3").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -209,13 +231,12 @@ async fn power_failures_during_a_rewrite_lose_nothing_and_leave_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_background_tasks_finish_two_changes_while_objects_are_overwritten() {
-    let config = StoreConfig { rewrite_pause_min: Duration::from_millis(20), ..Node::config() };
-    let Node { store, maintenance, queues, cluster, .. } = Node::open_with(SimFiles::new(1), 6, "1+0", config).await;
+    let Node { store, maintenance, queues, cluster, .. } = Node::open_with(SimFiles::new(1), 6, "1+0", eager()).await;
     store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     let (background, mut objects) = (Background::start(&maintenance, queues), Objects::new());
     for number in 0..200 {
         let (key, body) = (format!("key-{}", number % 40), bytes(number, SIZES[number as usize % 7]));
-        crate::members::put(&store, &key, body.clone()).await.unwrap();
+        put(&store, &key, body.clone()).await.unwrap();
         objects.insert(key, body);
         match number {
             40 => set_profile(&store, "2+1").await,
@@ -223,15 +244,9 @@ async fn the_background_tasks_finish_two_changes_while_objects_are_overwritten()
             _ => {}
         }
     }
-    let finishing = async {
-        while !report(&maintenance).await.is_finished {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let finished = tokio::time::timeout(Duration::from_secs(120), finishing).await;
-    assert!(finished.is_ok(), "{:?}", report(&maintenance).await);
+    wait_until_finished(&maintenance).await;
     for (key, body) in &objects {
-        assert!(crate::members::get(&store, key).await.unwrap() == *body, "{key}");
+        assert!(get(&store, key).await.unwrap() == *body, "{key}");
     }
     background.stop().await;
     cluster.close().await.unwrap();

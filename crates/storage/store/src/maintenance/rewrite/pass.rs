@@ -240,12 +240,12 @@ impl<'a> Batch<'a> {
         self.progress.lock().switched += 1;
         metrics::counter!("stonecrop_rewritten_bytes_total").increment(entry.amount.bytes);
         let mut state = self.rewriter.shared.state.lock();
-        // A write was rewritten, so the obstacle of the last pass may be gone.
-        state.failures.obstacle = None;
         let is_own = state.share.contains(entry.write_id);
         let left = state.survey.as_mut().and_then(|survey| survey.own_bytes_left.get_mut(&entry.position));
         if let Some(left) = left.filter(|_| is_own) {
             *left = left.saturating_sub(entry.amount.bytes);
+            // The work proceeds again, so the failures of the last pass are out of date.
+            state.failures = Failures::default();
         }
     }
 
