@@ -34,6 +34,12 @@ class Tiered:
     def define(self, name="GLACIER_IR", url=None):
         self.run("admin", "class", "set", name, *self.tier(url), "--yes", "--wait")
 
+    def change_remote_secret(self, secret):
+        environment = self.remote.environment
+        environment["STONECROP_PREVIOUS_SECRET_KEY"] = environment["STONECROP_SECRET_KEY"]
+        environment["STONECROP_SECRET_KEY"] = environment["MINIO_ROOT_PASSWORD"] = secret
+        self.remote.restart()
+
     def put(self, key, data, name="GLACIER_IR", **more):
         self.s3.put_object(Bucket="data", Key=key, Body=data, StorageClass=name, **more)
 
@@ -167,9 +173,23 @@ def test_an_object_that_the_tier_has_lost_is_reported(tiered):
     tiered.put("kept", body(MIB))
     tiered.settle(1)
     assert tiered.refusal("lost") == 503 and tiered.get("kept") == body(MIB)
-    tiered.run("admin", "scrub", "start")
-    wait_until(lambda: b"missing" in admin(tiered.server.admin_port, "info").stdout, what="the audit")
+    # A sweep ends with an audit.
+    tiered.run("admin", "class", "sweep", *tiered.tier())
+    wait_until(lambda: b"data is missing at the tier" in admin(tiered.server.admin_port, "info").stdout, what="the audit")
     tiered.run("admin", "class", "remove", "GLACIER_IR", "--yes", "--wait", code=1, said="lost")
+
+
+def test_new_credentials_reach_open_and_closed_pools(tiered):
+    tiered.define()
+    tiered.put("key", body(MIB))
+    tiered.settle(1)
+    for step, secret in [("amend", "second-secret"), ("reopen", "third-secret")]:
+        tiered.change_remote_secret(secret)
+        assert tiered.refusal("key") == 503
+        if step == "reopen":
+            tiered.run("admin", "class", "remove", "GLACIER_IR", "--yes")
+        tiered.run("admin", "class", "set", "GLACIER_IR", *tiered.tier(secret=secret), "--yes", "--wait")
+        assert tiered.get("key") == body(MIB)
 
 
 def test_the_credentials_are_sealed_and_outlive_the_root_secret(tiered, tmp_path):

@@ -28,8 +28,6 @@ pub(crate) struct TierAudit {
     pub(crate) missing_count: u64,
     /// Number of objects that a sweep would delete.
     pub(crate) unknown_objects: u64,
-    /// The size of those objects, in bytes.
-    pub(crate) unknown_bytes: u64,
 }
 
 /// A live layout whose objects the listing must show.
@@ -68,8 +66,7 @@ pub(crate) async fn audit(store: &Store, pool: PoolId) -> Result<TierAudit> {
     let (classes, url) = (store.cluster().topology().classes().clone(), connection.address.to_string());
     let mut older = classes.pools.range(..pool).filter_map(|(older, _)| classes.tier(*older));
     if older.all(|tier| tier.url != url) {
-        let unknown = sweep(store, &connection, SweepMode::DryRun).await?;
-        (audit.unknown_objects, audit.unknown_bytes) = (unknown.objects, unknown.bytes);
+        audit.unknown_objects = sweep(store, &connection, SweepMode::DryRun).await?.objects;
     }
     Ok(audit)
 }

@@ -27,8 +27,8 @@ use std::time::Duration;
 
 use cluster::Cluster;
 use env::Env;
-use meta::query;
-use meta::record::TierPool;
+use meta::query::{self, Classes};
+use meta::record::{PoolState, TierPool};
 use parking_lot::Mutex;
 use placement::PoolId;
 use tokio::sync::Semaphore;
@@ -43,7 +43,6 @@ pub use bucket::{TierBucket, TierConnector, TierError, TierFuture, TierObject};
 use connection::Connection;
 pub(crate) use key_usage::{KEY_USAGE_CURSOR, key_usage};
 pub use memory::{MemoryTier, TierFault};
-pub(crate) use objects::OBJECT_SIZE;
 pub(crate) use prepare::prepare;
 pub(crate) use read::{READ_SIZE_MAX, read};
 pub use request::{TierAddress, TierRequest};
@@ -126,7 +125,7 @@ async fn connection_of(store: &BodyStore, pool: PoolId) -> Result<Arc<Connection
         classes = Arc::new(store.metadata.query(|view| query::classes(view)).await?);
     }
     let dropped = || Error::Unavailable { reason: format!("the tier of pool {pool} is no longer in use") };
-    let settings = classes.tier(pool).ok_or_else(dropped)?;
+    let settings = settings_of(&classes, pool).ok_or_else(dropped)?;
     if let Some((_, connection)) = tiers.connections.lock().get(&pool).filter(|(cached, _)| cached == settings) {
         return Ok(connection.clone());
     }
@@ -135,6 +134,18 @@ async fn connection_of(store: &BodyStore, pool: PoolId) -> Result<Arc<Connection
     connections.retain(|pool, _| classes.tier(*pool).is_some());
     connections.insert(pool, (settings.clone(), connection.clone()));
     Ok(connection)
+}
+
+/// Returns the URL and the credentials for `pool`. The credentials of a closed pool cannot be changed, so it uses those
+/// of the newest pool with its URL, and prefers an open one.
+fn settings_of(classes: &Classes, pool: PoolId) -> Option<&TierPool> {
+    let url = &classes.tier(pool)?.url;
+    let alike = classes.pools.iter().filter(|(other, _)| classes.tier(**other).is_some_and(|tier| tier.url == *url));
+    let (chosen, _) = alike.max_by_key(|(other, record)| {
+        let is_open = record.state == PoolState::Open;
+        (is_open && **other == pool, is_open, **other)
+    })?;
+    classes.tier(*chosen)
 }
 
 fn unavailable(url: impl std::fmt::Display, cause: impl std::fmt::Display) -> Error {

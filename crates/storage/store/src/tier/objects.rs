@@ -9,7 +9,7 @@ use meta::record::{Coding, IntentEpoch, Segment, TierLayout, WriteId};
 use crate::error::{Error, Result};
 
 /// The bytes of a layout that one object holds, before encryption. The value is part of the format.
-pub(crate) const OBJECT_SIZE: u64 = 16 << 20;
+pub(super) const OBJECT_SIZE: u64 = 16 << 20;
 
 /// The name of an object below the prefix of its cluster: `LAYOUT/EPOCH.NUMBER`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

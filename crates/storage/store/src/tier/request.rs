@@ -39,11 +39,7 @@ pub struct TierAddress {
 
 impl TierRequest {
     /// Returns the URL in the form in which pools store and compare it.
-    ///
-    /// # Errors
-    ///
-    /// `ClassRefused` if the URL is invalid.
-    pub fn canonical_url(&self) -> Result<String> {
+    fn canonical_url(&self) -> Result<String> {
         Ok(TierAddress::parse(&self.url)?.to_string())
     }
 

@@ -7,7 +7,7 @@ use encryption::Protection;
 use env::{Entropy, SeededEntropy};
 use store::class::{ClassRequest, Consent, StorageClass};
 use store::tier::{MemoryTier, SweepMode, SweepReport, TierFault, TierRequest};
-use store::{ByteRange, Error, GetRequest, PutRequest, Result};
+use store::{ByteRange, Error, Freshness, GetRequest, PutRequest, Result};
 
 use crate::node::{Node, bytes};
 
@@ -94,7 +94,7 @@ async fn every_range_is_read_through_and_all_bytes_come_back() {
     assert_eq!(tiered.tier.read_count(), before + 1, "a range is one request");
 
     tiered.set(CLASS, ClassRequest::Remove).await.unwrap();
-    tiered.settle().await;
+    tiered.node.finish_rewriting().await;
     assert!(tiered.tier.objects().is_empty());
     assert!(tiered.node.get("plain").await.unwrap() == body && tiered.node.get("encrypted").await.unwrap() == body);
     assert!(tiered.node.maintenance.fsck().await.unwrap().is_clean());
@@ -165,6 +165,30 @@ async fn a_sweep_deletes_only_unknown_objects_whose_intent_epoch_is_over() {
     assert_eq!(tiered.sweep(SweepMode::DryRun).await, expected);
     assert_eq!(tiered.sweep(SweepMode::Delete).await, expected);
     assert_eq!(tiered.tier.objects(), kept);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_audit_names_the_objects_whose_data_is_missing_or_truncated() {
+    let tiered = Tiered::start().await;
+    for (key, size) in (0..8).zip(100_000..) {
+        tiered.put(&format!("key-{key}"), &bytes(1, size), None).await;
+    }
+    tiered.settle().await;
+    let rewriter = tiered.node.maintenance.rewriter();
+    assert!(rewriter.audit_tiers().await.unwrap());
+    for (url, body) in tiered.tier.objects() {
+        // Each object has two authentication tags.
+        match body.len() - 32 - 100_000 {
+            2 => tiered.tier.remove(&url),
+            7 => tiered.tier.insert(&url, body.slice(1..)),
+            _ => {}
+        }
+    }
+    assert!(!rewriter.audit_tiers().await.unwrap());
+    let warnings = rewriter.report(Freshness::LastPass).await.unwrap().tier_warnings.join("; ");
+    let named: Vec<_> = (0..8).filter(|key| warnings.contains(&format!("key-{key}"))).collect();
+    assert_eq!(named, [2, 7], "{warnings}");
+    assert_eq!(tiered.tier.read_count(), 1, "only the test of the tier has read an object");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
