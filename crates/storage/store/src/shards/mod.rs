@@ -17,7 +17,7 @@ use env::{CoveragePoint, Env};
 use erasure::{Codec, FramedShard, Geometry};
 use meta::record::{IntentEpoch, WriteId};
 use parking_lot::Mutex;
-use placement::{DiskId, Epoch, GroupId, PoolId, StripeId, Table};
+use placement::{DiskId, Epoch, GroupId, PoolId, StripeId};
 use tokio::sync::mpsc;
 
 pub(crate) use self::stripe::Stripe;
@@ -119,19 +119,8 @@ pub(crate) struct Shards {
     faults: mpsc::Sender<FaultyStripe>,
 }
 
-impl WriteTicket {
-    /// Returns the placement table of the write's pool.
-    ///
-    /// # Errors
-    ///
-    /// `Unavailable` when the pool was dropped.
-    pub(crate) fn table<'a>(&self, topology: &'a Topology) -> Result<&'a Arc<Table>> {
-        topology.table_of(self.pool).ok_or_else(|| no_table(self.pool))
-    }
-}
-
 fn no_table(pool: PoolId) -> Error {
-    Error::Unavailable { reason: format!("this node has no placement table for {pool}") }
+    Error::Unavailable { reason: format!("this node has no placement table for pool {pool}") }
 }
 
 impl Shards {
