@@ -89,7 +89,7 @@ async fn a_put_keeps_its_pool_when_the_class_changes_and_delays_the_sealing() {
     let chunks = Box::new(StreamBody(stream::iter([Ok(first)]).chain(rest.into_stream()).boxed()));
     let change = async {
         is_paused.await.unwrap();
-        set_class(&node, StorageClass::Standard, erasure("2+2")).await;
+        node.set_profile("2+2").await;
         for _ in 0..3 {
             node.maintenance.rewriter().run_pass().await.unwrap();
         }
@@ -128,7 +128,7 @@ async fn the_smallest_memory_budget_serves_copies_to_a_pool_that_is_opened_later
     let config = StoreConfig { memory_size_max: 0, timeout: 100 * Node::config().timeout, ..Node::config() };
     let node = Node::open_with(SimFiles::new(1), 12, "1+0", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
-    set_class(&node, StorageClass::Standard, erasure("8+4")).await;
+    node.set_profile("8+4").await;
     set_class(&node, CLASS, erasure("10+2")).await;
     let (bucket, body) = (node.bucket().await, bytes(1, 40 * UNIT));
     node.put("source", body.clone()).await.unwrap();

@@ -109,9 +109,7 @@ async fn the_rewriter_compresses_as_a_put_does_and_decompresses_again() {
     for (is_compressed, expected) in [(true, stored_bytes(&fresh)), (false, stored_bytes(&node))] {
         let request = DiskRequest { is_compressed: Some(is_compressed), ..DiskRequest::default() };
         set_class(&node, StorageClass::Standard, request).await;
-        for _ in 0..3 {
-            node.maintenance.rewriter().run_pass().await.unwrap();
-        }
+        node.finish_rewriting().await;
         assert_eq!(stored_bytes(&node), expected);
         assert_ranges(&node, &body).await;
     }
