@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use env::Bug;
+use env::{Bug, Mishap};
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use meta::command::SwitchLayout;
 use meta::query::{self, LiveWrite};
@@ -205,8 +205,11 @@ impl DiskCopy<'_> {
         let written_size = footprint(&self.ticket, usize::try_from(size).unwrap_or(usize::MAX), self.disks);
         let _memory = shared.budget.reserve_without_timeout(memory_size(self.old, &range) + written_size).await?;
         let read = read_range(shared.store.bodies(), self.old, range, CacheUse::Bypass).await;
-        let pieces = read.map_err(Failure::of_source)?;
+        let mut pieces = read.map_err(Failure::of_source)?;
         let hash = self.hash(pieces.clone()).await;
+        if Mishap::CopyCorrupted.strikes(self.ticket.write_id.0) {
+            flip_first_bit(&mut pieces);
+        }
         let stripe = write_complete_stripe(shared.store.shards(), &self.ticket, number, pieces, self.disks).await?;
         self.rewriter.note_copied(size);
         Ok((stripe, hash))
@@ -239,6 +242,15 @@ impl DiskCopy<'_> {
     fn range(&self, number: u32) -> Range<u64> {
         let start = u64::from(number) * self.stripe_size();
         start..self.old.size.min(start + self.stripe_size())
+    }
+}
+
+/// Simulates a memory error in a copy.
+fn flip_first_bit(pieces: &mut [Bytes]) {
+    if let Some(piece) = pieces.iter_mut().find(|piece| !piece.is_empty()) {
+        let mut bytes = piece.to_vec();
+        bytes[0] ^= 1;
+        *piece = bytes.into();
     }
 }
 
