@@ -111,8 +111,16 @@ fn put(bucket: BucketId, number: u64) -> Command {
     let group = GroupId(u32::try_from(number % u64::from(GROUP_COUNT)).unwrap());
     let slots = vec![StripeSlot { group, epoch: Epoch(1) }];
     let (size, shard_size) = (1 << 20, 256 << 10);
-    let segment =
-        Segment { write_id, size, code_id: 0, data: 4, parity: 2, shard_size, slots, exceptions: Default::default() };
+    let segment = Segment {
+        write_id,
+        size,
+        coding: meta::record::Coding::Plain,
+        data: 4,
+        parity: 2,
+        shard_size,
+        slots,
+        exceptions: Default::default(),
+    };
     let object = ObjectRecord {
         headers: [("content-type".to_owned(), "application/octet-stream".to_owned())].into(),
         ..ObjectRecord::plain(size, Etag::Md5(write_id.0.to_be_bytes()), Body::Striped(vec![segment]))

@@ -151,7 +151,7 @@ impl<'a> Node<'a> {
     fn has_replaced(&self, disk: usize, was: Option<u128>) -> bool {
         let id = self.disk_id(disk).filter(|id| Some(*id) != was).map(DiskId);
         let topology = self.cluster.topology();
-        let mut targets = topology.table().groups().flat_map(|(_, group)| &group.slots).map(|slot| slot.write_target());
+        let mut targets = topology.slots().map(|slot| slot.write_target());
         id.is_some() && targets.any(|target| target == id)
     }
 
