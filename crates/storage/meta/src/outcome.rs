@@ -261,8 +261,8 @@ pub enum Refusal {
     /// The layout that was copied is no longer the present layout of its write.
     #[error("the write was rewritten concurrently")]
     LayoutChanged,
-    /// The new layout is not in the home pool of its write, or the old layout is.
-    #[error("the new layout does not move the write to its home pool")]
+    /// The new layout is not in the home pool of its write. An empty write has no home pool.
+    #[error("the new layout is not in the home pool of its write")]
     NotHome,
     /// A shard of the new layout is missing or is on a handoff disk.
     #[error("the new layout is incomplete")]

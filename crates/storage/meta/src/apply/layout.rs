@@ -20,17 +20,18 @@ pub(super) fn switch(draft: &mut Draft<'_>, command: &SwitchLayout) -> Decision<
     let classes = draft.require_classes()?;
     let write = manifest::read_write(draft, write_id)?.filter(|write| write.record.is_referenced());
     let write = write.ok_or(Refusal::NoSuchWrite)?;
-    let old = manifest::present_layout(draft, &write)?.ok_or(Refusal::Preparing)?;
+    let mut old = manifest::present_layout(draft, &write)?.ok_or(Refusal::Preparing)?;
     if write.record.layout == Some(new.write_id) {
         return Ok(Reply::Done);
     }
-    if old.write_id != old_layout && !Bug::SwitchWithoutCompare.is_injected() {
+    if Bug::SwitchWithoutCompare.is_injected() {
+        old.write_id = old_layout;
+    }
+    if old.write_id != old_layout {
         return Err(Refusal::LayoutChanged.into());
     }
     let home = classes.home(write.record.class, write.record.restored_until, draft.confirmed());
-    let is_away = old.pool().is_some_and(|pool| pool != home);
-    let is_at_home = new.pool() == Some(home) && new.is_at_tier() == classes.tier(home).is_some();
-    if !is_away || !is_at_home {
+    if new.size == 0 || new.pool() != Some(home) || new.is_at_tier() != classes.tier(home).is_some() {
         return Err(Refusal::NotHome.into());
     }
     check_copy(draft, &old, command)?;

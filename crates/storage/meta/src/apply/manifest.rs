@@ -235,7 +235,8 @@ pub(super) fn share(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
     Ok(())
 }
 
-fn require_write(draft: &Draft<'_>, write_id: WriteId) -> Result<Write> {
+/// Returns the entry of a write that a record references.
+pub(super) fn require_write(draft: &Draft<'_>, write_id: WriteId) -> Result<Write> {
     read_write(draft, write_id)?.ok_or(Error::Inconsistent("a referenced write is missing from the write index"))
 }
 
