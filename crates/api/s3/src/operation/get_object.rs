@@ -45,7 +45,7 @@ pub(super) async fn get_object(frontend: &Frontend, request: Request) -> Result<
     };
     let selection = Selection { object, range, part };
     let mut found = encode(frontend, &request, &wanted, &selection)?;
-    restore_object::announce(frontend, &request, &selection.object, found.headers_mut()).await?;
+    restore_object::announce(frontend, (bucket, key), &selection.object, found.headers_mut()).await?;
     *found.body_mut() = Body::from_stream(body);
     Ok(found)
 }
@@ -70,7 +70,7 @@ pub(super) async fn head_object(frontend: &Frontend, request: Request) -> Result
         found => found?,
     };
     let mut found = encode(frontend, &request, &wanted, &selection)?;
-    restore_object::announce(frontend, &request, &selection.object, found.headers_mut()).await?;
+    restore_object::announce(frontend, (bucket, key), &selection.object, found.headers_mut()).await?;
     Ok(found)
 }
 

@@ -121,7 +121,7 @@ pub(super) async fn list_objects(frontend: &Frontend, request: Request) -> Resul
     let marker = request.query.get("marker").unwrap_or_default();
 
     let page = frontend.store.listings().objects(request.found(), &listing.request(marker)).await?;
-    let restores = ListedRestores::read(frontend, &request, current_versions(&page)).await?;
+    let restores = ListedRestores::read(frontend, (request.found(), &request.headers), current_versions(&page)).await?;
 
     let owner = frontend.account(&request.access().bucket.owner).await?;
     let mut document = Writer::new("ListBucketResult");
@@ -150,7 +150,7 @@ pub(super) async fn list_objects_v2(frontend: &Frontend, request: Request) -> Re
     let fetches_owner = request.query.get("fetch-owner").is_some_and(|value| value.eq_ignore_ascii_case("true"));
 
     let page = frontend.store.listings().objects(request.found(), &listing.request(&after)).await?;
-    let restores = ListedRestores::read(frontend, &request, current_versions(&page)).await?;
+    let restores = ListedRestores::read(frontend, (request.found(), &request.headers), current_versions(&page)).await?;
 
     let owner = match fetches_owner {
         true => Some(frontend.account(&request.access().bucket.owner).await?),

@@ -33,7 +33,7 @@ pub(super) async fn list_object_versions(frontend: &Frontend, request: Request) 
         Listed::Marker { .. } => None,
     });
     let objects = objects.collect();
-    let restores = ListedRestores::read(frontend, &request, objects).await?;
+    let restores = ListedRestores::read(frontend, (request.found(), &request.headers), objects).await?;
 
     let owner = frontend.account(&request.access().bucket.owner).await?;
     let mut document = Writer::new("ListVersionsResult");

@@ -6,6 +6,7 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use s3_wire::timestamp;
 use s3_wire::xml::{Element, Writer};
 use store::Object;
+use store::bucket::Bucket;
 use store::lifecycle::{Restore, RestoreStatus};
 use store::list::ListedObject;
 use store::version::VersionName;
@@ -58,15 +59,15 @@ pub(super) async fn restore_object(frontend: &Frontend, mut request: Request) ->
 /// Sets `x-amz-restore` in the response to a read of `object`, if a restore is in effect for it.
 pub(super) async fn announce(
     frontend: &Frontend,
-    request: &Request,
+    (bucket, key): (&Bucket, &str),
     object: &Object,
     headers: &mut HeaderMap,
 ) -> Result<()> {
-    let (bucket, settings) = (request.found(), frontend.store.object_settings());
+    let settings = frontend.store.object_settings();
     if !settings.may_be_archived(bucket, object.storage_class.as_deref()) {
         return Ok(());
     }
-    let statuses = settings.restore_statuses(bucket, vec![(request.key().to_owned(), object.version)]);
+    let statuses = settings.restore_statuses(bucket, vec![(key.to_owned(), object.version)]);
     let value = match Box::pin(statuses).await?.pop().flatten() {
         None => return Ok(()),
         Some(RestoreStatus::Ongoing) => r#"ongoing-request="true""#.to_owned(),
@@ -87,12 +88,12 @@ impl<'a> ListedRestores<'a> {
     /// Looks up the restores of the listed versions (`None` is the current one), if the request asks for them.
     pub(super) async fn read(
         frontend: &Frontend,
-        request: &Request,
+        (bucket, headers): (&Bucket, &HeaderMap),
         mut listed: Vec<(&'a ListedObject, Option<VersionName>)>,
     ) -> Result<Self> {
-        let values = request.headers.get_all(OPTIONAL_ATTRIBUTES).iter().filter_map(|value| value.to_str().ok());
+        let values = headers.get_all(OPTIONAL_ATTRIBUTES).iter().filter_map(|value| value.to_str().ok());
         let is_requested = values.flat_map(|value| value.split(',')).any(|name| name.trim() == "RestoreStatus");
-        let (bucket, settings) = (request.found(), frontend.store.object_settings());
+        let settings = frontend.store.object_settings();
         listed.retain(|(object, _)| is_requested && settings.may_be_archived(bucket, object.storage_class.as_deref()));
         if listed.is_empty() {
             return Ok(Self::default());

@@ -8,7 +8,7 @@ use env::{Bug, UnixMillis};
 use super::draft::{Decision, Draft};
 use super::lifecycle::{self, Lifecycle};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, check_name, event, expiration, manifest, object, pool};
+use super::{KEY_SIZE_MAX, check_name, event, expiration, manifest, object};
 use crate::command::{RestoreObject, RestoreOutcome, Transition, TransitionOutcome};
 use crate::error::Result;
 use crate::level;
@@ -20,7 +20,7 @@ use crate::record::{EventKind, ObjectRecord, StorageClass, VersionRecord};
 pub(super) fn transition(draft: &mut Draft<'_>, command: &Transition) -> Decision<Reply> {
     const OBSOLETE: Reply = Reply::Transitioned(TransitionOutcome::Obsolete);
     let Transition { bucket, generation, due_millis, key: ref name, version } = *command;
-    pool::require_classes(draft)?;
+    draft.require_classes()?;
     let subject = Subject::Transition(name.clone(), version);
     let Some((record, rules)) = lifecycle::take_due(draft, (bucket, generation), UnixMillis(due_millis), &subject)?
     else {
@@ -94,7 +94,7 @@ fn change_class(
 pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreObject) -> Decision<Reply> {
     let RestoreObject { bucket, ref key, version, days, day_millis } = *command;
     check_name(key, KEY_SIZE_MAX)?;
-    let classes = pool::require_classes(draft)?;
+    let classes = draft.require_classes()?;
     let record = query::bucket_by_id(draft.view(), bucket)?.ok_or(Refusal::NoSuchBucket)?;
     draft.observed.set(record.has_consumers.then_some(bucket));
     let (_, object) = object::require_version(draft, bucket, key, version)?;
