@@ -179,7 +179,7 @@ fn plain_size(cipher: &SegmentCipher, layout: &Segment) -> Result<u64> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use std::collections::BTreeMap;
 
     use bytes::Bytes;
@@ -193,7 +193,7 @@ mod tests {
 
     const WRITE: WriteId = WriteId(7);
 
-    fn plain_layout(write_id: WriteId, size: usize, data: u8, shard_size: usize) -> Segment {
+    pub(crate) fn plain_layout(write_id: WriteId, size: usize, data: u8, shard_size: usize) -> Segment {
         let slot = StripeSlot { group: GroupId(0), epoch: Epoch(1) };
         Segment {
             write_id,
@@ -207,7 +207,7 @@ mod tests {
         }
     }
 
-    fn compressed(layout: Segment) -> Segment {
+    pub(crate) fn compressed(layout: Segment) -> Segment {
         let sizes = (0..layout.stripe_count()).map(|number| Layout::of(&layout).stripe_size(number).div_ceil(2));
         let stored_sizes = sizes.map(|size| size.try_into().unwrap()).collect();
         Segment { coding: Coding::Compressed { stored_sizes }, ..layout }

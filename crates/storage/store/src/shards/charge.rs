@@ -37,3 +37,20 @@ impl Shards {
 fn stripe_charge(layout: &Segment, number: u32, size_min: usize) -> u64 {
     u64::from(layout.data) * Layout::of(layout).shard_size(number).max(size_min) as u64
 }
+
+#[cfg(test)]
+mod tests {
+    use meta::record::WriteId;
+
+    use super::*;
+    use crate::read::sources::tests::{compressed, plain_layout};
+
+    #[test]
+    fn reads_are_charged_their_stored_size_and_at_least_the_minimum() {
+        let layout = plain_layout(WriteId(1), (8 << 20) + 4000, 4, 2 << 20);
+        let charges = |layout: &Segment, size_min| [0, 1].map(|number| stripe_charge(layout, number, size_min));
+        assert_eq!(charges(&layout, 0), [8 << 20, 4000]);
+        assert_eq!(charges(&layout, HDD_READ_SIZE_MIN), [8 << 20, 4 << 20]);
+        assert_eq!(charges(&compressed(layout), 0), [4 << 20, 2000]);
+    }
+}
