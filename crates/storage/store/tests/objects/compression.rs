@@ -12,7 +12,7 @@ const FRAME: usize = 64 << 10;
 const STRIPE: usize = 4 * FRAME;
 
 /// Returns lines of a log, which shrink to less than half.
-fn text(size: usize) -> Vec<u8> {
+pub fn text(size: usize) -> Vec<u8> {
     let lines = (0_u64..).map(|line| format!("GET /photos/album/{} HTTP/1.1 200\n", line * line % 9973));
     lines.flat_map(String::into_bytes).take(size).collect()
 }
