@@ -77,7 +77,7 @@ fn name_list(writes: &[UnreadableWrite]) -> String {
 }
 
 /// Formats a size with at least two digits, such as `690 GiB`.
-fn size_text(bytes: u64) -> String {
+pub(crate) fn size_text(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     let power = (bytes / 10).max(1).ilog2() / 10;
     format!("{} {}", bytes >> (10 * power), UNITS[power as usize])
