@@ -1,15 +1,17 @@
 //! A simulated machine: its clocks, the node that it runs, and disks that survive a crash.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Entry, NodeConfig};
+use encryption::{EnvelopeConfig, Envelopes, MasterKey};
 use env::{Buffers, Env, Pace, SeededEntropy, SimFiles, SimSpawn};
 use meta_engine::MetaConfig;
 use parking_lot::Mutex;
 use placement::Profile;
+use store::tier::MemoryTier;
 use store::{Background, Status, Store, StoreConfig};
 
 use super::clock::SimClock;
@@ -37,6 +39,10 @@ const ABSENCE_MAX: Duration = Duration::from_secs(4);
 const LOG_REREAD_PERIOD: Duration = Duration::from_secs(1);
 /// Timeout for committing a command.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
+/// The length of a day in lifecycle rules and restores.
+pub(super) const LIFECYCLE_DAY: Duration = Duration::from_secs(2);
+/// The master key of all machines.
+const MASTER_KEY: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 /// The name of the worker that flushes the metadata into trees.
 const FLUSHER: &str = "meta-worker";
 /// Interval at which a simulated machine checks whether the operator has assigned its role in the cluster.
@@ -50,12 +56,16 @@ pub(super) struct Machine {
     pub(super) migration_source: OnceLock<MigrationSource>,
     /// The S3 endpoint for other sites, in runs with replication.
     pub(super) front: OnceLock<Arc<Front>>,
+    /// The remote buckets of tiers, in runs with storage classes.
+    pub(super) tier: OnceLock<MemoryTier>,
     pub(super) clock: Arc<SimClock>,
+    /// The newest log index that the machine has ever applied.
+    applied_max: AtomicU64,
     /// How many times the machine has changed its network address.
     moves: AtomicU16,
-    disk_count: usize,
+    pub(super) disk_count: usize,
     /// The initial erasure coding profile.
-    profile: Profile,
+    pub(super) profile: Profile,
     /// How the machine enters the cluster. `None` until the operator assigns a role.
     role: Mutex<Option<Role>>,
     files: Mutex<SimFiles>,
@@ -88,6 +98,8 @@ impl Machine {
             door: Door::default(),
             migration_source: OnceLock::new(),
             front: OnceLock::new(),
+            tier: OnceLock::new(),
+            applied_max: AtomicU64::new(0),
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
             disk_count,
@@ -193,6 +205,13 @@ impl Machine {
         self.node.lock().clone()
     }
 
+    /// Returns the newest log index that the machine has applied, in any of its processes. Each step of the simulation
+    /// must call this, because a crash forgets the index.
+    pub(super) fn applied_max(&self) -> u64 {
+        let applied = self.node().and_then(|node| node.cluster.engine().applied()).map_or(0, |id| id.index);
+        self.applied_max.fetch_max(applied, Ordering::Relaxed).max(applied)
+    }
+
     /// Returns whether the node considers itself the leader.
     pub(super) fn is_leader(&self) -> bool {
         self.node().is_some_and(|node| node.cluster.is_leader())
@@ -261,6 +280,11 @@ impl Machine {
             Ok(opened) => opened,
             Err(error) => return error.into(),
         };
+        let master = MasterKey::parse(MASTER_KEY).expect("the constant is a valid key");
+        store.keys().unlock(Arc::new(Envelopes::new(&env, EnvelopeConfig { master, service: None, s3_key: None })));
+        if let Some(tier) = self.tier.get() {
+            store.tiers().set_connector(Arc::new(tier.clone()));
+        }
         let _background = Background::start(&maintenance, queues);
         if let Some(old) = self.migration_source.get() {
             old.serve(&env, store.clone());
@@ -329,6 +353,8 @@ fn store_config() -> StoreConfig {
         epoch_period: Duration::from_millis(500),
         audit_period: Duration::from_secs(2),
         scrub_period: Duration::from_secs(6),
+        lifecycle_day: LIFECYCLE_DAY,
+        rewrite_pause_min: Duration::from_millis(300),
         // Small shards, so that an object has many stripes.
         shard_unit: 64 << 10,
         // The cache holds only a few shards, so that reads come from both the cache and the disks.

@@ -14,6 +14,7 @@
 //!
 //! Invariant: nothing here uses the clock, the randomness or the threads of the host.
 
+mod classes;
 mod client;
 mod clock;
 mod clocks;
@@ -44,6 +45,7 @@ use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use placement::Profile;
 
+use self::classes::ClassWorkload;
 use self::client::Client;
 use self::history::History;
 use self::ledger::{Ledger, Reported};
@@ -160,6 +162,9 @@ impl Simulation {
         // The upgrade has its own RNG, so that it does not affect the other random choices.
         let upgrading = Arc::new(if self.has_shadow { Upgrading::finished() } else { Upgrading::new(!self.seed) });
         let machines = self.new_machines(&rng, &upgrading);
+        // A quarter of the runs keep their first pool, as most stores do.
+        let classes = (self.seed % 4 != 3)
+            .then(|| Arc::new(ClassWorkload::new(machines.clone(), history.clone(), self.seed.rotate_left(48))));
         let old = self.has_shadow.then(|| MigrationSource::new(&mut history.lock(), self.seed.rotate_left(16)));
         for machine in machines.iter() {
             if let Some(old) = &old {
@@ -194,12 +199,14 @@ impl Simulation {
             Operator { machines: machines.clone(), history: history.clone(), rng: Rng::new(rng.below(u64::MAX)) };
         let upgrader = Upgrader { machines: machines.clone(), history: history.clone(), upgrading };
         let historian = Arc::new(Historian::new(machines.clone(), history.clone(), self.seed.rotate_left(32)));
-        let taking = historian.clone();
+        let (taking, changing, checking) = (historian.clone(), classes.clone(), classes.clone());
         sim.client("clients", async move {
             let clients = try_join_all(clients.into_iter().map(|client| client.work(self.span)));
             let snapshots = async { if self.has_snapshots { taking.work(self.span).await } else { Ok(()) } };
+            let classes = async { if let Some(classes) = changing { classes.work(self.span).await } else { Ok(()) } };
             tokio::try_join!(
                 clients,
+                classes,
                 snapshots,
                 operator.work(self.span),
                 upgrader.work(self.span, !self.seed),
@@ -219,26 +226,42 @@ impl Simulation {
             if self.has_snapshots {
                 historian.look(CONVALESCENCE).await?;
             }
+            if let Some(classes) = checking {
+                classes.look(CONVALESCENCE).await?;
+            }
             Ok(())
         });
         run_steps(sim, &machines, 2 * CONVALESCENCE, |_| ())?;
-        while !agree(&machines)? || !nemesis.is_whole_since(relented) {
-            let next_look = sim.elapsed() + LOOK_PERIOD;
-            if relented + CONVALESCENCE < next_look {
-                let state = |machine: &Machine| {
-                    format!("\n  {}: {:?} {:?}", machine.name, machine.status(), machine.given_up())
-                };
-                let states = machines.iter().map(|machine| state(machine));
-                let states = states.collect::<String>();
-                return Err(Violation(format!("the cluster has not recovered after all faults have ended: {states}")));
-            }
-            while sim.elapsed() < next_look {
-                step(sim, &machines)?;
-            }
+        wait_for_recovery(sim, &machines, &nemesis, relented)?;
+        if let Some(classes) = classes.filter(|_| rng.below(2) == 0) {
+            sim.client("paused-download", async move { Ok(classes.pause_download(TIMEOUT).await?) });
+            run_steps(sim, &machines, 2 * TIMEOUT, |_| ())?;
         }
         unknown_outcomes::play(sim, &machines, &rng)?;
         history.lock().check()
     }
+}
+
+/// Advances the simulation until all machines agree and have no damage. The faults ended at the time `relented`.
+fn wait_for_recovery(
+    sim: &mut turmoil::Sim<'_>,
+    machines: &[Arc<Machine>],
+    nemesis: &Nemesis,
+    relented: Duration,
+) -> Result<(), Violation> {
+    while !agree(machines)? || !nemesis.is_whole_since(relented) {
+        let next_look = sim.elapsed() + LOOK_PERIOD;
+        if relented + CONVALESCENCE < next_look {
+            let state =
+                |machine: &Machine| format!("\n  {}: {:?} {:?}", machine.name, machine.status(), machine.given_up());
+            let states = machines.iter().map(|machine| state(machine)).collect::<String>();
+            return Err(Violation(format!("the cluster has not recovered after all faults have ended: {states}")));
+        }
+        while sim.elapsed() < next_look {
+            step(sim, machines)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether all machines have applied the same log entries.
@@ -287,6 +310,7 @@ fn step(sim: &mut turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> Result<bool, V
     let latest =
         clock::EPOCH_MILLIS + u64::try_from(sim.elapsed().as_millis()).expect("simulations are short") + ERROR_MILLIS;
     for machine in machines {
+        machine.applied_max();
         if machine.node().is_some_and(|node| latest < node.cluster.confirmed_time().0) {
             return Err(Violation(format!("the confirmed time of {} is in the future", machine.name)));
         }

@@ -5,15 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use meta::query::{self, Annotations, ListUploads, ListVersions, UploadEntry, VersionEntry};
-use meta::record::{Segment, VersionRecord, WriteId};
+use meta::query::{self, Annotations, ListUploads, ListVersions, LiveWrite, UploadEntry, VersionEntry};
+use meta::record::{VersionRecord, WriteId};
 use meta::{BucketId, View};
 
 use super::door::Node;
 use crate::oracle::Violation;
 
 /// A page size for listings that no simulation run reaches.
-const ALL: usize = 100_000;
+pub(super) const ALL: usize = 100_000;
 
 /// Checks the garbage collection invariant on the node's latest state: no referenced write is retired, and no
 /// unreferenced write is left behind. Read errors from failing disks are ignored.
@@ -37,7 +37,7 @@ fn find_fault(view: &dyn View) -> meta::Result<Option<String>> {
     }
     let may_be_unreferenced =
         query::unreferenced_since(view)?.is_some() || !query::draining_buckets(view, 1)?.is_empty();
-    for Segment { write_id, .. } in query::segments(view, None, ALL)? {
+    for LiveWrite { write_id, .. } in query::live_writes(view, None, ALL)?.0 {
         if referenced.remove(&write_id).is_none() && !may_be_unreferenced {
             return Ok(Some("an unreferenced write is never retired".to_owned()));
         }

@@ -20,6 +20,7 @@ pub(super) use self::front::Front;
 use self::nemesis::Nemesis;
 use self::users::Users;
 use self::watch::Watch;
+use super::classes::ClassWorkload;
 use super::history::History;
 use super::machine::{Machine, Role};
 use super::release::Release;
@@ -72,7 +73,7 @@ pub(super) fn run(
     // The number of failed versions that a pass of two-way replication tolerates. With more, it needs a return pass in
     // the opposite direction (decision 0037).
     let failures_max = [0, 1000, 0, 1, 2][usize::try_from(simulation.seed / 3 % 5).expect("below 5")];
-    let mut machines = Vec::new();
+    let (mut machines, mut classes) = (Vec::new(), Vec::new());
     for side in [HOME, SITE] {
         let machine =
             Arc::new(Machine::new(side + 1, 1, Profile::default_for(1, 1), Release::NEWEST, rng.below(u64::MAX)));
@@ -80,6 +81,8 @@ pub(super) fn run(
         machine.clock.set_skew(rng.pick(&[0, -20_000, 20_000]));
         machine.take_role(Role::Alone);
         machines.push(machine.clone());
+        let seed = simulation.seed.rotate_left(48) + side as u64;
+        classes.push(ClassWorkload::new(Arc::new(vec![machine.clone()]), history.clone(), seed));
         sim.host(machine.name.clone(), move || machine.clone().serve());
     }
     let (history, watch, has_lost_base) = (history.clone(), Mutex::default(), AtomicBool::new(false));
@@ -90,7 +93,15 @@ pub(super) fn run(
     run_steps(sim, &sides.machines, TIMEOUT, |_| ())?;
 
     let mut nemesis = Nemesis::new(sides.clone(), rng.below(u64::MAX));
-    sim.client("users", async move { Ok(second.work(simulation.span).await?) });
+    sim.client("users", async move {
+        // Only the operator of classes runs. The other checks assume that no disk returns to an earlier state.
+        tokio::select! {
+            biased;
+            worked = second.work(simulation.span) => Ok(worked?),
+            never = classes[HOME].change_classes() => match never {},
+            never = classes[SITE].change_classes() => match never {},
+        }
+    });
     run_steps(sim, &sides.machines, simulation.span + TIMEOUT, |sim| {
         sides.watch.lock().look(&sides.machines);
         nemesis.act(sim);

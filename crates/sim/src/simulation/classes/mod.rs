@@ -1,0 +1,82 @@
+//! Simulation of storage classes: changes of pools, the rewriter, transitions and a tier.
+//!
+//! The `operator` changes classes and makes the tier fail, while the `archivist` stores objects in all classes. `watch`
+//! checks the invariants of the metadata during the run. `ending` checks the state after all faults have ended.
+
+mod archivist;
+mod ending;
+mod operator;
+mod watch;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use store::Error;
+use store::tier::MemoryTier;
+
+use self::watch::Watch;
+use super::door::Node;
+use super::history::History;
+use super::machine::Machine;
+use crate::oracle::Violation;
+use crate::rng::Rng;
+
+/// Timeout for one request. The request may continue after the timeout.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The workloads and checks of storage classes in one cluster.
+pub(super) struct ClassWorkload {
+    machines: Arc<Vec<Arc<Machine>>>,
+    history: Arc<Mutex<History>>,
+    rng: Rng,
+    tier: MemoryTier,
+    watch: Arc<Mutex<Watch>>,
+}
+
+impl ClassWorkload {
+    /// Creates the workloads, and connects `machines` to a new tier. Call it before the machines start.
+    pub(super) fn new(machines: Arc<Vec<Arc<Machine>>>, history: Arc<Mutex<History>>, seed: u64) -> Self {
+        let tier = MemoryTier::default();
+        for machine in machines.iter() {
+            machine.tier.get_or_init(|| tier.clone());
+        }
+        Self { machines, history, rng: Rng::new(seed), tier, watch: Arc::default() }
+    }
+
+    /// Changes classes, stores objects and checks the invariants until virtual time `until`.
+    pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
+        let end = super::client::sleep(until.saturating_sub(turmoil::elapsed()));
+        let tasks = async {
+            tokio::select! {
+                biased;
+                violation = self.keep_watch() => violation,
+                violation = self.archive() => violation,
+                never = self.change_classes() => match never {},
+                never = self.disturb_tier() => match never {},
+            }
+        };
+        tokio::select! {
+            biased;
+            () = end => Ok(()),
+            violation = tasks => Err(violation),
+        }
+    }
+
+    /// Runs `work` on a random machine. Returns `None` if there is no response in time.
+    async fn visit<T, F>(&self, work: impl FnOnce(Node) -> F + Send + 'static) -> Option<Result<T, Error>>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        tokio::time::timeout(TIMEOUT, self.any_machine().door.visit(work)).await.ok()?.ok()
+    }
+
+    fn any_machine(&self) -> &Machine {
+        self.rng.pick(&self.machines.iter().map(Arc::as_ref).collect::<Vec<_>>())
+    }
+
+    fn note(&self, what: &str) {
+        self.history.lock().note(turmoil::sim_elapsed().unwrap_or_default(), what);
+    }
+}

@@ -1,0 +1,71 @@
+//! The simulated operator of storage classes, and the faults of the tier.
+
+use std::convert::Infallible;
+
+use placement::Profile;
+use store::class::{ClassRequest, Consent, DiskRequest, StorageClass, TierRequest};
+use store::tier::{SweepMode, TierFault};
+
+use super::ClassWorkload;
+use crate::simulation::client::sleep;
+
+/// The class that the operator defines on disks, besides `STANDARD`.
+pub(super) const WARM: StorageClass = StorageClass::StandardIa;
+/// The class that the operator defines as a tier.
+pub(super) const COLD: StorageClass = StorageClass::GlacierIr;
+
+pub(super) fn tier_request() -> TierRequest {
+    let [url, access_key, secret_key] = ["https://tier.example.com/cold", "access", "secret"].map(str::to_owned);
+    TierRequest { url, region: None, access_key, secret_key }
+}
+
+impl ClassWorkload {
+    /// Defines, changes and removes classes at random, also while an earlier change is still being rewritten.
+    pub(in crate::simulation) async fn change_classes(&self) -> Infallible {
+        loop {
+            let (class, request) = match self.rng.below(10) {
+                0..4 => (StorageClass::Standard, self.disk_request()),
+                4 | 5 => (WARM, self.disk_request()),
+                6..9 => (COLD, ClassRequest::Tier(tier_request())),
+                _ => (self.rng.pick(&[WARM, COLD]), ClassRequest::Remove),
+            };
+            let what = format!("class {class} {request:?}");
+            let set = self.visit(move |node| async move {
+                node.store.classes().set(class, &request, Consent::LowerTolerance).await.map(drop)
+            });
+            let outcome = set.await;
+            self.note(&format!("{what}: {outcome:?}"));
+            sleep(self.rng.millis(50, 1500)).await;
+        }
+    }
+
+    /// Returns a random profile that fits the disks. It has at least the initial parity, on which the nemesis relies.
+    pub(super) fn disk_request(&self) -> ClassRequest {
+        let (initial, disks) = (self.machines[0].profile, self.machines.len() * self.machines[0].disk_count);
+        let parities = [initial.parity(), initial.parity() + 1].into_iter();
+        let profiles = parities.flat_map(|parity| (1..=4).filter_map(move |data| Profile::new(data, parity)));
+        let fitting: Vec<Profile> = profiles.filter(|profile| profile.shards() <= disks).collect();
+        let (profile, is_compressed) = (Some(self.rng.pick(&fitting)), Some(self.rng.below(2) == 0));
+        ClassRequest::Disks(DiskRequest { profile, is_compressed, ..DiskRequest::default() })
+    }
+
+    /// Makes the tier fail from time to time, and sweeps it often, so that sweeps overlap uploads.
+    pub(super) async fn disturb_tier(&self) -> Infallible {
+        use TierFault::{Down, Hanging, ReadOnly, ResponsesLost};
+        loop {
+            let fault = (self.rng.below(3) == 0).then(|| self.rng.pick(&[Down, Hanging, ReadOnly, ResponsesLost]));
+            self.tier.set_fault(fault);
+            self.note(&format!("tier fault {fault:?}"));
+            let sweeps = async {
+                loop {
+                    sleep(self.rng.millis(1, 60)).await;
+                    self.visit(
+                        |node| async move { node.store.tiers().sweep(&tier_request(), SweepMode::Delete).await },
+                    )
+                    .await;
+                }
+            };
+            let _ = tokio::time::timeout(self.rng.millis(200, 1200), sweeps).await;
+        }
+    }
+}
