@@ -83,6 +83,14 @@ Command::PutReplica.3 level=4 replayable quota cause deletion
 Command::SetShadow level=4 bound=Refused
 Command::DrainShadow level=4 replayable
 Command::Queue level=5 replayable
+Command::SetClass level=7 document
+Command::SetPoolTable level=7 document
+Command::SealPool level=7 replayable document
+Command::DropPool level=7 replayable document
+Command::SwitchLayout level=7 segments=1
+Command::FreeLayouts level=7 replayable
+Command::Transition level=7 replayable
+Command::RestoreObject level=7 cause
 ObjectDetail::Tags level=1 adds cause
 ObjectDetail::Acl level=1 adds cause
 ObjectDetail::Retention level=1 adds cause
@@ -185,7 +193,7 @@ fn a_command_with_a_cause_can_be_encoded_and_keeps_its_properties() {
         let mut caused @ Command::Caused(_) = with_cause(&plain) else { continue };
         let encoded = postcard::to_stdvec(&caused).unwrap();
         assert_eq!(postcard::to_stdvec(&with_cause(&caused)).unwrap(), encoded, "{name} gets a second cause");
-        assert_eq!(caused.level(), meta::level::EVENTS, "{name}");
+        assert_eq!(caused.level(), plain.level().max(meta::level::EVENTS), "{name}");
         let properties = |command: &Command| (command.adds(), command.is_replayable(), command.sets_document());
         assert_eq!(properties(&caused), properties(&plain), "{name}");
         assert_eq!(caused.segments_mut(), plain.segments_mut(), "{name}");

@@ -16,10 +16,11 @@ use meta::record::{
 use meta::{BucketId, Command};
 use placement::{DiskId, Epoch, GroupId};
 
+use crate::class_commands::POOL;
 use crate::event_commands::cause;
-use crate::replica_commands;
 use crate::snapshot_commands::{copy_key, copy_object, copy_part, drop, fork, restore, set, take};
 use crate::values::*;
+use crate::{class_commands, replica_commands};
 
 const BUCKET: BucketId = BucketId(300);
 const EPOCH: IntentEpoch = IntentEpoch(7);
@@ -78,7 +79,13 @@ fn lifecycle() -> Lifecycle {
         size_below: Some(400),
     };
     let noncurrent = Some(Noncurrent { days: 3, keep: 4 });
-    let rule = |expiration| LifecycleRule { filter: filter.clone(), expiration, noncurrent, abort_days: Some(5) };
+    let rule = |expiration| LifecycleRule {
+        filter: filter.clone(),
+        expiration,
+        noncurrent,
+        abort_days: Some(5),
+        ..LifecycleRule::default()
+    };
     let expirations =
         [Expiration::Days(300), Expiration::Date(UnixMillis(1_700_000_000_000)), Expiration::Markers].map(Some);
     let rules = expirations.into_iter().chain([None]).map(rule).collect();
@@ -304,6 +311,14 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
         DrainShadow: [Command::DrainShadow(DrainShadow { bucket, shadow: TIME, limit: 300 })],
         Queue: [Command::Queue(QueueCommand::OpenFeed(bucket))],
         Caused: [replica_commands::delete().caused_by(Some(&cause(Transfer::Form)))],
+        SetClass: [class_commands::set_class()],
+        SetPoolTable: [Command::SetPoolTable(SetPoolTable { pool: POOL, table: class_commands::table() })],
+        SealPool: [Command::SealPool(SealPool { pool: POOL })],
+        DropPool: [Command::DropPool(DropPool { pool: POOL })],
+        SwitchLayout: [class_commands::switch()],
+        FreeLayouts: [class_commands::free()],
+        Transition: [class_commands::transition()],
+        RestoreObject: [class_commands::restore()],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {
@@ -351,8 +366,10 @@ fn enums_are_written_as_ever() {
     let subjects = variants!(Subject {
         Version: [Subject::Version(key(), VersionName::Id(VERSION))],
         Upload: [Subject::Upload(key(), UPLOAD)],
+        Transition: [Subject::Transition(key(), NULL)],
     });
-    subjects.iter().for_each(|(name, subject)| samples.add_postcard(1, name, subject));
+    let since = |subject: &Subject| if matches!(subject, Subject::Transition(..)) { 7 } else { 1 };
+    subjects.iter().for_each(|(name, subject)| samples.add_postcard(since(subject), name, subject));
     let names = variants!(VersionName { Null: [VersionName::Null], Id: [VersionName::Id(VERSION)] });
     names.iter().for_each(|(name, version)| samples.add_postcard(1, name, version));
     let etags = variants!(Etag {

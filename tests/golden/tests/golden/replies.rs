@@ -1,6 +1,7 @@
 //! Golden samples of every command reply and every refusal.
 
 use golden::{Samples, variants};
+use meta::command::{RestoreOutcome, TransitionOutcome};
 use meta::record::{BucketLock, BucketRecord, Etag, IntentEpoch, Quota, UnknownFields, VersionName, Versioning};
 use meta::{BucketId, InvalidManifest, ObjectDeleted, ObjectPut, Outcome, Refusal, Reply};
 use placement::{Epoch, GroupId};
@@ -25,6 +26,12 @@ fn replies() -> Vec<(String, Reply)> {
         Drained: [Reply::Drained { finished: true }],
         IntentEpoch: [Reply::IntentEpoch(IntentEpoch(300))],
         Version: [Reply::Version(300)],
+        Transitioned: [
+            Reply::Transitioned(TransitionOutcome::Done(vec![WRITE])),
+            Reply::Transitioned(TransitionOutcome::Shared),
+            Reply::Transitioned(TransitionOutcome::Obsolete),
+        ],
+        Restored: [Reply::Restored(RestoreOutcome::Accepted(vec![WRITE])), Reply::Restored(RestoreOutcome::Restored)],
     })
 }
 
@@ -95,6 +102,15 @@ fn refusals() -> Vec<(String, Refusal)> {
         OtherSource: [Refusal::OtherSource],
         HasLifecycle: [Refusal::HasLifecycle],
         Paired: [Refusal::Paired],
+        ClassChanged: [Refusal::ClassChanged],
+        InvalidClass: [Refusal::InvalidClass],
+        NoSuchPool: [Refusal::NoSuchPool],
+        PoolInUse: [Refusal::PoolInUse],
+        PoolSealed: [Refusal::PoolSealed],
+        LayoutChanged: [Refusal::LayoutChanged],
+        NotHome: [Refusal::NotHome],
+        Incomplete: [Refusal::Incomplete],
+        NotArchived: [Refusal::NotArchived],
     })
 }
 
@@ -112,6 +128,15 @@ fn since(refusal: &Refusal) -> u16 {
         Refusal::Shadowing | Refusal::Superseded => 4,
         Refusal::Bound | Refusal::OtherSource | Refusal::HasLifecycle => 5,
         Refusal::Paired => 6,
+        Refusal::ClassChanged
+        | Refusal::InvalidClass
+        | Refusal::NoSuchPool
+        | Refusal::PoolInUse
+        | Refusal::PoolSealed
+        | Refusal::LayoutChanged
+        | Refusal::NotHome
+        | Refusal::Incomplete
+        | Refusal::NotArchived => 7,
         _ => 1,
     }
 }
@@ -120,7 +145,8 @@ fn since(refusal: &Refusal) -> u16 {
 fn answers_are_written_as_ever() {
     let mut samples = Samples::new("answers");
     for (name, reply) in replies() {
-        samples.add_postcard(1, &name, &Outcome::Ok(reply));
+        let since = if matches!(reply, Reply::Transitioned(_) | Reply::Restored(_)) { 7 } else { 1 };
+        samples.add_postcard(since, &name, &Outcome::Ok(reply));
     }
     for (name, refusal) in refusals() {
         samples.add_postcard(since(&refusal), &name, &Outcome::Err(refusal));

@@ -31,7 +31,7 @@ pub(crate) fn segment() -> Segment {
     Segment {
         write_id: WRITE,
         size: 5 << 20,
-        code_id: 0,
+        coding: meta::record::Coding::Plain,
         data: 4,
         parity: 2,
         shard_size: 1 << 20,

@@ -70,10 +70,19 @@ impl Writer {
         };
         let noncurrent = Some(Noncurrent { days: 1, keep: u32::try_from(self.below(2)).unwrap() });
         let tagged = Filter { tags: texts([("tag", "1")]), size_above: Some(5), ..filter("") };
-        let rules = vec![
-            LifecycleRule { filter: filter("a/"), expiration: Some(expiration), noncurrent, abort_days: Some(1) },
+        let mut rules = vec![
+            LifecycleRule {
+                filter: filter("a/"),
+                expiration: Some(expiration),
+                noncurrent,
+                abort_days: Some(1),
+                ..LifecycleRule::default()
+            },
             LifecycleRule { filter: tagged, expiration: Some(Expiration::Days(1)), ..LifecycleRule::default() },
         ];
+        if 7 <= self.level && self.once_in(2) {
+            rules.push(crate::class_commands::transition_rule(UnixMillis((self.time / DAY_MILLIS + 1) * DAY_MILLIS)));
+        }
         let day_millis = if self.once_in(2) { DAY_MILLIS } else { 600_000 };
         let rules = LifecycleRules { day_millis, rules, unknown: UnknownFields::default() };
         Lifecycle { document: b"document".to_vec(), rules }
@@ -97,6 +106,7 @@ impl Writer {
         indexes.retain(|state| state.index == LifecycleIndex::Complete);
         let state = self.pick(indexes)?;
         let mut entries = query::due(view, state.bucket, state.generation, 10).unwrap();
+        entries.retain(|entry| !matches!(entry.subject, meta::lifecycle::Subject::Transition(..)));
         // Occasionally pick an entry that is not due yet.
         if !self.once_in(20) {
             entries.retain(|entry| entry.due.0 <= self.time);

@@ -133,5 +133,5 @@ fn events_lead_a_consumer_to_the_state_wherever_it_is_cut() {
         }
         kinds = model.kinds;
     }
-    assert_eq!(Vec::from_iter(kinds), EventKind::ALL, "all kinds occur, but that of forms");
+    assert_eq!(Vec::from_iter(kinds), EventKind::ALL[..18], "all kinds of level 5 occur, but that of forms");
 }

@@ -5,6 +5,7 @@
 //! the hash of all replies. It ends with the state hash, which covers the hashes of all trees.
 
 mod buckets;
+mod classes;
 mod events;
 mod objects;
 mod paired;
@@ -193,4 +194,9 @@ fn a_log_of_level_5_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_6_has_the_effects_that_it_had() {
     check(6);
+}
+
+#[test]
+fn a_log_of_level_7_has_the_effects_that_it_had() {
+    check(7);
 }

@@ -46,6 +46,9 @@ impl Writer {
         if bucket.record.lock.is_some() && self.once_in(3) {
             object.lock = VersionLock { retention: Some(self.retention()), hold: None };
         }
+        if 7 <= self.level && self.once_in(2) {
+            object.set_class(self.pick(super::classes::CLASSES.into()).unwrap());
+        }
         let current = query::object_without_body(view, bucket.id, &key).unwrap();
         let precondition = match (self.below(8), current) {
             (0, Some(current)) => Precondition::matches(current.etag),

@@ -4,14 +4,14 @@ use env::{Entropy, SeededEntropy, UnixMillis};
 use meta::command::{CreateBucket, RaiseLevel, SetTable};
 use meta::query::{self, Bucket, ListObjects};
 use meta::record::{
-    Etag, GroupFence, IntentEpoch, ObjectRecord, Segment, StripeException, StripeSlot, Versioning, WriteId,
+    Coding, Etag, GroupFence, IntentEpoch, ObjectRecord, Segment, StripeException, StripeSlot, Versioning, WriteId,
 };
 use meta::{Command, View};
 use placement::{DiskId, Epoch, GroupId};
 
 use super::Entry;
 
-const GROUP_COUNT: u32 = 8;
+pub(super) const GROUP_COUNT: u32 = 8;
 const SHARD_SIZE: u32 = 1 << 20;
 const KEY_COUNT: u64 = 30;
 /// The name prefix of short-lived buckets.
@@ -78,7 +78,7 @@ const MAKERS_OF_LEVEL_4: [(u64, Maker); 2] = [(4, Writer::copy_part), (10, Write
 
 /// A deterministic command generator, seeded by the feature level.
 pub(super) struct Writer {
-    level: u16,
+    pub(super) level: u16,
     rng: SeededEntropy,
     pub(super) time: u64,
     count: u64,
@@ -135,8 +135,8 @@ impl Writer {
         let received: &[_] = if self.level < 5 { &[] } else { &super::received::MAKERS };
         let events: &[_] = if self.level < 5 { &[] } else { &super::events::MAKERS };
         let paired: &[_] = if self.level < 6 { &[] } else { &super::paired::MAKERS };
-        let makers =
-            || MAKERS.iter().chain(newer).chain(newest).chain(replicas).chain(events).chain(received).chain(paired);
+        let classes: &[_] = if self.level < 7 { &[] } else { &super::classes::MAKERS };
+        let makers = || [&MAKERS, newer, newest, replicas, events, received, paired, classes].into_iter().flatten();
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {
@@ -217,8 +217,16 @@ impl Writer {
         let (data, parity) = (4, 2);
         let stripes = size.div_ceil(u64::from(SHARD_SIZE) * u64::from(data));
         let slots = (0..stripes).map(|_| self.slot(view)).collect();
-        let mut segment =
-            Segment { write_id, size, code_id: 0, data, parity, shard_size: SHARD_SIZE, slots, exceptions: [].into() };
+        let mut segment = Segment {
+            write_id,
+            size,
+            coding: Coding::Plain,
+            data,
+            parity,
+            shard_size: SHARD_SIZE,
+            slots,
+            exceptions: [].into(),
+        };
         if 0 < stripes && self.once_in(6) {
             let mut exception = StripeException::default();
             let shard = u8::try_from(self.below(6)).unwrap();
