@@ -277,6 +277,6 @@ mod tests {
     #[test]
     fn golden_output_of_the_compressor() {
         let stored = compress(&[text(2 * FRAME_SIZE), noise(FRAME_SIZE), text(5000)].concat()).unwrap();
-        assert_eq!(&blake3::hash(&stored).to_hex()[..32], "GOLDEN");
+        assert_eq!(&blake3::hash(&stored).to_hex()[..32], "955ac5b22c5cdec8f055ec5560151567");
     }
 }
