@@ -13,12 +13,9 @@ use super::request::{ClassPlan, ClassRequest, DiskRequest, is_lower};
 use super::space::{FILL_PERCENT_MAX, Forecast, scale};
 use super::{of_cluster, spread};
 use crate::error::{Error, Result};
-use crate::maintenance::rewrite::{self, Holding};
+use crate::maintenance::rewrite::{self, Holding, size_text};
 use crate::store::Store;
 use crate::tier;
-
-/// Bytes in a mebibyte, the unit of the sizes in messages.
-const MIB: u64 = 1 << 20;
 
 /// The effects of a request, and the command that causes them. An unchanged class needs no command.
 pub(super) struct Planned {
@@ -277,11 +274,11 @@ impl Survey<'_> {
         let disk = space.disks.iter().find_map(|disk| self.topology.disks().get(disk));
         let path = disk.map(|disk| disk.path.display().to_string()).unwrap_or_default();
         let [needed, capacity, expected, size] =
-            [plan.needed_bytes, plan.capacity_bytes, expected, space.live + space.free].map(|size| size.div_ceil(MIB));
+            [plan.needed_bytes, plan.capacity_bytes, expected, space.live + space.free].map(size_text);
         Err(refusal(format!(
-            "the data of {} would take {needed} MiB of {capacity} MiB, and the file system of {path} on node {} would \
-             hold {expected} MiB of {size} MiB, which is more than {FILL_PERCENT_MAX} %: add disks, or choose a code \
-             that uses less space",
+            "the data of {} would take {needed} of {capacity}, and the file system of {path} on node {} would hold \
+             {expected} of {size}, which is more than {FILL_PERCENT_MAX} %: add disks, or choose a code that uses less \
+             space",
             self.class, space.node.0
         )))
     }
