@@ -132,11 +132,11 @@ async fn a_request_that_does_not_fit_the_disks_is_refused_with_the_numbers() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_profile_that_would_overfill_a_disk_is_refused() {
     let node = start(4, "3+1", 120 << 20).await;
-    for number in 0..8 {
+    for number in 0..14 {
         node.put(&format!("key-{number}"), bytes(number, 8 << 20)).await.unwrap();
     }
     let reason = refusal(&node, STANDARD, ClassRequest::Disks(erasure("1+3"))).await;
-    assert!(reason.contains("would take 256 MiB") && reason.contains("would hold 64 MiB"), "{reason}");
+    assert!(reason.contains("would take 448 MiB") && reason.contains("would hold 112 MiB"), "{reason}");
     // A new class has no data, so the same profile fits.
     assert_eq!(set(&node, INFREQUENT, erasure("1+3")).await.unwrap().rewrite_bytes, 0);
 }
