@@ -31,7 +31,7 @@ fn a_completed_upload_links_its_parts_in_order() {
     let object = fixture.object("key").unwrap();
     assert_eq!(object.size, 12 * MIB);
     assert_eq!(object.etag, completion.etag);
-    assert_eq!(object.storage_class, upload.storage_class);
+    assert_eq!(object.class(), upload.class());
     assert_eq!((object.headers.clone(), object.user_metadata.clone()), (upload.headers, upload.user_metadata));
     assert_eq!(
         object.parts.iter().map(|part| (part.number, part.size)).collect::<Vec<_>>(),
