@@ -41,7 +41,7 @@ def document(server):
 
 
 def fill(path):
-    path = path.replace("{node}", "1").replace("{target}", "2")
+    path = path.replace("{node}", "1").replace("{target}", "2").replace("{class}", "STANDARD")
     return path.replace("{disk}", "none").replace("{bucket}", "kept").replace("{name}", "nobody")
 
 
@@ -58,6 +58,23 @@ def test_each_path_has_the_methods_that_the_document_says(own):
         for operation in item.values():
             assert operation["summary"] and {"200", "default"} <= set(operation["responses"]), path
             assert all(response["description"] for response in operation["responses"].values()), path
+
+
+def test_a_class_changes_only_by_a_valid_and_confirmed_request(make_server):
+    server = make_server(disks=2).start()
+    for path, sent, expected in [
+        ("STANDARD?dryrun=true", {"compress": True}, (400, "InvalidRequest")),
+        ("COLD", {}, (400, "InvalidRequest")),
+        ("STANDARD", {"erasure": "four"}, (400, "InvalidRequest")),
+        ("STANDARD", {"erasure": "4+2"}, (409, "Conflict")),
+        ("STANDARD", {"erasure": "1+0"}, (409, "ConfirmationNeeded")),
+        ("STANDARD?dry_run=true&lower_tolerance=true", {"erasure": "1+0"}, (200, None)),
+    ]:
+        status, answer = ask(server, "PUT", f"/admin/v2/classes/{path}", sent)
+        assert (status, answer.get("code")) == expected, answer
+    assert [one["pool"]["id"] for one in ask(server, "GET", "/admin/v2/classes")[1]["classes"]] == [0]
+    assert ask(server, "PUT", "/admin/v2/classes/STANDARD?lower_tolerance=true", {"erasure": "1+0"})[0] == 200
+    assert ask(server, "GET", "/admin/v2/cluster")[1]["profile"] == "1+0"
 
 
 def resolve(described, schema):

@@ -110,7 +110,9 @@ def test_the_command_line_asks_servers_of_release_0_1_too(release_0_1, words, as
     done = admin(release_0_1.server_port, *words.split())
     assert (done.returncode, done.stderr) == (0, b"")
     assert printed in done.stdout.decode()
-    assert [path.split("/")[2] for path in release_0_1.asked] == ["v2", "v1"] and release_0_1.asked[-1] == asked
+    # `disk add` also asks for the suggested erasure code, and ignores that the route is missing.
+    requests = [path for path in release_0_1.asked if path != "GET /admin/v2/classes"]
+    assert [path.split("/")[2] for path in requests] == ["v2", "v1"] and requests[-1] == asked
 
 
 def test_a_token_of_release_0_1_comes_with_the_warning_about_parity(release_0_1):

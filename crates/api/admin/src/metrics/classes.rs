@@ -28,8 +28,8 @@ pub(super) const CLASSES: &[Metric] = &[
         Gauge,
         "stonecrop_class_counted_seconds",
         &[],
-        "Time of the last count of the storage classes, in Unix time, or 0. A store with a single pool counts only for \
-         `stonecrop admin class list`.",
+        "Time of the last count of the storage classes, in Unix time. The sizes of the classes are absent until the \
+         first count. A store with a single pool counts only for `stonecrop admin class list`.",
     ),
     (Gauge, "stonecrop_rewrite_left_bytes", &[], "Size of the data in the cluster that has yet to be rewritten."),
     (
@@ -87,11 +87,12 @@ pub(super) const CLASSES: &[Metric] = &[
 pub(super) fn set_gauges(report: &RewriteReport) {
     set("stonecrop_pools_open", report.classes.len() as u64);
     set("stonecrop_pools_closed", report.closed_pools.len() as u64);
-    set("stonecrop_class_counted_seconds", report.counted_at.map_or(0, |counted| counted.0 / 1000));
     let has_work = 0 < report.bytes_left || !report.closed_pools.is_empty();
     set("stonecrop_rewrite_left_bytes", report.bytes_left);
     set("stonecrop_rewrite_waiting", u64::from(has_work && report.obstacle.is_some()));
     set("stonecrop_rewrite_unreadable", report.unreadable_count);
+    let Some(counted) = report.counted_at else { return };
+    set("stonecrop_class_counted_seconds", counted.0 / 1000);
     // Undefined classes are set too, because the gauge of a removed class would otherwise keep its last value.
     for class in StorageClass::ALL {
         let defined = report.classes.iter().find(|defined| defined.class == class);
