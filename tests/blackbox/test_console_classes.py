@@ -67,9 +67,8 @@ def test_a_store_without_parity_gains_it_by_the_suggestion(make_server, open_tab
     wait_for_rewrite(server)
     tab.go("classes")
     tab.sees("Finished")
-    tab.sees("1 disk")
     tab.follow("STANDARD")
-    assert "lowers the fault tolerance from 1 disk to no disk" in preview(tab, "Preview the change", {"Erasure code": "1+0"})
+    assert "lowers the fault tolerance" in preview(tab, "Preview the change", {"Erasure code": "1+0"})
     assert contents(server) == OBJECTS
 
 

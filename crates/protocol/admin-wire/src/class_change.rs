@@ -111,6 +111,9 @@ impl ClassPlan {
                 Some(format!("This lowers the fault tolerance from {before} to {after}."))
             }
             (true, ..) => Some("This lowers the fault tolerance: some data will have fewer parity shards.".to_owned()),
+            (false, _, Some(Losses { disks: 0, .. })) => {
+                Some("The data will not tolerate the loss of a disk.".to_owned())
+            }
             (false, _, after) => after.map(|after| format!("The data will tolerate the loss of {after}.")),
         }
     }

@@ -14,7 +14,8 @@ const FORMAT: &str = r#"expected the lines access_key = "...", secret_key = "...
 /// Returns the tier at `url` with the credentials in the file at `path`.
 pub(crate) fn read_tier(url: &str, path: &Path) -> Result<Tier> {
     let text = read_text(path)?.ok_or_else(|| settings_error(path, &"the file does not exist"))?;
-    parse(url, &text).map_err(|reason| settings_error(path, &format!("{reason}; {FORMAT}")))
+    // Text that was pasted from a web page can contain no-break spaces.
+    parse(url, &text.replace('\u{a0}', " ")).map_err(|reason| settings_error(path, &format!("{reason}; {FORMAT}")))
 }
 
 /// Parses a credentials file. An error never quotes the file, because any part of it may be the secret key.
@@ -56,7 +57,7 @@ mod tests {
         let plain = "access_key = \"AK\"\nsecret_key = \"SK\"\nregion = \"eu\"\n";
         let utf16 = format!("\u{feff}{plain}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         let windows = format!("\u{feff}# Cold\n{plain}").replace('\n', "\r\n");
-        let pasted = "region='eu'\n\n  secret_key='SK '\naccess_key = ' AK'";
+        let pasted = "region\u{a0}='eu'\n\n  secret_key='SK '\naccess_key = ' AK'";
         for bytes in [plain.into(), utf16, windows.into_bytes(), pasted.into()] {
             let folder = tempfile::tempdir().unwrap();
             let path = folder.path().join("cold.toml");
