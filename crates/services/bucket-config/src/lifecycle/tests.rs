@@ -100,7 +100,7 @@ fn what_no_rule_can_be_is_refused() {
     assert_eq!(parse(""), Err(malformed));
 }
 
-const DATE: &str = "<Date>2030-01-01T00:00:00Z</Date>";
+const DATE: &str = "<Date>2030-01-01T00:00:00.000Z</Date>";
 
 fn current(time: &str, class: &str) -> String {
     format!("<Transition>{time}<StorageClass>{class}</StorageClass></Transition>")
