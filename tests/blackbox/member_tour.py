@@ -10,6 +10,7 @@ from botocore.exceptions import ClientError
 
 from member_world import BODIES, EVERYBODY, LATER, MIB, UNSENDABLE
 from members import Table, model
+from stonecrop import admin
 from test_checksums import ALGORITHMS, value_of
 
 KMS = {"ServerSideEncryption": "aws:kms", "SSEKMSEncryptionContext": base64.b64encode(b'{"a":"b"}').decode(), "BucketKeyEnabled": True}
@@ -39,6 +40,7 @@ def tour(world):
     objects(world)
     uploads(world)
     listings(world)
+    archives(world)
     others(world)
 
 
@@ -188,6 +190,24 @@ def listings(world):
     page = s3.list_multipart_uploads(Bucket=bucket, MaxUploads=1)
     s3.list_multipart_uploads(Bucket=bucket, KeyMarker=page["NextKeyMarker"], UploadIdMarker=page["NextUploadIdMarker"])
     s3.list_buckets(Prefix="members", MaxBuckets=1)
+
+
+def archives(world):
+    """Lifecycle rules with transitions, and a restored object."""
+    assert admin(world.server.admin_port, "class", "set", "GLACIER", "--yes").returncode == 0
+    s3, bucket = world.s3, world.new_bucket()
+    noncurrent = [{"NoncurrentDays": 1, "NewerNoncurrentVersions": 1, "StorageClass": "GLACIER"}]
+    rule = {"Status": "Enabled", "Filter": {}, "NoncurrentVersionTransitions": noncurrent}
+    rules = [rule | {"Transitions": [time | {"StorageClass": "GLACIER"}]} for time in ({"Days": 1}, {"Date": LATER})]
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": rules})
+    s3.get_bucket_lifecycle_configuration(Bucket=bucket)
+    named = {"Bucket": bucket, "Key": "key"}
+    s3.put_object(**named, Body=b"a" * MIB, StorageClass="GLACIER")
+    s3.restore_object(**named, RestoreRequest={"Days": 1})
+    for look in (s3.get_object, s3.head_object):
+        look(**named)
+    for listing in (s3.list_objects, s3.list_objects_v2, s3.list_object_versions):
+        listing(Bucket=bucket, OptionalObjectAttributes=["RestoreStatus"])
 
 
 def others(world):

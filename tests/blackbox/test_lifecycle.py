@@ -101,7 +101,7 @@ def test_rules_are_kept_as_they_were_put_and_removed(s3, bucket):
     ([rule(Expiration={"Days": 1})] * 2, (400, "InvalidArgument")),
     ([rule(status="on", Expiration={"Days": 1})], (400, "MalformedXML")),
     ([rule()], (400, "InvalidRequest")),
-    ([rule(Transitions=[{"Days": 1, "StorageClass": "GLACIER"}])], (501, "NotImplemented")),
+    ([rule(Transitions=[{"Days": 1, "StorageClass": "GLACIER"}])], (400, "InvalidStorageClass")),
     ([rule(str(number), Expiration={"Days": 1}) for number in range(1001)], (400, "MalformedXML")),
 ])
 def test_bad_rules_change_nothing(s3, bucket, rules, expected):

@@ -95,6 +95,7 @@ SHOWN_ELSEWHERE = {
     "AssumeRoleWithWebIdentity": "test_web_identity.py",
     "SelectObjectContent": "test_select.py, and the tests of crates/services/s3-select",
     "BypassGovernanceRetention": "test_object_lock.py",
+    "OptionalObjectAttributes": "test_transitions.py",
 }
 
 

@@ -1,4 +1,4 @@
-"""RestoreObject: no object is archived here, which is told as Amazon tells it."""
+"""RestoreObject for objects that are not archived. `test_transitions.py` and `test_tiers.py` restore archived ones."""
 
 import pytest
 from botocore.exceptions import ClientError
