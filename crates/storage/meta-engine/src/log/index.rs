@@ -102,10 +102,10 @@ impl Index {
         self.slots.front()
     }
 
-    /// Returns the newest entry whose record is not after `sequence`. It can be the last purged entry.
+    /// Returns the newest entry whose record is not after `sequence`.
     pub(super) fn last_up_to(&self, sequence: Sequence) -> Option<LogId> {
         let count = self.slots.partition_point(|slot| slot.place.sequence <= sequence);
-        count.checked_sub(1).map(|position| self.slots[position].id).or(self.purged)
+        count.checked_sub(1).map(|position| self.slots[position].id)
     }
 
     /// Returns the entries of `range` that the log holds.

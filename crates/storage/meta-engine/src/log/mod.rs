@@ -251,7 +251,9 @@ impl MetaLog {
     /// Returns the newest entry that is durable on every working mirror. An acknowledged entry may be on only two.
     pub(crate) fn last_on_all_mirrors(&self) -> Option<LogId> {
         let state = self.shared.state.lock();
-        state.index.last_up_to(state.stream.durable_everywhere()?)
+        let durable = state.stream.durable_everywhere()?;
+        // The purged position counts only if no mirror lags, because a lagging one may lack the record of the purge.
+        if durable + 1 == state.tail.next { state.index.state().last } else { state.index.last_up_to(durable) }
     }
 
     /// Returns whether the log can accept more entries: a mirror works, and none is waiting for disk space.

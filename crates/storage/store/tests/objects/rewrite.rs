@@ -171,7 +171,10 @@ async fn nothing_moves_while_a_disk_of_every_group_is_absent() {
 /// the background tasks change the profile to 4+2.
 async fn rewrite_full_disks(disk_count: usize, old: &str) {
     let files = SimFiles::new(1);
-    (0..6).for_each(|disk| files.set_capacity(&disk_path(disk), 120 << 20));
+    for path in (0..6).map(disk_path) {
+        files.mount(&path);
+        files.set_capacity(&path, 120 << 20);
+    }
     let node = Node::open(files, disk_count, old).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     let mut count = 0;

@@ -51,7 +51,7 @@ impl RewriteReport {
         }
     }
 
-    /// Describes the data in closed pools on disks, such as `690 GiB is still stored as 1+0 (62% rewritten, 70 min
+    /// Describes the data in closed pools on disks, such as `1.8 TiB is still stored as 1+0 (62% rewritten, 70 min
     /// left)`.
     fn progress_phrase(&self) -> Option<String> {
         let pools = || self.closed_pools.iter().filter(|pool| 0 < pool.bytes && pool.profile.is_some());
@@ -76,11 +76,12 @@ fn name_list(writes: &[UnreadableWrite]) -> String {
     if names.is_empty() { String::new() } else { format!(", such as {}", names.join(", ")) }
 }
 
-/// Formats a size with at least two digits, such as `690 GiB`.
+/// Formats a size in the largest binary unit in which it is at least 1, such as `5.9 MiB`.
 pub(crate) fn size_text(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    let power = (bytes / 10).max(1).ilog2() / 10;
-    format!("{} {}", bytes >> (10 * power), UNITS[power as usize])
+    let power = bytes.max(1).ilog2() / 10;
+    let (unit, tenths) = (UNITS[power as usize], ((u128::from(bytes) * 20) >> (10 * power)).div_ceil(2));
+    if power == 0 { format!("{bytes} {unit}") } else { format!("{}.{} {unit}", tenths / 10, tenths % 10) }
 }
 
 /// Formats an estimated time, such as `70 min`.
@@ -123,11 +124,11 @@ mod tests {
             time_left: Some(Duration::from_secs(4200)),
             ..RewriteReport::default()
         };
-        assert_eq!(report.progress_phrase().unwrap(), "690 GiB is still stored as 1+0 (62% rewritten, 70 min left)");
+        assert_eq!(report.progress_phrase().unwrap(), "690.0 GiB is still stored as 1+0 (62% rewritten, 70 min left)");
         report.obstacle = Some("repair comes first".to_owned());
         assert!(report.progress_phrase().unwrap().ends_with("(62% rewritten, but repair comes first)"));
         report.closed_pools[0].bytes = 0;
         assert_eq!(report.progress_phrase(), None);
-        assert_eq!([0, 10_239, 10_240, u64::MAX].map(size_text), ["0 bytes", "10239 bytes", "10 KiB", "15 EiB"]);
+        assert_eq!([0, 1024, 6043 << 10, u64::MAX].map(size_text), ["0 bytes", "1.0 KiB", "5.9 MiB", "16.0 EiB"]);
     }
 }
