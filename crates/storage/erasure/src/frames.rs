@@ -35,29 +35,27 @@ fn stored_size_max(plain_size: usize) -> usize {
 /// Panics if `target` is shorter than [`compression_capacity`].
 pub fn compress_stripe(plain: &[u8], target: &mut [u8]) -> Option<usize> {
     assert!(compression_capacity(plain.len()) <= target.len(), "the caller has sized the buffer");
-    let size_max = stored_size_max(plain.len());
+    // Every frame is compressed into the same scratch space, and raw frames are copied last. An incompressible stripe
+    // thus touches little of the buffer.
+    let (target, scratch) = target.split_at_mut(stored_size_max(plain.len()));
     let mut size = FrameTable::encoded_size(plain.len());
     let mut raw_frames = Vec::new();
     for (number, frame) in plain.chunks(FRAME_SIZE).enumerate() {
-        if size_max < size {
-            return None;
-        }
-        let length = block::compress_into(frame, &mut target[size..]).ok().filter(|length| *length < frame.len());
+        let length = block::compress_into(frame, scratch).ok().filter(|length| *length < frame.len());
         let entry = length.and_then(|length| u16::try_from(length).ok()).unwrap_or(RAW);
-        target[number * ENTRY_SIZE..][..ENTRY_SIZE].copy_from_slice(&entry.to_be_bytes());
+        let stored = target.get_mut(size..size + stored_length(entry, frame.len()))?;
         if entry == RAW {
             raw_frames.push((size, frame));
+        } else {
+            stored.copy_from_slice(&scratch[..stored.len()]);
         }
-        size += stored_length(entry, frame.len());
+        size += stored.len();
+        target[number * ENTRY_SIZE..][..ENTRY_SIZE].copy_from_slice(&entry.to_be_bytes());
     }
-    if plain.is_empty() || size_max < size {
-        return None;
-    }
-    // Raw frames are copied last, so that an incompressible stripe is not copied at all.
     for (start, frame) in raw_frames {
         target[start..][..frame.len()].copy_from_slice(frame);
     }
-    Some(size)
+    (!plain.is_empty()).then_some(size)
 }
 
 fn stored_length(entry: u16, plain_length: usize) -> usize {
