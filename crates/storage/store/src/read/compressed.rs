@@ -53,7 +53,7 @@ pub(crate) async fn read(
 }
 
 /// Returns the bytes `range` of consecutive `pieces`.
-fn slice(pieces: &[Bytes], range: Range<usize>) -> Vec<Bytes> {
+pub(crate) fn slice(pieces: &[Bytes], range: Range<usize>) -> Vec<Bytes> {
     let mut start = 0;
     let sliced = pieces.iter().map(|piece| {
         let within = |position: usize| position.clamp(start, start + piece.len()) - start;
