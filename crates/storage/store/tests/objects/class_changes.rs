@@ -136,7 +136,7 @@ async fn a_profile_that_would_overfill_a_disk_is_refused() {
         node.put(&format!("key-{number}"), bytes(number, 8 << 20)).await.unwrap();
     }
     let reason = refusal(&node, STANDARD, ClassRequest::Disks(erasure("1+3"))).await;
-    assert!(reason.contains("would take 448 MiB") && reason.contains("would hold 112 MiB"), "{reason}");
+    assert!(reason.contains("would take 448.0 MiB") && reason.contains("would hold 112.0 MiB"), "{reason}");
     // A new class has no data, so the same profile fits.
     assert_eq!(set(&node, INFREQUENT, erasure("1+3")).await.unwrap().rewrite_bytes, 0);
 }
