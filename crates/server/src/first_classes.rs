@@ -59,8 +59,8 @@ impl FirstClasses {
             }
             Some(_) => {}
             None => tracing::warn!(
-                "MINIO_STORAGE_CLASS_RRS and MINIO_COMPRESSION_ENABLE apply only to a new store: change this store with \
-                 `stonecrop admin class set`"
+                "MINIO_STORAGE_CLASS_RRS and MINIO_COMPRESSION_ENABLE apply only to a new store: change this store \
+                 with `stonecrop admin class set`"
             ),
         }
         Ok(None)
