@@ -44,6 +44,8 @@ fn line(KeyUsage { key, bucket, kind, versions, unreadable }: &KeyUsage, width: 
     } else {
         String::new()
     };
+    // A tier holds writes, which are objects and parts.
+    let unit = if kind == "tier" { "write" } else { "version" };
     let (key, kind, bucket) = (printable(key), printable(kind), printable(bucket));
-    format!("{key:width$}  {kind:8}  {bucket}: {}{missing}", count(*versions, "version"))
+    format!("{key:width$}  {kind:8}  {bucket}: {}{missing}", count(*versions, unit))
 }
