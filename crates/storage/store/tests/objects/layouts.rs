@@ -12,12 +12,13 @@ use store::class::{ClassRequest, Consent, DiskRequest, StorageClass, TierRequest
 use store::multipart::complete_upload::CompleteRequest;
 use store::multipart::upload::PartTarget;
 use store::replication::Payload;
-use store::tier::MemoryTier;
+use store::tier::{MemoryTier, TierFault};
 use store::write::put::ExpectedBody;
 use store::{Error, GetRequest, PutRequest, VersionCursor};
 
 use crate::annotations::{assert_annotated, put_annotated};
 use crate::class_writes::set_class;
+use crate::compression::text;
 use crate::encryption::{completed, create, start};
 use crate::node::{Node, bytes, held_by};
 
@@ -38,8 +39,7 @@ async fn rewrite(node: &Node, request: DiskRequest) {
 
 /// Returns bytes whose first half is compressible and whose second half is not.
 fn mixed(size: usize) -> Vec<u8> {
-    let text = (0u32..).flat_map(|line| format!("line {line:08} of a text that repeats itself\n").into_bytes());
-    text.take(size / 2).chain(bytes(1, size - size / 2)).collect()
+    [text(size / 2), bytes(1, size - size / 2)].concat()
 }
 
 /// Stores `body` under the key `parts`, in two parts. The key of an encrypted part depends on the id of its write.
@@ -117,7 +117,9 @@ async fn a_paused_download_follows_its_object_to_a_tier_and_back() {
     }
 
     node.store.classes().set(class, &ClassRequest::Remove, Consent::LowerTolerance).await.unwrap();
-    node.finish_rewriting().await;
+    // The objects at a tier are deleted only after the download has ended, so the tier fails instead.
+    node.maintenance.rewriter().run_pass().await.unwrap();
+    tier.set_fault(Some(TierFault::Down));
     received.extend(download.try_collect::<Vec<Bytes>>().await.unwrap().concat());
     assert!(received == body);
 }
