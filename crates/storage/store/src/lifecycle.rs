@@ -71,8 +71,8 @@ impl Buckets<'_> {
 /// Returns the error for a request that needs a storage class to be defined first.
 pub fn undefined_class(class: StorageClass) -> Error {
     let reason = format!(
-        "The storage class {class} is not defined on this server. An operator can define it with `stonecrop admin class \
-         set {class}`."
+        "The storage class {class} is not defined on this server. An operator can define it with `stonecrop admin \
+         class set {class}`."
     );
     Error::ClassRefused { reason }
 }
@@ -82,7 +82,8 @@ impl ObjectSettings<'_> {
     ///
     /// # Errors
     ///
-    /// `NotArchived` unless the version has an archive class or its data belongs to a tier; `NoSuchBucket`, `NoSuchKey`.
+    /// `NotArchived` unless the version has an archive class or its data belongs to a tier; `NoSuchBucket`,
+    /// `NoSuchKey`.
     pub async fn restore(self, bucket: &Bucket, key: &str, version: Option<VersionName>, days: u32) -> Result<Restore> {
         let found = self.store.object_without_body(bucket, key, version).await?;
         let classes = self.store.metadata().query(|view| query::classes(view)).await?;
@@ -101,8 +102,8 @@ impl ObjectSettings<'_> {
         }
     }
 
-    /// Returns whether an object of `bucket` that shows the storage class `class` can have a [`RestoreStatus`]. It reads
-    /// no metadata.
+    /// Returns whether an object of `bucket` that shows the storage class `class` can have a [`RestoreStatus`]. It
+    /// reads no metadata.
     pub fn may_be_archived(self, bucket: &Bucket, class: Option<&str>) -> bool {
         // The objects of a snapshot or fork keep their class when a transition in its origin moves their data.
         let is_copy = bucket.origin != bucket.id;
