@@ -68,7 +68,10 @@ fn main() -> ExitCode {
         tracing_subscriber::fmt().without_time().with_env_filter(filter).with_ansi(false).init();
     }
     #[cfg(feature = "probes")]
-    arguments.bug.into_iter().for_each(env::Bug::inject);
+    {
+        arguments.bug.into_iter().for_each(env::Bug::inject);
+        env::Mishap::enable();
+    }
     let is_well = match arguments.cuts {
         Some(cuts) => cut_power(cuts, &arguments),
         None if arguments.runs == 1 => {

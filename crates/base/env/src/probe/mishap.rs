@@ -1,9 +1,13 @@
 //! Hardware faults that the simulated environment cannot cause from outside. The product must survive them.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 /// One in this many operations has a mishap.
 const PERIOD: u128 = 16;
 
-/// A fault in the memory of the process. It happens only with the `probes` feature.
+static IS_ENABLED: AtomicBool = AtomicBool::new(false);
+
+/// A fault in the memory of the process. It happens only with the `probes` feature, once it is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mishap {
     /// A bit of the rewriter's copy flips before the checksums of its shards are computed.
@@ -11,9 +15,15 @@ pub enum Mishap {
 }
 
 impl Mishap {
+    /// Lets all mishaps happen in this process.
+    #[cfg(feature = "probes")]
+    pub fn enable() {
+        IS_ENABLED.store(true, Ordering::Relaxed);
+    }
+
     /// Returns whether the fault happens to the operation with the random `id`.
     #[inline(always)]
-    pub const fn strikes(self, id: u128) -> bool {
-        cfg!(feature = "probes") && id.is_multiple_of(PERIOD)
+    pub fn strikes(self, id: u128) -> bool {
+        cfg!(feature = "probes") && id.is_multiple_of(PERIOD) && IS_ENABLED.load(Ordering::Relaxed)
     }
 }
