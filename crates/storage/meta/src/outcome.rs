@@ -245,8 +245,8 @@ pub enum Refusal {
     /// The storage class or the next pool id is not the one that the proposer read. Reload and retry.
     #[error("the storage classes changed concurrently")]
     ClassChanged,
-    /// The change would remove `STANDARD` or make it a tier, would exceed [`POOLS_MAX`](crate::record::POOLS_MAX), or is
-    /// malformed.
+    /// The change would remove `STANDARD` or make it a tier, would exceed
+    /// [`POOLS_MAX`](crate::record::POOLS_MAX), or is malformed. Also the refusal of transition rules for a fork.
     #[error("the change of the storage class is not possible")]
     InvalidClass,
     /// The pool was dropped or never existed, or is a tier where a placement table is needed.

@@ -60,8 +60,8 @@ pub fn live_write(view: &dyn View, write_id: WriteId) -> Result<Option<LiveWrite
     Ok(Some(LiveWrite::new(write_id, &entry, layout)))
 }
 
-/// Reads up to `limit` entries of the write index after the layout `after`, and returns the live writes among them. Also
-/// returns the layout after which to continue, or `None` at the end of the index.
+/// Reads up to `limit` entries of the write index after the layout `after`, and returns the live writes among them.
+/// Also returns the layout after which to continue, or `None` at the end of the index.
 ///
 /// # Errors
 ///
