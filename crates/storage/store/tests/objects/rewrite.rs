@@ -83,6 +83,9 @@ async fn each_change_of_the_profile_leaves_the_shards_of_a_fresh_store() {
     for profile in ["1+1", "4+2", "8+4", "2+2"] {
         let appended_before = appended();
         node.set_profile(profile).await;
+        node.maintenance.rewriter().run_pass().await.unwrap();
+        let first = report(&node.maintenance).await;
+        assert_eq!((first.bytes_left, first.obstacle), (0, None), "one pass rewrites everything to {profile}");
         node.finish_rewriting().await;
         let fresh = shard_bytes(&node_with(&objects, 12, profile).await);
         assert_eq!((shard_bytes(&node), appended() - appended_before), (fresh, fresh), "{profile}");

@@ -20,6 +20,7 @@ use crate::active::ActiveWrite;
 use crate::error::{Error, ProposeError, Result};
 use crate::layout::shard_unit;
 use crate::maintenance::shard_work::Tally;
+use crate::read::compressed::slice;
 use crate::read::stored::{CacheUse, memory_size, read_range};
 use crate::shards::WriteTicket;
 use crate::tier;
@@ -27,6 +28,9 @@ use crate::write::complete::{CompleteStripe, complete_segment, footprint, write_
 
 /// Stripes of one write that are copied concurrently, memory permitting.
 const STRIPES_AT_ONCE: usize = 3;
+
+/// Concurrent reads from a tier for one write. They leave half of the tiers' memory budget to downloads.
+const TIER_READS_AT_ONCE: usize = 2;
 
 /// Maximum number of copies of one write in a row, if the placement table changes during each of them.
 const ATTEMPTS_MAX: usize = 3;
@@ -44,6 +48,9 @@ pub(super) enum Failure {
     /// The new layout cannot be written or committed now.
     Failed(Error),
 }
+
+/// A stripe of the new layout, and the hash of the bytes that were read for it.
+type HashedStripe = (CompleteStripe, u128);
 
 /// The old layout and the destination of one copy to disks.
 struct DiskCopy<'a> {
@@ -86,8 +93,9 @@ impl Rewriter {
             };
             match self.switch(write, entry.write_id, old.write_id, new).await {
                 Ok(()) => return Ok(()),
-                Err(ProposeError::Refused(Refusal::StaleGroup { .. } | Refusal::IntentEpochPassed { .. }))
-                    if attempts < ATTEMPTS_MAX => {}
+                Err(ProposeError::Refused(
+                    refusal @ (Refusal::StaleGroup { .. } | Refusal::IntentEpochPassed { .. }),
+                )) if attempts < ATTEMPTS_MAX => tracing::debug!(%refusal, "copying a write again"),
                 Err(ProposeError::Refused(
                     Refusal::NoSuchWrite | Refusal::LayoutChanged | Refusal::NotHome | Refusal::PoolSealed,
                 )) => return Err(Failure::Obsolete),
@@ -178,8 +186,12 @@ impl Rewriter {
 impl DiskCopy<'_> {
     async fn run(&self) -> Result<Segment, Failure> {
         let count = u32::try_from(self.old.size.div_ceil(self.stripe_size())).unwrap_or(u32::MAX);
-        let copies = stream::iter(0..count).map(|number| self.copy_stripe(number).boxed()).buffered(STRIPES_AT_ONCE);
-        let copied: Vec<(CompleteStripe, u128)> = copies.boxed().try_collect().await?;
+        // Providers charge for each request, so one read from a tier covers several stripes.
+        let step = if self.old.is_at_tier() { (tier::READ_SIZE_MAX / in_memory(self.stripe_size())).max(1) } else { 1 };
+        let numbers = move |first: u32| first..count.min(first.saturating_add(u32::try_from(step).unwrap_or(u32::MAX)));
+        let copies = stream::iter((0..count).step_by(step)).map(|first| self.copy_stripes(numbers(first)).boxed());
+        let at_once = if self.old.is_at_tier() { TIER_READS_AT_ONCE } else { STRIPES_AT_ONCE };
+        let copied: Vec<HashedStripe> = copies.buffered(at_once).boxed().try_concat().await?;
         let (stripes, hashes): (Vec<CompleteStripe>, Vec<u128>) = copied.into_iter().unzip();
         let new = complete_segment(&self.ticket, self.old.size, self.shard_size, &stripes);
         if Bug::NoReadBack.is_injected() {
@@ -194,30 +206,46 @@ impl DiskCopy<'_> {
         Ok(new)
     }
 
-    /// Writes stripe `number` of the new layout. Returns it with the hash of its bytes.
-    async fn copy_stripe(&self, number: u32) -> Result<(CompleteStripe, u128), Failure> {
-        let (shared, range) = (&self.rewriter.shared, self.range(number));
-        let size = range.end - range.start;
-        shared.pacer.wait_for_turn(size).await;
+    /// Reads the bytes of the stripes `numbers` of the new layout at once, and writes these stripes.
+    async fn copy_stripes(&self, numbers: Range<u32>) -> Result<Vec<HashedStripe>, Failure> {
+        let (shared, bodies) = (&self.rewriter.shared, self.rewriter.store().bodies());
+        let range = self.range(numbers.clone());
+        shared.pacer.wait_for_turn(range.end - range.start).await;
         if self.rewriter.classes().pool(self.ticket.pool).is_none_or(|pool| pool.state != PoolState::Open) {
             return Err(Failure::Obsolete);
         }
-        let written_size = footprint(&self.ticket, usize::try_from(size).unwrap_or(usize::MAX), self.disks);
-        let _memory = shared.budget.reserve_without_timeout(memory_size(self.old, &range) + written_size).await?;
-        let read = read_range(shared.store.bodies(), self.old, range, CacheUse::Bypass).await;
-        let mut pieces = read.map_err(Failure::of_source)?;
-        let hash = self.hash(pieces.clone()).await;
-        if Mishap::CopyCorrupted.strikes(self.ticket.write_id.0) {
-            flip_first_bit(&mut pieces);
+        let stripe_size = in_memory(self.stripe_size().min(range.end - range.start));
+        let (read_size, written_size) =
+            (memory_size(self.old, &range), footprint(&self.ticket, stripe_size, self.disks));
+        // A tier can hang, so its reads use the memory budget of the tiers and not that of repair.
+        let is_at_tier = self.old.is_at_tier();
+        let (budget, size) =
+            if is_at_tier { (&bodies.tiers.budget, read_size) } else { (&shared.budget, read_size + written_size) };
+        let _memory = budget.reserve_without_timeout(size).await?;
+        let pieces = read_range(bodies, self.old, range.clone(), CacheUse::Bypass).await.map_err(Failure::of_source)?;
+        let _more = if is_at_tier { Some(shared.budget.reserve_without_timeout(written_size).await?) } else { None };
+        let mut stripes = Vec::new();
+        for number in numbers {
+            let Range { start, end } = self.range(number..number + 1);
+            let data = slice(&pieces, in_memory(start - range.start)..in_memory(end - range.start));
+            stripes.push(self.write_stripe(number, data).await?);
+            self.rewriter.note_copied(end - start);
         }
-        let stripe = write_complete_stripe(shared.store.shards(), &self.ticket, number, pieces, self.disks).await?;
-        self.rewriter.note_copied(size);
-        Ok((stripe, hash))
+        Ok(stripes)
+    }
+
+    async fn write_stripe(&self, number: u32, mut data: Vec<Bytes>) -> Result<HashedStripe> {
+        let hash = self.hash(data.clone()).await;
+        if Mishap::CopyCorrupted.strikes(self.ticket.write_id.0) {
+            flip_first_bit(&mut data);
+        }
+        let shards = self.rewriter.store().shards();
+        Ok((write_complete_stripe(shards, &self.ticket, number, data, self.disks).await?, hash))
     }
 
     /// Reads stripe `number` of the new layout from its disks, and returns the hash of its bytes.
     async fn read_back(&self, new: &Segment, number: u32) -> Result<u128> {
-        let (shared, range) = (&self.rewriter.shared, self.range(number));
+        let (shared, range) = (&self.rewriter.shared, self.range(number..number + 1));
         shared.pacer.wait_for_turn(0).await;
         let _memory = shared.budget.reserve_without_timeout(memory_size(new, &range)).await?;
         let pieces = read_range(shared.store.bodies(), new, range, CacheUse::Bypass).await?;
@@ -238,11 +266,14 @@ impl DiskCopy<'_> {
         self.ticket.geometry.data_count() as u64 * u64::from(self.shard_size)
     }
 
-    /// Returns the bytes of the write that stripe `number` of the new layout holds.
-    fn range(&self, number: u32) -> Range<u64> {
-        let start = u64::from(number) * self.stripe_size();
-        start..self.old.size.min(start + self.stripe_size())
+    /// Returns the bytes of the write that the stripes `numbers` of the new layout hold.
+    fn range(&self, numbers: Range<u32>) -> Range<u64> {
+        u64::from(numbers.start) * self.stripe_size()..self.old.size.min(u64::from(numbers.end) * self.stripe_size())
     }
+}
+
+fn in_memory(size: u64) -> usize {
+    usize::try_from(size).expect("a few stripes fit into memory")
 }
 
 /// Simulates a memory error in a copy.

@@ -67,7 +67,8 @@ impl Rewriter {
         let classes = self.classes();
         let tiers = classes.pools.keys().copied().filter(|pool| classes.tier(*pool).is_some()).collect();
         let tiers = self.pools_with_deletions(tiers).await?;
-        let up_to = if tiers.is_empty() { None } else { self.deletable_at_tiers().await? };
+        let up_to =
+            if tiers.is_empty() { None } else { self.query_nodes(Question::Report).await?.switched_everywhere() };
         let mut obstacle = None;
         if let Some(up_to) = up_to {
             for freed in join_all(tiers.into_iter().map(|pool| self.free_at_tier(pool, up_to))).await {
@@ -76,14 +77,6 @@ impl Rewriter {
         }
         self.shared.state.lock().deletion_obstacle = obstacle;
         Ok(())
-    }
-
-    /// Returns the log index up to which the layouts at tiers may be deleted, or `None` if a node did not respond. Their
-    /// lists also hold retired layouts, so the downloads of deleted objects are waited for, as on disks.
-    async fn deletable_at_tiers(&self) -> Result<Option<u64>> {
-        let Some(switched) = self.query_nodes(Question::Report).await?.switched_everywhere() else { return Ok(None) };
-        let elsewhere = self.store().cluster().read_watermark_elsewhere().await;
-        Ok(elsewhere.map(|elsewhere| elsewhere.min(self.store().metadata().read_watermark()).min(switched)))
     }
 
     /// Deletes the listed layouts of one tier, and frees those that the tier confirms. Returns the last error of the

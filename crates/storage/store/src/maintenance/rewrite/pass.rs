@@ -215,6 +215,7 @@ impl<'a> Batch<'a> {
                 if matches!(error, Error::TierUnavailable { .. }) {
                     self.progress.lock().blocked.insert((entry.position.pool, entry.position.home));
                 }
+                tracing::debug!(%error, "cannot rewrite a write");
                 self.note_obstacle(error.to_string());
                 "failed"
             }
