@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use env::CoveragePoint;
 use tokio::sync::oneshot;
@@ -28,6 +29,10 @@ const IN_FLIGHT_RECORDS_MAX: usize = 256;
 const RELEASE_BATCH: usize = 1024;
 /// Garbage threshold for compaction when the disk is full, in percent.
 const GARBAGE_PERCENT_WHEN_FULL: u64 = 10;
+/// Number of extents that may stay above the garbage threshold while further deletions are expected. An extent with at
+/// least `GARBAGE_PERCENT_NEVER_DEFERRED` percent of garbage is compacted regardless.
+const DEFERRED_EXTENTS_MAX: usize = 2;
+const GARBAGE_PERCENT_NEVER_DEFERRED: u64 = 95;
 /// Number of small extents at which they are merged. An extent is small below a quarter of the normal size. Restarts
 /// produce such extents.
 const SMALL_EXTENTS_MAX: usize = 8;
@@ -63,8 +68,12 @@ impl Compactor {
             let size = (extent.end - RECORDS_START).max(1);
             (100 * size.saturating_sub(live) / size, extent)
         });
-        let worst = candidates.max_by_key(|(percent, extent)| (*percent, std::cmp::Reverse(extent.id)));
-        worst.filter(|(percent, _)| threshold <= *percent).map(|(_, extent)| extent)
+        let candidates: Vec<(u64, Extent)> = candidates.filter(|(percent, _)| threshold <= *percent).collect();
+        let may_wait = self.device.expects_deletions.load(Ordering::Relaxed)
+            && !self.device.is_full()
+            && candidates.len() <= DEFERRED_EXTENTS_MAX;
+        let worst = candidates.into_iter().max_by_key(|(percent, extent)| (*percent, std::cmp::Reverse(extent.id)));
+        worst.filter(|(percent, _)| !may_wait || GARBAGE_PERCENT_NEVER_DEFERRED <= *percent).map(|(_, extent)| extent)
     }
 
     fn small_extents(&self) -> Vec<Extent> {

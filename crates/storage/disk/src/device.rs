@@ -35,6 +35,8 @@ pub(crate) struct Device {
     pub(crate) counters: Counters,
     /// Whether the most recent shard was rejected for lack of space.
     pub(crate) is_full: AtomicBool,
+    /// Whether shards are being deleted in the order in which they were written.
+    pub(crate) expects_deletions: AtomicBool,
     /// The directory lock. Held until the disk is closed or its last worker has stopped.
     pub(crate) lock: Mutex<Option<Box<dyn FileLock>>>,
 }

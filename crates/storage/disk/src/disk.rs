@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use env::{Env, Work, Worker};
@@ -57,6 +58,7 @@ pub struct Disk {
     reads: Arc<Queue<Work>>,
     read_limit: QueueLimit,
     maintenance: Arc<Queue<MaintenanceTask>>,
+    wakeup: Wakeup,
     workers: Mutex<Vec<Worker>>,
 }
 
@@ -117,6 +119,7 @@ impl Disk {
             health: Health::new(path.to_path_buf()),
             counters: Counters::default(),
             is_full: false.into(),
+            expects_deletions: false.into(),
             lock: Mutex::new(Some(lock)),
         });
         let report = recovered.report;
@@ -133,7 +136,7 @@ impl Disk {
         let garbage_percent_max = config.garbage_percent_max;
         let compactor = Compactor { device: device.clone(), writer: writes.clone(), garbage_percent_max };
         let maintainer = Maintainer::new(device.clone(), maintenance.clone(), compactor, wakeup.clone(), config);
-        let writer = Writer::new(device.clone(), writes.clone(), wakeup, next_extent);
+        let writer = Writer::new(device.clone(), writes.clone(), wakeup.clone(), next_extent);
 
         let name = |part: &str| format!("disk-{part} {}", device.path.display());
         let mut workers = vec![
@@ -156,6 +159,7 @@ impl Disk {
             reads,
             read_limit: QueueLimit::new(READ_QUEUE_JOBS, config.read_queue_bytes),
             maintenance,
+            wakeup,
             workers: Mutex::new(workers),
         }
     }
@@ -385,6 +389,19 @@ impl Disk {
         let (done, receiver) = oneshot::channel();
         self.maintenance.push(MaintenanceTask::Compact(done)).map_err(|_| self.stopped())?;
         receiver.await.unwrap_or_else(|_| Err(self.stopped()))
+    }
+
+    /// Announces that many shards will be deleted in the order in which they were written. Compaction then leaves up to
+    /// two partly deleted extents alone, because it would copy shards that are about to be deleted.
+    pub fn defer_compaction(&self) {
+        self.device.expects_deletions.store(true, Ordering::Relaxed);
+    }
+
+    /// Ends the effect of [`Disk::defer_compaction`].
+    pub fn resume_compaction(&self) {
+        if self.device.expects_deletions.swap(false, Ordering::Relaxed) {
+            self.wakeup.now();
+        }
     }
 
     /// Checks that the disk's directory still exists, and takes the disk out of service otherwise. Call it

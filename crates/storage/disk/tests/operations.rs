@@ -79,3 +79,22 @@ fn a_closed_disk_refuses_everything() {
         assert!(matches!(disk.compact().await, Err(Error::Closed)));
     });
 }
+
+#[test]
+fn deferred_compaction_leaves_at_most_two_partly_deleted_extents() {
+    let files = formatted(1);
+    let (disk, _) = open(&files);
+    run(async {
+        // An extent holds about seven of these shards.
+        for number in 0..70 {
+            disk.append(shard(number, 1, 8000)).await.unwrap();
+        }
+        disk.defer_compaction();
+        disk.delete((0..5).map(identity).collect()).await.unwrap();
+        assert_eq!(disk.compact().await.unwrap(), 0);
+        disk.delete((5..70).filter(|number| number % 4 != 0).map(identity).collect()).await.unwrap();
+        assert!(5 < disk.compact().await.unwrap());
+        disk.resume_compaction();
+        assert_eq!(disk.compact().await.unwrap(), 2);
+    });
+}

@@ -70,6 +70,7 @@ impl Background {
             spawn("rewrite hinted", Box::pin(rewriter().run_hinted())),
             spawn("count pools", Box::pin(rewriter().run_surveys())),
             spawn("pools", Box::pin(rewriter().run_pools())),
+            spawn("compaction control", Box::pin(rewriter().run_compaction_control())),
             spawn("tier deletions", Box::pin(rewriter().run_tier_deletions())),
             spawn("tier audit", Box::pin(rewriter().run_tier_audits())),
         ];

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meta::query::Classes;
+use meta::record::PoolState;
 
 use super::pass::PassSummary;
 use super::{Rewriter, has_several_pools};
@@ -106,6 +107,24 @@ impl Rewriter {
             let period = if matches!(tended, Ok(true)) { BUSY_PERIOD } else { IDLE_PERIOD };
             log_failure("pools", tended);
             self.store().env().clock.sleep(period).await;
+        }
+    }
+
+    /// Defers compaction on the local disks while a pool on disks is being emptied. The rewriter deletes shards in the
+    /// order of their writes, so compaction at its usual threshold would copy half of them shortly before their deletion.
+    pub(crate) async fn run_compaction_control(self) {
+        let mut topologies = self.store().cluster().subscribe();
+        loop {
+            let topology = topologies.borrow_and_update().clone();
+            let is_emptying = topology.classes().disk_pools().any(|(_, pool, _)| pool.state != PoolState::Open);
+            for disk in topology.local_disks() {
+                if is_emptying { disk.defer_compaction() } else { disk.resume_compaction() }
+            }
+            // The topology is released before the wait, because it keeps its disks open.
+            drop(topology);
+            if topologies.changed().await.is_err() {
+                return;
+            }
         }
     }
 
