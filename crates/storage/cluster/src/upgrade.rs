@@ -106,6 +106,15 @@ pub(crate) struct Upgrader {
 }
 
 impl Upgrader {
+    fn of(cluster: &Cluster) -> Self {
+        Self {
+            env: cluster.env.clone(),
+            node: cluster.node(),
+            consensus: cluster.consensus.clone(),
+            peers: cluster.links.peers.clone(),
+        }
+    }
+
     /// Raises the feature level after the grace period while this node is the leader. Runs until `stopping` is set.
     pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
         let mut grace = GracePeriod::default();
@@ -181,22 +190,13 @@ impl Upgrader {
 }
 
 impl Cluster {
-    fn upgrader(&self) -> Upgrader {
-        Upgrader {
-            env: self.env.clone(),
-            node: self.node(),
-            consensus: self.consensus.clone(),
-            peers: self.links.peers.clone(),
-        }
-    }
-
     /// Queries all members and returns the progress of the upgrade.
     ///
     /// # Errors
     ///
     /// [`Error::Meta`].
     pub async fn upgrade(&self) -> Result<Upgrade> {
-        self.upgrader().query().await
+        Upgrader::of(self).query().await
     }
 
     /// Raises the feature level to the highest that all members support. Afterwards, a rollback to an older release is
@@ -208,7 +208,7 @@ impl Cluster {
     ///
     /// [`Error::NotFinished`], with the members that prevent it; [`Error::Meta`].
     pub async fn finish_upgrade(&self) -> Result<Upgrade> {
-        self.upgrader().finish().await
+        Upgrader::of(self).finish().await
     }
 }
 

@@ -1,15 +1,12 @@
 //! Operator commands for one disk: drain, undrain, offline, online, remove and label.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use meta::{Consensus, level};
 use placement::{DiskId, NodeId};
 
-use super::refusal::Taken;
+use super::refusal::SafetyChecks;
 use crate::cluster::Cluster;
-use crate::disks::monitor::with_timeout;
-use crate::disks::substitutes::{Use, find_use};
 use crate::disks::{Entry, Roster, check_disk_kind, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
@@ -48,6 +45,43 @@ enum Change<'a> {
     Label(&'a str),
 }
 
+impl Change<'_> {
+    /// Checks and commits the change for the disk whose ID starts with `disk`, and returns the full ID.
+    async fn apply(self, cluster: &Cluster, disk: &str) -> Result<String> {
+        let (node, id) = cluster.find_disk(disk).await?;
+        let (consensus, name): (Arc<dyn Consensus>, _) = (cluster.consensus.clone(), roster_name(node));
+        for attempt in 0..ATTEMPTS_MAX {
+            let view = cluster.consensus.read().await?.view;
+            let fleet = Fleet::read(view.as_ref())?;
+            let (version, before) = documents::read_versioned::<Roster>(view.as_ref(), &name)?;
+            let mut roster = before.clone();
+            let entry = roster.disks.get_mut(&id).filter(|_| fleet.rosters.contains_key(&node));
+            let entry = entry.ok_or(Error::DiskChanged { disk: id })?;
+            match self {
+                Self::Command(command) => command.change(entry),
+                Self::Label(kind) => entry.kind = Some(kind.to_owned()),
+            }
+            // The roster may already have the change: an earlier attempt may have been committed although its proposal
+            // appeared to fail.
+            let is_done = roster == before;
+            let checks = SafetyChecks { cluster, fleet: &fleet };
+            match self {
+                Self::Command(command) if attempt == 0 || !is_done => {
+                    checks.refuse_command(node, id, command).await?;
+                }
+                Self::Label(kind) if !is_done => checks.refuse_label(id, Some(kind)).await?,
+                Self::Command(_) | Self::Label(_) => {}
+            }
+            // The compare-and-swap on the roster's version also detects a change that was undone during the safety
+            // checks.
+            if is_done || documents::replace(&consensus, &name, version, &roster).await?.is_some() {
+                return Ok(id.to_string());
+            }
+        }
+        Err(Error::DiskChanged { disk: id })
+    }
+}
+
 impl Cluster {
     /// Returns the node and the ID of the disk whose ID starts with `digits`.
     pub(crate) async fn find_disk(&self, digits: &str) -> Result<(NodeId, DiskId)> {
@@ -65,7 +99,7 @@ impl Cluster {
     /// [`Error::NotDrained`], [`Error::SubstitutesLeft`] or [`Error::LastDisk`] if the command would lose data;
     /// [`Error::DiskChanged`]; [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
-        self.change_disk(disk, Change::Command(command)).await
+        Change::Command(command).apply(self, disk).await
     }
 
     /// Sets the kind of the disk whose hexadecimal ID starts with `disk`, and returns the full ID.
@@ -79,109 +113,10 @@ impl Cluster {
     pub async fn label_disk(&self, disk: &str, kind: &str) -> Result<String> {
         level::require(self.consensus.read().await?.view.as_ref(), level::CLASSES)?;
         check_disk_kind(kind)?;
-        let id = self.change_disk(disk, Change::Label(kind)).await?;
+        let id = Change::Label(kind).apply(self, disk).await?;
         self.publish_changes().await?;
         Ok(id)
     }
-
-    async fn change_disk(&self, disk: &str, change: Change<'_>) -> Result<String> {
-        let (node, id) = self.find_disk(disk).await?;
-        let (consensus, name): (Arc<dyn Consensus>, _) = (self.consensus.clone(), roster_name(node));
-        for attempt in 0..ATTEMPTS_MAX {
-            let view = self.consensus.read().await?.view;
-            let fleet = Fleet::read(view.as_ref())?;
-            let (version, before) = documents::read_versioned::<Roster>(view.as_ref(), &name)?;
-            let mut roster = before.clone();
-            let entry = roster.disks.get_mut(&id).filter(|_| fleet.rosters.contains_key(&node));
-            let entry = entry.ok_or(Error::DiskChanged { disk: id })?;
-            match change {
-                Change::Command(command) => command.change(entry),
-                Change::Label(kind) => entry.kind = Some(kind.to_owned()),
-            }
-            // The roster may already have the change: an earlier attempt may have been committed although its proposal
-            // appeared to fail.
-            let is_done = roster == before;
-            match change {
-                Change::Command(command) if attempt == 0 || !is_done => {
-                    self.refuse_command(&fleet, node, id, command).await?;
-                }
-                Change::Label(kind) if !is_done => self.refuse_label(&fleet, id, Some(kind)).await?,
-                Change::Command(_) | Change::Label(_) => {}
-            }
-            // The compare-and-swap on the roster's version also detects a change that was undone during the safety
-            // checks.
-            if is_done || documents::replace(&consensus, &name, version, &roster).await?.is_some() {
-                return Ok(id.to_string());
-            }
-        }
-        Err(Error::DiskChanged { disk: id })
-    }
-
-    async fn refuse_command(&self, fleet: &Fleet, node: NodeId, disk: DiskId, command: DiskCommand) -> Result<()> {
-        let taken = Taken::Disk(disk);
-        match command {
-            DiskCommand::Drain => {
-                self.refuse_too_few(fleet, taken)?;
-                self.refuse_no_space(fleet, taken).await
-            }
-            DiskCommand::Offline => {
-                refuse_last(fleet, node, disk)?;
-                self.refuse_too_few(fleet, taken)?;
-                self.refuse_shortfall(fleet, taken)
-            }
-            DiskCommand::Remove => self.refuse_removal(fleet, node, disk).await,
-            DiskCommand::Undrain | DiskCommand::Online => Ok(()),
-        }
-    }
-
-    /// Refuses to remove a disk that is still in use.
-    async fn refuse_removal(&self, fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
-        self.refuse_slots(disk).await?;
-        refuse_last(fleet, node, disk)?;
-        if node == self.node() {
-            self.refuse_last_prepared(disk).await?;
-        }
-        if self.topology().disk(disk).is_none() {
-            // An absent disk can be removed: its shards count as lost, and are rebuilt from the other shards.
-            return Ok(());
-        }
-        // Only a draining disk can be removed, because any other disk can be assigned slots at any time.
-        if !fleet.rosters[&node].disks[&disk].state.is_draining() {
-            return Err(Error::NotDrained { disk });
-        }
-        match find_use(&self.env, self.consensus.as_ref(), &self.tables, &BTreeSet::from([disk])).await? {
-            Some(Use::Slots(slots)) => Err(Error::DiskInUse { disk, slots }),
-            Some(Use::Substitutes(shards)) => Err(Error::SubstitutesLeft { disk, shards }),
-            None => Ok(()),
-        }
-    }
-
-    /// Refuses to take away `disk` unless the hook that prepares disks succeeds for another disk of this node. A single
-    /// node has its keys only in the files that the hook writes.
-    async fn refuse_last_prepared(&self, disk: DiskId) -> Result<()> {
-        let Some(hook) = self.disk_hook.lock().clone() else { return Ok(()) };
-        let topology = self.topology();
-        for (_, cluster_disk) in
-            topology.disks().iter().filter(|(id, cluster_disk)| **id != disk && cluster_disk.local().is_some())
-        {
-            let (hook, path) = (hook.clone(), cluster_disk.path.clone());
-            if with_timeout(&self.env, self.env.blocking(move || hook(&path))).await.is_some_and(|done| done.is_ok()) {
-                return Ok(());
-            }
-        }
-        Err(Error::LastDisk { node: self.node() })
-    }
-
-    async fn refuse_slots(&self, disk: DiskId) -> Result<()> {
-        let slots = self.tables.slots_of(&BTreeSet::from([disk])).await?;
-        if 0 < slots { Err(Error::DiskInUse { disk, slots }) } else { Ok(()) }
-    }
-}
-
-/// Refuses to take away the last working disk of a node, which needs a disk for its metadata.
-fn refuse_last(fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
-    let mut others = fleet.disks().filter(|(of, id, entry)| *of == node && *id != disk && entry.state.is_responsive());
-    if others.next().is_none() { Err(Error::LastDisk { node }) } else { Ok(()) }
 }
 
 /// Returns the only disk whose ID starts with `disk`. Removed disks are ignored.

@@ -6,7 +6,7 @@ use meta::Consensus;
 use placement::NodeId;
 
 use super::disks::DiskCommand;
-use super::refusal::Taken;
+use super::refusal::{SafetyChecks, Taken};
 use crate::cluster::Cluster;
 use crate::disks::{Roster, roster_name};
 use crate::documents;
@@ -38,23 +38,31 @@ impl Cluster {
             return Err(Error::NoSuchNode { node });
         }
         if command != NodeCommand::Undrain {
-            let taken = Taken::Node(NodeId(node));
-            self.refuse_too_few(&fleet, taken)?;
-            self.refuse_no_space(&fleet, taken).await?;
+            let (checks, taken) = (SafetyChecks { cluster: self, fleet: &fleet }, Taken::Node(NodeId(node)));
+            checks.refuse_too_few(taken)?;
+            checks.refuse_no_space(taken).await?;
         }
+        let documents = NodeDocuments { consensus: self.consensus.clone(), node };
         match command {
-            NodeCommand::Drain => self.command_disks(node, DiskCommand::Drain).await,
+            NodeCommand::Drain => documents.command_disks(DiskCommand::Drain).await,
             NodeCommand::Undrain => {
-                self.set_leaving(node, false).await?;
-                self.command_disks(node, DiskCommand::Undrain).await
+                documents.set_leaving(false).await?;
+                documents.command_disks(DiskCommand::Undrain).await
             }
-            NodeCommand::Remove => self.set_leaving(node, true).await,
+            NodeCommand::Remove => documents.set_leaving(true).await,
         }
     }
+}
 
-    async fn command_disks(&self, node: u64, command: DiskCommand) -> Result<()> {
-        let consensus: Arc<dyn Consensus> = self.consensus.clone();
-        documents::change(&consensus, &roster_name(NodeId(node)), |roster: &mut Roster| {
+/// The metadata documents that record the state of a node and of its disks.
+struct NodeDocuments {
+    consensus: Arc<dyn Consensus>,
+    node: u64,
+}
+
+impl NodeDocuments {
+    async fn command_disks(&self, command: DiskCommand) -> Result<()> {
+        documents::change(&self.consensus, &roster_name(NodeId(self.node)), |roster: &mut Roster| {
             for entry in roster.disks.values_mut() {
                 entry.state = entry.state.after(command);
             }
@@ -63,11 +71,10 @@ impl Cluster {
         .await
     }
 
-    async fn set_leaving(&self, node: u64, leaving: bool) -> Result<()> {
-        let consensus: Arc<dyn Consensus> = self.consensus.clone();
-        documents::change(&consensus, NODES, |nodes: &mut Nodes| {
+    async fn set_leaving(&self, leaving: bool) -> Result<()> {
+        documents::change(&self.consensus, NODES, |nodes: &mut Nodes| {
             // The node may be gone: the controller may have completed its removal since the caller's check.
-            nodes.members.get_mut(&node).ok_or(Error::NoSuchNode { node })?.leaving = leaving;
+            nodes.members.get_mut(&self.node).ok_or(Error::NoSuchNode { node: self.node })?.leaving = leaving;
             Ok(())
         })
         .await

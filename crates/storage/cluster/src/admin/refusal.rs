@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use meta::record::{DiskPool, PoolState, StorageClass};
 use placement::{DiskId, DiskState, NodeId, Profile};
 
+use super::disks::DiskCommand;
 use crate::cluster::Cluster;
+use crate::disks::monitor::with_timeout;
+use crate::disks::substitutes::{Use, find_use};
 use crate::error::{Error, Result};
 use crate::health::capacity::DiskCapacities;
 use crate::membership::fleet::Fleet;
@@ -52,52 +55,127 @@ impl Demand {
     }
 }
 
-impl Cluster {
+/// The safety checks of one operator command.
+pub(super) struct SafetyChecks<'a> {
+    pub(super) cluster: &'a Cluster,
+    /// The nodes and disks before the command.
+    pub(super) fleet: &'a Fleet,
+}
+
+impl SafetyChecks<'_> {
     /// Returns the demands of the open pools that may use one of the disks that are `taken`.
     ///
     /// Closed pools have no demands. A draining disk keeps their slots until they are dropped, if no other disk can
     /// take them.
-    fn demands(&self, fleet: &Fleet, taken: Taken) -> Result<Vec<Demand>> {
-        self.refresh_topology()?;
-        let topology = self.topology();
+    fn demands(&self, taken: Taken) -> Result<Vec<Demand>> {
+        self.cluster.refresh_topology()?;
+        let topology = self.cluster.topology();
         let open = topology.classes().disk_pools().filter(|(_, record, _)| record.state == PoolState::Open);
         let demands = open.filter_map(|(pool, record, settings)| {
             let profile = topology.table_of(pool)?.profile();
             Some(Demand { class: record.class, profile, settings: settings.clone() })
         });
-        Ok(demands.filter(|demand| demand.is_affected(fleet, taken)).collect())
+        Ok(demands.filter(|demand| demand.is_affected(self.fleet, taken)).collect())
     }
 
     /// Refuses an operator command if an open pool would keep fewer disks than its stripes have shards.
-    pub(super) fn refuse_too_few(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
-        self.demands(fleet, taken)?.iter().try_for_each(|demand| demand.refuse_too_few(fleet, taken))
+    pub(super) fn refuse_too_few(&self, taken: Taken) -> Result<()> {
+        self.demands(taken)?.iter().try_for_each(|demand| demand.refuse_too_few(self.fleet, taken))
     }
 
     /// Refuses a drain if the remaining disks lack space for the shards of the drained disks and of all others that are
     /// leaving. The check is made for all disks, and for the disks of each kind that an open pool is limited to.
-    pub(super) async fn refuse_no_space(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
-        let capacities = self.capacities().await;
-        refuse_overfill(&capacities, fleet, &DiskPool::default(), taken)?;
-        let demands = self.demands(fleet, taken)?;
-        demands.iter().try_for_each(|demand| refuse_overfill(&capacities, fleet, &demand.settings, taken))
+    pub(super) async fn refuse_no_space(&self, taken: Taken) -> Result<()> {
+        let capacities = self.cluster.capacities().await;
+        refuse_overfill(&capacities, self.fleet, &DiskPool::default(), taken)?;
+        let demands = self.demands(taken)?;
+        demands.iter().try_for_each(|demand| refuse_overfill(&capacities, self.fleet, &demand.settings, taken))
     }
 
     /// Refuses to change the kind of `disk` to `kind` if an open pool loses the disk and would refuse its drain.
-    pub(super) async fn refuse_label(&self, fleet: &Fleet, disk: DiskId, kind: Option<&str>) -> Result<()> {
+    pub(super) async fn refuse_label(&self, disk: DiskId, kind: Option<&str>) -> Result<()> {
         let taken = Taken::Disk(disk);
-        for demand in self.demands(fleet, taken)?.into_iter().filter(|demand| !is_of_kind(&demand.settings, kind)) {
-            demand.refuse_too_few(fleet, taken)?;
-            refuse_overfill(&self.capacities().await, fleet, &demand.settings, taken)?;
+        for demand in self.demands(taken)?.into_iter().filter(|demand| !is_of_kind(&demand.settings, kind)) {
+            demand.refuse_too_few(self.fleet, taken)?;
+            refuse_overfill(&self.cluster.capacities().await, self.fleet, &demand.settings, taken)?;
         }
         Ok(())
     }
 
     /// Refuses to take disks out of service immediately if reads or writes would then fail.
-    pub(super) fn refuse_shortfall(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
-        let gone = fleet.disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect();
-        let shortfall = self.evidence().without_disks(gone).shortfall();
+    fn refuse_shortfall(&self, taken: Taken) -> Result<()> {
+        let gone = self.fleet.disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect();
+        let shortfall = self.cluster.evidence().without_disks(gone).shortfall();
         shortfall.map_or(Ok(()), |shortfall| Err(Error::Shortfall { shortfall }))
     }
+
+    /// Refuses `command` for `disk` of `node` if data would be lost or become unavailable.
+    pub(super) async fn refuse_command(&self, node: NodeId, disk: DiskId, command: DiskCommand) -> Result<()> {
+        let taken = Taken::Disk(disk);
+        match command {
+            DiskCommand::Drain => {
+                self.refuse_too_few(taken)?;
+                self.refuse_no_space(taken).await
+            }
+            DiskCommand::Offline => {
+                refuse_last(self.fleet, node, disk)?;
+                self.refuse_too_few(taken)?;
+                self.refuse_shortfall(taken)
+            }
+            DiskCommand::Remove => self.refuse_removal(node, disk).await,
+            DiskCommand::Undrain | DiskCommand::Online => Ok(()),
+        }
+    }
+
+    /// Refuses to remove a disk that is still in use.
+    async fn refuse_removal(&self, node: NodeId, disk: DiskId) -> Result<()> {
+        self.refuse_slots(disk).await?;
+        refuse_last(self.fleet, node, disk)?;
+        if node == self.cluster.node() {
+            self.refuse_last_prepared(disk).await?;
+        }
+        if self.cluster.topology().disk(disk).is_none() {
+            // An absent disk can be removed: its shards count as lost, and are rebuilt from the other shards.
+            return Ok(());
+        }
+        // Only a draining disk can be removed, because any other disk can be assigned slots at any time.
+        if !self.fleet.rosters[&node].disks[&disk].state.is_draining() {
+            return Err(Error::NotDrained { disk });
+        }
+        let Cluster { env, consensus, tables, .. } = self.cluster;
+        match find_use(env, consensus.as_ref(), tables, &BTreeSet::from([disk])).await? {
+            Some(Use::Slots(slots)) => Err(Error::DiskInUse { disk, slots }),
+            Some(Use::Substitutes(shards)) => Err(Error::SubstitutesLeft { disk, shards }),
+            None => Ok(()),
+        }
+    }
+
+    /// Refuses to take away `disk` unless the hook that prepares disks succeeds for another disk of this node. A single
+    /// node has its keys only in the files that the hook writes.
+    async fn refuse_last_prepared(&self, disk: DiskId) -> Result<()> {
+        let Some(hook) = self.cluster.disk_hook.lock().clone() else { return Ok(()) };
+        let (env, topology) = (&self.cluster.env, self.cluster.topology());
+        for (_, cluster_disk) in
+            topology.disks().iter().filter(|(id, cluster_disk)| **id != disk && cluster_disk.local().is_some())
+        {
+            let (hook, path) = (hook.clone(), cluster_disk.path.clone());
+            if with_timeout(env, env.blocking(move || hook(&path))).await.is_some_and(|done| done.is_ok()) {
+                return Ok(());
+            }
+        }
+        Err(Error::LastDisk { node: self.cluster.node() })
+    }
+
+    async fn refuse_slots(&self, disk: DiskId) -> Result<()> {
+        let slots = self.cluster.tables.slots_of(&BTreeSet::from([disk])).await?;
+        if 0 < slots { Err(Error::DiskInUse { disk, slots }) } else { Ok(()) }
+    }
+}
+
+/// Refuses to take away the last working disk of a node, which needs a disk for its metadata.
+fn refuse_last(fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
+    let mut others = fleet.disks().filter(|(of, id, entry)| *of == node && *id != disk && entry.state.is_responsive());
+    if others.next().is_none() { Err(Error::LastDisk { node }) } else { Ok(()) }
 }
 
 /// Refuses a command if, among the disks that a pool with `settings` may use, those that stay lack space for the shards
