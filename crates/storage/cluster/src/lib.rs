@@ -64,6 +64,7 @@ pub use cluster::{Cluster, SlotSeen};
 pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose, profile_with_parity};
 pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
+pub use disks::mirrors::MetadataMirrors;
 pub use disks::state::{DesiredState, DiskState, ObservedState};
 pub use disks::{HDD, NO_PARITY_WARNING, SSD, check_disk_kind};
 pub use error::{Error, Result};

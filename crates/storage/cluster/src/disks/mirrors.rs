@@ -1,8 +1,10 @@
 //! Decides how many metadata mirrors a node has, and which disks hold them.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
-use placement::{DiskId, Profile};
+use placement::{DiskId, NodeId, Profile};
 
 use super::cluster_disk::ClusterDisk;
 use super::kind::SSD;
@@ -14,6 +16,16 @@ use crate::topology::Topology;
 
 /// Maximum number of mirrors that the parity of a storage class can require. Every mirror receives every log write.
 pub(crate) const MIRRORS_MAX: usize = 5;
+
+/// The metadata mirrors of the nodes, compared with the target number under one topology.
+///
+/// A storage class can raise the target, and the nodes create the further mirrors afterwards. The health status
+/// therefore counts the further mirrors of another node only after that node has reported them.
+pub struct MetadataMirrors<'a> {
+    cluster: &'a Cluster,
+    topology: Arc<Topology>,
+    target: usize,
+}
 
 /// A disk that holds a mirror, or could hold one.
 #[derive(Clone, Debug)]
@@ -124,10 +136,58 @@ impl Cluster {
         mirrors_wanted(self.mirror_count, &self.topology(), &self.consensus)
     }
 
+    /// Returns the state of the metadata mirrors under the current topology.
+    pub fn mirrors(&self) -> MetadataMirrors<'_> {
+        let topology = self.topology();
+        let target = mirrors_wanted(self.mirror_count, &topology, &self.consensus);
+        MetadataMirrors { cluster: self, topology, target }
+    }
+}
+
+impl MetadataMirrors<'_> {
     /// Returns whether this node's metadata has the target number of complete mirrors, or one on each open disk.
-    pub fn has_its_mirrors(&self) -> bool {
-        let complete = self.engine().mirrors().iter().filter(|mirror| mirror.in_service && mirror.complete).count();
-        self.mirrors_wanted().min(self.topology().local_disks().count()) <= complete
+    pub fn is_complete(&self) -> bool {
+        self.target.min(self.topology.local_disks().count()) <= self.own_count()
+    }
+
+    /// Records that `node` has reported complete mirrors, and that it knew the pools of this topology at that time.
+    pub fn confirm(&self, node: NodeId) {
+        self.cluster.availability_tracker.see_mirrors(node, self.expected(node).max(self.cluster.mirror_count));
+    }
+
+    /// Records that `node` has not reached the target. Only the configured number of its mirrors counts then.
+    pub fn revoke(&self, node: NodeId) {
+        self.cluster.availability_tracker.see_mirrors(node, self.cluster.mirror_count);
+    }
+
+    /// Returns whether another voter should have more mirrors than it has reported.
+    pub fn awaits_confirmation(&self) -> bool {
+        let counts = self.counts();
+        let count = |node: &NodeId| counts.get(node).copied().unwrap_or(self.cluster.mirror_count);
+        let membership = self.cluster.consensus.metrics().borrow().membership_config.clone();
+        let voters: Vec<NodeId> = membership.voter_ids().map(NodeId).collect();
+        voters.iter().any(|node| *node != self.cluster.node() && count(node) < self.expected(*node))
+    }
+
+    /// Returns the number of mirrors of each node for which it is known. The other nodes are assumed to have the
+    /// configured number, as are all nodes until a storage class is set.
+    pub(crate) fn counts(&self) -> BTreeMap<NodeId, usize> {
+        if self.topology.classes().is_initial() {
+            return BTreeMap::new();
+        }
+        let mut counts = self.cluster.availability_tracker.limit_mirrors(self.target);
+        counts.insert(self.cluster.node(), self.own_count().min(self.target).max(1));
+        counts
+    }
+
+    fn own_count(&self) -> usize {
+        self.cluster.engine().mirrors().iter().filter(|mirror| mirror.in_service && mirror.complete).count()
+    }
+
+    /// Returns the number of mirrors that `node` can have on its working disks.
+    fn expected(&self, node: NodeId) -> usize {
+        let disks = self.topology.disks().values().filter(|disk| disk.node == node && disk.is_responsive());
+        self.target.min(disks.count())
     }
 }
 

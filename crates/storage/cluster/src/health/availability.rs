@@ -34,6 +34,8 @@ pub(crate) struct Availability {
     pub(crate) silent: BTreeMap<DiskId, Duration>,
     /// The file system of each disk that has reported it. The number is meaningful only on the disk's node.
     pub(crate) file_systems: BTreeMap<DiskId, u64>,
+    /// The number of metadata mirrors of each node that has reported on them.
+    pub(crate) mirrors: BTreeMap<NodeId, usize>,
 }
 
 impl AvailabilityTracker {
@@ -58,6 +60,18 @@ impl AvailabilityTracker {
     /// Records the file system of each disk.
     pub(crate) fn see_file_systems(&self, capacities: &DiskCapacities) {
         self.0.lock().file_systems.extend(capacities.file_systems());
+    }
+
+    /// Records the number of metadata mirrors of `node`.
+    pub(crate) fn see_mirrors(&self, node: NodeId, count: usize) {
+        self.0.lock().mirrors.insert(node, count);
+    }
+
+    /// Lowers the recorded numbers of mirrors to `target`, because nodes release their surplus. Returns the numbers.
+    pub(crate) fn limit_mirrors(&self, target: usize) -> BTreeMap<NodeId, usize> {
+        let mut availability = self.0.lock();
+        availability.mirrors.values_mut().for_each(|count| *count = target.min(*count));
+        availability.mirrors.clone()
     }
 
     fn is_complete(&self, topology: &Topology) -> bool {

@@ -74,7 +74,7 @@ async fn mirrors_grow_with_the_disks_and_move_to_ssds_on_separate_devices() {
     for number in 2..=3 {
         node.add_disk(1, &path(number), None).await.unwrap();
     }
-    world.wait_until(|| node.has_its_mirrors()).await;
+    world.wait_until(|| node.mirrors().is_complete()).await;
     assert_eq!(mirrored(&node), [1, 2, 3].map(path));
     for number in 4..=6 {
         node.add_disk(1, &path(number), None).await.unwrap();

@@ -71,6 +71,7 @@ impl Background {
             spawn("count pools", Box::pin(rewriter().run_surveys())),
             spawn("pools", Box::pin(rewriter().run_pools())),
             spawn("compaction control", Box::pin(rewriter().run_compaction_control())),
+            spawn("mirror checks", Box::pin(rewriter().run_mirror_checks())),
             spawn("tier deletions", Box::pin(rewriter().run_tier_deletions())),
             spawn("tier audit", Box::pin(rewriter().run_tier_audits())),
         ];

@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use env::SimFiles;
-use store::Error;
+use meta::command::{DropPool, SealPool};
+use meta::{Command, query};
+use placement::PoolId;
 use store::bucket::NewBucket;
 use store::class::{ClassPlan, ClassRequest, Consent, DiskRequest, StorageClass};
+use store::{Background, Deletion, Error, Freshness, PutRequest};
 
+use crate::members::{Member, Settings, World};
 use crate::node::{Node, bytes, disk_path};
 
 const STANDARD: StorageClass = StorageClass::Standard;
@@ -154,7 +159,7 @@ async fn the_metadata_survives_as_many_lost_disks_as_the_parity() {
     let node = start(6, "4+2", 1 << 30).await;
     assert_eq!(disks_that_may_fail(&set(&node, STANDARD, erasure("2+4")).await.unwrap()), [2, 4]);
     node.put("key", bytes(1, 1 << 20)).await.unwrap();
-    while !node.cluster.has_its_mirrors() {
+    while !node.cluster.mirrors().is_complete() {
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     let node = Node::open(node.stop().await, 6, "4+2").await;
@@ -164,4 +169,63 @@ async fn the_metadata_survives_as_many_lost_disks_as_the_parity() {
     mirrors[..4].iter().for_each(|mirror| files.vanish(mirror.directory.parent().unwrap()));
     let node = Node::open(files, 6, "4+2").await;
     assert!(node.get("key").await.unwrap() == bytes(1, 1 << 20));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_node_promises_more_lost_disks_than_the_metadata_survives() {
+    let world = World::start(Settings::new("2+2", Node::config()), 2, 5).await;
+    let (voter, request) = (&world.members[0], ClassRequest::Disks(erasure("2+4")));
+    voter.store.classes().set(INFREQUENT, &request, Consent::LowerTolerance).await.unwrap();
+    let checking = async {
+        for member in &world.members {
+            member.cluster.publish_changes().await.unwrap();
+            loop {
+                let promised = member.cluster.pool_tolerance(PoolId(1)).unwrap().reads.unwrap().disks;
+                let mirrors = voter.cluster.engine().mirrors().iter().filter(|mirror| mirror.complete).count();
+                assert!(promised < mirrors, "{promised} disks may fail, with {mirrors} mirrors");
+                if promised == 4 {
+                    break;
+                }
+                member.maintenance.rewriter().report(Freshness::LastPass).await.unwrap();
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), checking).await.expect("the further mirrors never count");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn replaced_layouts_are_deleted_after_all_other_pools_are_gone() {
+    let mut world = World::start(Settings::new("1+1", Node::config()), 2, 1).await;
+    let Member { cluster, store, maintenance, queues, .. } = world.members.remove(0);
+    let (bucket, keys) = (store.buckets().find("bucket").await.unwrap(), || (0..32).map(|key| key.to_string()));
+    for key in keys() {
+        let request = PutRequest { storage_class: Some(INFREQUENT.name().to_owned()), ..PutRequest::default() };
+        store.put_object(&bucket, &key, request, Box::new(Bytes::from(bytes(1, 20_000)))).await.unwrap();
+    }
+    store.classes().set(INFREQUENT, &ClassRequest::Disks(erasure("1+0")), Consent::LowerTolerance).await.unwrap();
+    // The follower rewrites its share. Only the leader deletes the replaced layouts.
+    world.members[0].maintenance.rewriter().run_pass().await.unwrap();
+    for key in keys() {
+        store.delete_object(&bucket, Deletion::of(&key)).await.unwrap();
+    }
+    store.classes().set(INFREQUENT, &ClassRequest::Remove, Consent::LowerTolerance).await.unwrap();
+    for command in [Command::SealPool(SealPool { pool: PoolId(1) }), Command::DropPool(DropPool { pool: PoolId(1) })] {
+        cluster.consensus().propose(command).await.unwrap().unwrap();
+    }
+    cluster.publish_changes().await.unwrap();
+    let listed = || query::deletions(cluster.consensus().newest().view.as_ref(), PoolId::FIRST, u64::MAX, None, 1);
+    assert_eq!((listed().unwrap().len(), cluster.topology().classes().pools.len()), (1, 1));
+
+    let background = Background::start(&maintenance, queues);
+    let deleting = async {
+        while !listed().unwrap().is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), deleting).await.expect("the replaced layouts are never deleted");
+    background.stop().await;
+    world.close().await;
+    cluster.close().await.unwrap();
 }

@@ -25,7 +25,7 @@ pub(crate) struct Evidence {
     pub(super) voters: BTreeSet<NodeId>,
     /// Whether there is a leader with a quorum.
     pub(super) can_commit: bool,
-    /// The target number of metadata mirrors on each node.
+    /// The number of metadata mirrors that is assumed for a node whose number is not in `availability`.
     pub(super) mirror_count: usize,
     /// Nodes that are assumed to be down, for a what-if check.
     pub(super) without_nodes: BTreeSet<NodeId>,
@@ -49,6 +49,7 @@ impl Evidence {
     /// Returns these observations with `mirror_count` metadata mirrors assumed on each node, for a what-if check.
     pub(crate) fn with_mirror_count(mut self, mirror_count: usize) -> Self {
         self.mirror_count = mirror_count;
+        self.availability.mirrors.clear();
         self
     }
 
@@ -138,7 +139,8 @@ impl Evidence {
         let disks = self.live_disks();
         let voter = |node: &NodeId| {
             let devices = disks.values().filter(|disk| disk.node == *node).map(|disk| disk.device);
-            let mirrors = fewest_with(devices.collect(), self.mirror_count);
+            let count = self.availability.mirrors.get(node).copied().unwrap_or(self.mirror_count);
+            let mirrors = fewest_with(devices.collect(), count);
             LiveVoter { rack: self.rack(*node), mirrors }
         };
         let live = self.voters.iter().filter(|node| !self.is_down(**node)).map(voter);
@@ -299,11 +301,11 @@ impl Cluster {
         let voters = metrics.borrow().membership_config.voter_ids().map(NodeId).collect();
         Evidence {
             topology,
-            availability: self.availability_tracker.current(),
+            availability: Availability { mirrors: self.mirrors().counts(), ..self.availability_tracker.current() },
             now,
             voters,
             can_commit: self.consensus.can_commit(),
-            mirror_count: self.mirrors_wanted(),
+            mirror_count: self.mirror_count,
             without_nodes: BTreeSet::new(),
             without_disks: BTreeSet::new(),
         }

@@ -64,6 +64,7 @@ impl Scene {
             down: self.down.iter().map(|(node, seconds)| (NodeId(*node), long_ago(*seconds))).collect(),
             silent: self.absent.iter().map(|disk| (DiskId((*disk).into()), long_ago(180))).collect(),
             file_systems: (0..self.disks).map(|disk| (DiskId(disk.into()), disk / self.per_file_system)).collect(),
+            mirrors: BTreeMap::new(),
         };
         let cluster_disks: BTreeMap<DiskId, ClusterDisk> = (0..self.disks).map(cluster_disk).collect();
         Evidence {
@@ -81,6 +82,16 @@ impl Scene {
     fn sentence(&self) -> String {
         HealthStatus::of(&self.evidence()).sentence()
     }
+}
+
+#[test]
+fn only_the_known_metadata_mirrors_count() {
+    let mut evidence = Scene::new((8, 4), 12, 12).evidence();
+    for (mirrors, tolerated) in [(5, 4), (4, 3), (1, 0)] {
+        evidence.availability.mirrors.insert(NodeId(1), mirrors);
+        assert_eq!(HealthStatus::of(&evidence).tolerance.reads.unwrap().disks, tolerated);
+    }
+    assert_eq!(HealthStatus::of(&evidence.with_mirror_count(5)).tolerance.reads.unwrap().disks, 4);
 }
 
 #[test]

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::Topic;
+use cluster::{MetadataMirrors, Topic};
 use futures_util::FutureExt;
 use meta::level;
+use meta::query::Classes;
 use meta::record::PoolState;
 use placement::{NodeId, PoolId, Table};
 use serde::{Deserialize, Serialize};
@@ -72,6 +73,15 @@ impl NodeReports {
         self.staying.iter().filter_map(|node| self.reports.get(node))
     }
 
+    /// Passes the reports on metadata mirrors to the health status. A node that does not know all open pools of
+    /// `classes` yet may have compared its mirrors with a lower target, so its mirrors do not count as complete.
+    fn note_mirrors(&mut self, mirrors: &MetadataMirrors<'_>, classes: &Classes) {
+        for (node, report) in &mut self.reports {
+            report.has_mirrors &= open_pools(classes).all(|pool| report.pools_in_use.contains(&pool));
+            if report.has_mirrors { mirrors.confirm(*node) } else { mirrors.revoke(*node) }
+        }
+    }
+
     /// Returns the last survey of each node that has one.
     pub(super) fn surveys(&self) -> impl Iterator<Item = &Survey> {
         self.reports.values().filter_map(|report| report.survey.as_ref())
@@ -106,10 +116,9 @@ impl Rewriter {
         // The classes are read before the running writes. A request registers its pool before it checks that the pool
         // is open, so it appears in one of the two.
         let (store, classes) = (self.store(), self.classes());
-        let open = classes.pools.iter().filter(|(_, pool)| pool.state == PoolState::Open).map(|(id, _)| *id);
-        let pools_in_use = open.chain(store.metadata().writes().pools()).collect();
+        let pools_in_use = open_pools(&classes).chain(store.metadata().writes().pools()).collect();
         let (mirrored_index, has_mirrors) =
-            (store.cluster().engine().mirrored_index().unwrap_or(0), store.cluster().has_its_mirrors());
+            (store.cluster().engine().mirrored_index().unwrap_or(0), store.cluster().mirrors().is_complete());
         let state = self.shared.state.lock();
         NodeReport {
             mirrored_index,
@@ -134,10 +143,12 @@ impl Rewriter {
             nodes.staying = cluster.staying_nodes(reading.view.as_ref()).map_err(|error| Error::metadata(&error))?;
             nodes.rate_max = metadata.query_small(reading, read_rate).await?;
             let request = postcard::to_stdvec(&question).expect("queries are plain values, which always encode");
+            let (mirrors, classes) = (cluster.mirrors(), self.classes());
             for (node, response) in cluster.queries(Topic::Layouts).query_others(&request).await {
                 let report = response.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());
                 nodes.reports.extend(report.map(|report| (node, report)));
             }
+            nodes.note_mirrors(&mirrors, &classes);
         }
         nodes.reports.insert(cluster.node(), self.respond(question));
         Ok(nodes)
@@ -169,6 +180,10 @@ impl Rewriter {
     pub(super) fn limits_lifetime(&self) -> Duration {
         lifetime(self.shared.state.lock().share)
     }
+}
+
+fn open_pools(classes: &Classes) -> impl Iterator<Item = PoolId> {
+    classes.pools.iter().filter(|(_, pool)| pool.state == PoolState::Open).map(|(id, _)| *id)
 }
 
 fn lifetime(share: Share) -> Duration {

@@ -1,4 +1,4 @@
-//! The background tasks of the rewriter. A store with a single pool does no work in any of them.
+//! The background tasks of the rewriter. A store on which no class was set does no work in any of them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use meta::query::Classes;
 use meta::record::PoolState;
 
+use super::node_report::Question;
 use super::pass::PassSummary;
 use super::{Rewriter, has_several_pools};
 use crate::maintenance::background::log_failure;
@@ -99,14 +100,27 @@ impl Rewriter {
         }
     }
 
-    /// On the leader, deletes replaced layouts on disks, and seals and drops closed pools.
+    /// On the leader, deletes replaced layouts on disks, and seals and drops closed pools. The task continues when only
+    /// one pool is left, because the deletion list of that pool can outlast the other pools.
     pub(crate) async fn run_pools(self) {
+        self.wait_for_classes(|classes| !classes.is_initial()).await;
         loop {
-            self.wait_for_classes(has_several_pools).await;
             let tended = if self.store().is_leader() { self.tend_pools().await } else { Ok(false) };
             let period = if matches!(tended, Ok(true)) { BUSY_PERIOD } else { IDLE_PERIOD };
             log_failure("pools", tended);
             self.store().env().clock.sleep(period).await;
+        }
+    }
+
+    /// Queries the other nodes while a voter has not reported the metadata mirrors that the storage classes require.
+    pub(crate) async fn run_mirror_checks(self) {
+        self.wait_for_classes(|classes| !classes.is_initial()).await;
+        loop {
+            let is_awaited = self.store().cluster().mirrors().awaits_confirmation();
+            if is_awaited && let Err(error) = self.query_nodes(Question::Report).await {
+                tracing::debug!(%error, "cannot query the metadata mirrors of the other nodes");
+            }
+            self.store().env().clock.sleep(self.limits_lifetime()).await;
         }
     }
 
