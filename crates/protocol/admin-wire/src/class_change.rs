@@ -98,7 +98,7 @@ impl ClassPlan {
         match (self.removed, self.unchanged) {
             (true, true) => format!("{class} is not defined. Nothing changes."),
             (true, false) => format!("{class} is removed. Its data moves to the pool of STANDARD."),
-            (false, true) => format!("{class} is already stored {place}. Nothing changes."),
+            (false, true) => format!("{class} is already set to be stored {place}. Nothing changes."),
             (false, false) => format!("{class} will be stored {place}."),
         }
     }
@@ -187,7 +187,10 @@ mod tests {
                 ClassPlan { medium: tier, tolerance_after: None, ..wider.clone() },
                 "GLACIER will be stored at the tier http://cold/b. 10 B will be moved to the tier.",
             ),
-            (ClassPlan { unchanged: true, ..wider }, "GLACIER is already stored as 4+2 on 6 disks. Nothing changes."),
+            (
+                ClassPlan { unchanged: true, ..wider },
+                "GLACIER is already set to be stored as 4+2 on 6 disks. Nothing changes.",
+            ),
         ] {
             assert_eq!(plan.sentences(|size| format!("{size} B")).join(" "), expected);
         }

@@ -258,14 +258,16 @@ fn progress(classes: &Classes, nodes: &NodeReports) -> RewriteReport {
     let has_mirrors = nodes.silent().next().is_none() && nodes.of_staying().all(|node| node.has_mirrors);
     let unreadable_count = nodes.under(&homes).map(|node| node.failures.unreadable_count).sum::<u64>();
     let unreadable_count = if is_at_home { 0 } else { unreadable_count };
+    let is_stuck = !is_at_home && misplaced.is_some_and(|writes| writes <= unreadable_count);
+    let rates = nodes.reports.values().map(|node| node.bytes_per_second);
     RewriteReport {
         counted_at: newest_survey(nodes).map(|survey| UnixMillis(survey.ended)),
-        bytes_per_second: if is_at_home { 0 } else { nodes.reports.values().map(|node| node.bytes_per_second).sum() },
+        bytes_per_second: if is_at_home || is_stuck { 0 } else { rates.sum() },
         rate_max: nodes.rate_max,
         unreadable_count,
         has_mirrors,
         is_finished: is_at_home && !has_closed && has_mirrors,
-        is_stuck: !is_at_home && misplaced.is_some_and(|writes| writes <= unreadable_count),
+        is_stuck,
         ..RewriteReport::default()
     }
 }
@@ -355,6 +357,16 @@ mod tests {
             progress(&classes(Some(PoolState::Sealed)), &responses(reports)).is_stuck
         };
         assert_eq!([3, 2, 0].map(is_stuck), [false, true, false]);
+    }
+
+    #[test]
+    fn stuck_work_has_no_rate() {
+        let rate = |misplaced| {
+            let mut report = NodeReport { bytes_per_second: 100, ..node(5, misplaced) };
+            report.failures.unreadable_count = 1;
+            progress(&classes(Some(PoolState::Sealed)), &responses(vec![report])).bytes_per_second
+        };
+        assert_eq!([2, 1].map(rate), [100, 0]);
     }
 
     #[test]
