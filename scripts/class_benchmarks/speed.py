@@ -1,0 +1,120 @@
+"""Benchmarks of throughput, latency, CPU time and memory."""
+
+import concurrent.futures
+import time
+from collections.abc import Iterator
+
+import measure
+from measure import GIB, KIB, MIB
+
+from .harness import Bench, Figure, Store, alternate, median_ratio, ratio
+
+Report = dict[str, float]
+# Object size, operations in a round, and concurrent clients.
+LOADS = {"4 KiB": (4 * KIB, 8000, 32), "64 KiB": (64 * KIB, 3000, 16), "1 MiB": (MIB, 400, 8)}
+
+
+def compare_requests(name: str, rounds: list[tuple[Report, Report]], bound: float) -> Iterator[Figure]:
+    """Compares throughput and CPU time. The bound of the CPU time is the reciprocal of `bound`."""
+    rates = [(measured["rate"], reference["rate"]) for measured, reference in rounds]
+    yield median_ratio(f"{name}: throughput", rates, "requests/s", ">=", bound)
+    cost = lambda report: 1e6 * report["cpu_seconds"] / report["operations"]
+    costs = [(cost(measured), cost(reference)) for measured, reference in rounds]
+    yield median_ratio(f"{name}: CPU time", costs, "µs a request", "<=", 1 / bound)
+
+
+def requests(bench: Bench) -> Iterator[Figure]:
+    """PUT and GET against an older release, and GET of rewritten objects against others"""
+    results: dict[str, list[tuple[Report, Report]]] = {}
+    for number in range(bench.rounds):
+        with bench.store("4+2") as new, bench.store("4+2", binary=bench.older) as old:
+            for name, (size, count, clients) in LOADS.items():
+                for operation in ("put", "get"):
+                    load = (operation, size, bench.scaled(count, count // 50), "--concurrency", clients)
+                    reports = alternate(number, lambda: new.load(*load, prefix=str(size)), lambda: old.load(*load, prefix=str(size)))
+                    results.setdefault(f"{operation.upper()} {name} / older release", []).append(reports)
+    for name, rounds in results.items():
+        yield from compare_requests(name, rounds, 0.97)
+    yield from compare_requests("GET 64 KiB, rewritten / not rewritten", rewritten_reads(bench), 0.9)
+
+
+def rewritten_reads(bench: Bench) -> list[tuple[Report, Report]]:
+    """Reads each object once, from a store in which half of the objects were rewritten."""
+    count, rounds = bench.scaled(1500, 40), range(bench.rounds)
+    with bench.store("1+0") as store:
+        load = lambda operation, prefix: store.load(operation, 64 * KIB, count, "--concurrency", 16, prefix=prefix)
+        for number in rounds:
+            load("put", f"old{number}")
+        store.rewrite("4+2")
+        for number in rounds:
+            load("put", f"new{number}")
+        # The restart empties the caches, which would favour the later objects.
+        store.server.restart()
+        return [alternate(number, lambda: load("get", f"old{number}"), lambda: load("get", f"new{number}")) for number in rounds]
+
+
+def rewrite_cost(bench: Bench, count: int) -> Report:
+    """Rewrites `count` objects of 1 MiB from 1+0 to 4+2, in a process that has done nothing else."""
+    with bench.store("1+0") as store:
+        store.load("put", MIB, count)
+        store.server.restart()
+        measure.reset_peak(store.pid)
+        started, cpu_seconds = time.monotonic(), measure.cpu_seconds(store.pid)
+        store.rewrite("4+2")
+        return {
+            "seconds": time.monotonic() - started,
+            "cpu_seconds": measure.cpu_seconds(store.pid) - cpu_seconds,
+            "memory": measure.memory_mib(store.pid, "VmHWM"),
+        }
+
+
+def cost(bench: Bench) -> Iterator[Figure]:
+    """CPU time of a rewrite against that of requests, and its growth with the number of objects"""
+    count = bench.scaled(2560, 80)
+    with bench.store("4+2") as store:
+        put, get = (store.load(operation, MIB, count)["cpu_seconds"] for operation in ("put", "get"))
+    # The first GET counts twice, because a second one would involve the read cache.
+    reference = put + 2 * get
+    few, many = rewrite_cost(bench, count // 10), rewrite_cost(bench, count)
+    gib = count * MIB / GIB
+    yield ratio("CPU time of a rewrite / one PUT and two GETs", (many["cpu_seconds"] / gib, reference / gib), "s a GiB", "<=", 1.2)
+    name = f"{count} / {count // 10} objects"
+    yield ratio(f"{name}: duration", (many["seconds"], few["seconds"]), "s", "<=", 12)
+    yield ratio(f"{name}: CPU time", (many["cpu_seconds"], few["cpu_seconds"]), "s", "<=", 12)
+    yield ratio(f"{name}: peak memory", (many["memory"], few["memory"]), "MiB", "<=", 1.2)
+
+
+def clients(bench: Bench) -> Iterator[Figure]:
+    """concurrent PUTs and GETs of 64 KiB during a rewrite, against the same while it is paused"""
+    # A failed request ends `stonecrop bench`, and with it this benchmark.
+    count, seconds = bench.scaled(4000, 50), bench.scaled(3, 1)
+    with bench.store("1+1") as store:
+        store.load("put", MIB, bench.scaled(2048, 128), prefix="bulk")
+        store.load("put", 64 * KIB, count, prefix="get")
+        store.run("admin", "rebalance", "pause")
+        store.set_class("--erasure", "4+2")
+        # Later reads may be served from the read cache. This one keeps the first round from being the only cold one.
+        store.load("get", 64 * KIB, count, prefix="get")
+        rounds, idle_rounds = [], 0
+        for number in range(bench.scaled(3, 1)):
+            before = store.metric("rewritten_bytes_total")
+            paused = mixed_load(store, count, seconds, f"paused{number}")
+            store.run("admin", "rebalance", "resume")
+            rounds.append((mixed_load(store, count, seconds, f"running{number}"), paused))
+            idle_rounds += store.metric("rewritten_bytes_total") == before or store.progress()["bytes_left"] == 0
+            store.run("admin", "rebalance", "pause")
+            # Writes that the rewriter has begun are finished first.
+            time.sleep(0.5)
+        rewritten = store.metric("rewritten_bytes_total")
+    yield Figure("rounds without a rewrite throughout", idle_rounds, "=", 0, f"{rewritten / MIB:.0f} MiB rewritten")
+    for operation in ("put", "get"):
+        pairs = lambda field: [(running[operation][field], paused[operation][field]) for running, paused in rounds]
+        yield median_ratio(f"{operation.upper()} running / paused: throughput", pairs("rate"), "requests/s", ">=", 0.6)
+        yield median_ratio(f"{operation.upper()} running / paused: p99", pairs("p99_milliseconds"), "ms", "<=", 3)
+
+
+def mixed_load(store: Store, count: int, seconds: int, put_prefix: str) -> dict[str, Report]:
+    flags = (64 * KIB, count, "--seconds", seconds, "--concurrency", 4)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        put, get = pool.submit(store.load, "put", *flags, prefix=put_prefix), pool.submit(store.load, "get", *flags, prefix="get")
+        return {"put": put.result(), "get": get.result()}
