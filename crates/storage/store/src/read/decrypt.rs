@@ -21,7 +21,8 @@ pub(crate) struct Decryptor {
 }
 
 impl Decryptor {
-    /// Creates a decryptor for the chunks `stored` of a write of `stored_size` bytes. They cover the plaintext `wanted`.
+    /// Creates a decryptor for the chunks `stored` of a write of `stored_size` bytes. They cover the plaintext
+    /// `wanted`.
     pub(crate) fn new(cipher: Arc<SegmentCipher>, stored_size: u64, stored: Range<u64>, wanted: Range<u64>) -> Self {
         let ending = if stored.end == stored_size { Ending::Final } else { Ending::More };
         Self { cipher, stored, ending, wanted }
@@ -58,7 +59,8 @@ pub(crate) fn decrypt_small(keys: &[DataKey], encrypted: &Bytes) -> Result<Bytes
     Ok(plain.into())
 }
 
-/// Returns the name under which the segment at `position` was encrypted. The name does not depend on the write's layout.
+/// Returns the name under which the segment at `position` was encrypted. The name does not depend on the write's
+/// layout.
 pub(crate) fn name_of(record: &ObjectRecord, position: usize) -> SegmentName {
     match record.parts.get(position) {
         Some(_) if position == 0 && record.was_whole => SegmentName::Whole,

@@ -5,7 +5,8 @@ use meta::record::Segment;
 use super::Shards;
 use crate::layout::Layout;
 
-/// Minimum bytes that a rate limit charges for one read from a hard disk. The seek takes about as long as their transfer.
+/// Minimum bytes that a rate limit charges for one read from a hard disk. The seek takes about as long as their
+/// transfer.
 const HDD_READ_SIZE_MIN: usize = 1 << 20;
 
 impl Shards {
@@ -24,8 +25,8 @@ impl Shards {
         stripe_charge(layout, number, self.read_size_min(layout)) + written as u64
     }
 
-    /// Returns the minimum charge for one read of `layout`. The kind of the pool decides, because an operator has chosen
-    /// it. The detected kind of a disk does not, because virtual disks often report that they rotate.
+    /// Returns the minimum charge for one read of `layout`. The kind of the pool decides, because an operator has
+    /// chosen it. The detected kind of a disk does not, because virtual disks often report that they rotate.
     fn read_size_min(&self, layout: &Segment) -> usize {
         let topology = self.cluster.topology();
         let pool = layout.pool().and_then(|pool| topology.classes().disk_pool(pool));

@@ -24,8 +24,8 @@ impl NodeReports {
 }
 
 impl Rewriter {
-    /// Deletes the replaced layouts on disks, and seals and drops the closed pools that are ready for it. Returns whether
-    /// there was any such work. If there is none, no other node is contacted.
+    /// Deletes the replaced layouts on disks, and seals and drops the closed pools that are ready for it. Returns
+    /// whether there was any such work. If there is none, no other node is contacted.
     pub(super) async fn tend_pools(&self) -> Result<bool> {
         let classes = self.classes();
         let listed = self.pools_with_deletions(classes.disk_pools().map(|(pool, ..)| pool).collect()).await?;

@@ -1,8 +1,8 @@
 //! Deletes the layouts on the deletion lists of the pools. Only the leader does this.
 //!
 //! A replaced layout is deleted only when every node has its switch on all working metadata mirrors. No node's metadata
-//! can then name a deleted layout, even after a take-over. There is no timeout. Readers are not waited for, because they
-//! continue from the new layout.
+//! can then name a deleted layout, even after a take-over. There is no timeout. Readers are not waited for, because
+//! they continue from the new layout.
 
 use env::Bug;
 use futures_util::future::join_all;
@@ -44,8 +44,8 @@ impl Rewriter {
         self.store().metadata().query_small(self.store().cluster().consensus().newest(), look).await
     }
 
-    /// Deletes the shards of the layouts that entered the deletion list of `pool` up to the log index `up_to`. The shards
-    /// on unreachable disks are collected later as orphans.
+    /// Deletes the shards of the layouts that entered the deletion list of `pool` up to the log index `up_to`. The
+    /// shards on unreachable disks are collected later as orphans.
     pub(super) async fn free_on_disks(&self, pool: PoolId, up_to: u64) -> Result<()> {
         loop {
             let read = move |view: &dyn View| {

@@ -310,8 +310,8 @@ mod tests {
 
     const OLD: Position = Position { class: StorageClass::Standard, pool: PoolId(0), home: PoolId(1) };
 
-    /// Returns the classes after `STANDARD` has moved to pool 1, with `STANDARD_IA` in pool 2. `old` is the state of pool
-    /// 0, unless it was dropped.
+    /// Returns the classes after `STANDARD` has moved to pool 1, with `STANDARD_IA` in pool 2. `old` is the state of
+    /// pool 0, unless it was dropped.
     fn classes(old: Option<PoolState>) -> Classes {
         let defined = [(StorageClass::Standard, PoolId(1)), (StorageClass::StandardIa, PoolId(2))];
         let open = defined.map(|(class, pool)| (pool, PoolRecord { class, ..PoolRecord::default() }));

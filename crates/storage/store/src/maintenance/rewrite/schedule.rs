@@ -125,7 +125,8 @@ impl Rewriter {
     }
 
     /// Defers compaction on the local disks while a pool on disks is being emptied. The rewriter deletes shards in the
-    /// order of their writes, so compaction at its usual threshold would copy half of them shortly before their deletion.
+    /// order of their writes, so compaction at its usual threshold would copy half of them shortly before their
+    /// deletion.
     pub(crate) async fn run_compaction_control(self) {
         let mut topologies = self.store().cluster().subscribe();
         loop {

@@ -8,8 +8,8 @@ use placement::{DiskId, NodeId, PoolId, Slot, Table};
 use super::survey::Entry;
 use crate::class::FILL_PERCENT_MAX;
 
-/// The growth of a write's part of a file system that still counts as none, in percent. Two tables with the same profile
-/// do not give a disk exactly the same number of slots.
+/// The growth of a write's part of a file system that still counts as none, in percent. Two tables with the same
+/// profile do not give a disk exactly the same number of slots.
 const GROWTH_PERCENT_IGNORED: u128 = 5;
 
 /// The share of a file system that holds all slots of a pool.
