@@ -120,6 +120,8 @@ async fn download_across(
     let bucket = store.buckets().find(BUCKET).await?;
     let request = PutRequest { protection, user_metadata, ..PutRequest::default() };
     store.put_object(&bucket, "paused", request, Box::new(body)).await?;
+    // A read includes only the writes that precede the lookup of its bucket.
+    let bucket = store.buckets().find(BUCKET).await?;
     let mut reader = store.get_object(&bucket, "paused", GetRequest::default()).await?;
     let first = reader.body.next().await;
     store.classes().set(StorageClass::Standard, &change, Consent::LowerTolerance).await?;
