@@ -180,10 +180,16 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// Same as [`Service::buckets`]; `BadDigest` if the body that the server received has another digest.
+    /// Same as [`Service::buckets`]; `BadDigest` if the body that the server received has another digest;
+    /// [`Error::InvalidResponse`] if the response has a status of success but does not confirm the object.
     pub async fn put_with_md5(&self, name: ObjectName<'_>, body: Bytes, md5: [u8; 16]) -> Result<()> {
         let call = Call::new(Method::PUT, object_path(name.bucket, name.key, None)).with_body(body);
-        self.pool.request(&call.with_header("content-md5", &STANDARD.encode(md5))?).await.map(drop)
+        let response = self.pool.request(&call.with_header("content-md5", &STANDARD.encode(md5))?).await?;
+        // The status is not enough: a proxy can send its own page, and a server an error, with 200 OK.
+        if header(&response, "etag").is_empty() || !response.body().trim_ascii().is_empty() {
+            return Err(Error::InvalidResponse { operation: "PutObject", what: "an ETag and no body" });
+        }
+        Ok(())
     }
 
     /// Sends a body with its checksum. A server that does not echo the checksum has not verified it. In that case an

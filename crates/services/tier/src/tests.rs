@@ -99,6 +99,20 @@ async fn a_body_that_breaks_off_is_requested_again() {
 }
 
 #[tokio::test]
+async fn only_an_etag_without_a_body_confirms_an_upload() {
+    let with_etag = |response: String| response.replacen("\r\n", "\r\netag: \"1\"\r\n", 1);
+    for (sent, is_confirmed) in [
+        (with_etag(response(200, "")), true),
+        (response(200, ""), false),
+        (refusal(200, "InternalError"), false),
+        (with_etag(response(200, "<html>Down for maintenance</html>")), false),
+    ] {
+        let (_, bucket) = connect(std::slice::from_ref(&sent)).await;
+        assert_eq!(bucket.put("key", "".into(), [0; 16]).await.is_ok(), is_confirmed, "{sent}");
+    }
+}
+
+#[tokio::test]
 async fn only_an_existing_bucket_confirms_a_deletion() {
     let (_, bucket) = connect(&[refusal(404, "NoSuchKey")]).await;
     assert_eq!(bucket.delete("key").await, Ok(()));

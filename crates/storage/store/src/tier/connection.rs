@@ -130,7 +130,11 @@ impl Connection {
         let result = if outcome.is_ok() { "ok" } else { "error" };
         metrics::counter!("stonecrop_tier_requests_total", "operation" => operation, "result" => result).increment(1);
         outcome.map_err(|error| match error {
-            TierError::Missing => self.damaged(key, "is missing or truncated"),
+            TierError::Missing => {
+                let error = self.damaged(key, "is missing or truncated");
+                tracing::error!(%error, "cannot read data from a tier");
+                error
+            }
             TierError::Failed { reason } => {
                 unavailable(&self.address, format_args!("{} failed: {reason}", operation.to_uppercase()))
             }
