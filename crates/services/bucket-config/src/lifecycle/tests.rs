@@ -135,6 +135,14 @@ fn transitions_are_written_as_they_were_put() {
 }
 
 #[test]
+fn a_transition_without_a_time_is_due_after_zero_days() {
+    let explicit = after(0, "GLACIER") + &noncurrent(0, "GLACIER");
+    let omitted = explicit.replace("<Days>0</Days>", "").replace("<NoncurrentDays>0</NoncurrentDays>", "");
+    let [explicit, omitted] = [explicit, omitted].map(|actions| parse(&rule(&format!("<Filter/>{actions}"))).unwrap());
+    assert_eq!(omitted, explicit);
+}
+
+#[test]
 fn invalid_transitions_are_refused() {
     let (malformed, argument, request) =
         (ErrorCode::MalformedXml, ErrorCode::InvalidArgument, ErrorCode::InvalidRequest);
@@ -145,7 +153,6 @@ fn invalid_transitions_are_refused() {
         (after(1, "STANDARD"), malformed),
         (after(1, "REDUCED_REDUNDANCY"), malformed),
         (after(1, "COLD"), malformed),
-        (current("", "GLACIER"), malformed),
         (current(&format!("<Days>1</Days>{DATE}"), "GLACIER"), malformed),
         (current("<Date>2030-01-01T00:00:01Z</Date>", "GLACIER"), argument),
         (after(-1, "GLACIER"), argument),

@@ -6,7 +6,7 @@ use meta::lifecycle::{Expiration, LifecycleRule, Noncurrent, TransitionRule, Tra
 use meta::record::StorageClass;
 use s3_wire::timestamp;
 use s3_wire::xml::{Element, Writer};
-use s3_wire::{ErrorCode, Result};
+use s3_wire::{Error, ErrorCode, Result};
 
 use super::{SmallObjects, invalid, parse_date, parse_keep, parse_number, refuse, write_noncurrent};
 
@@ -33,8 +33,7 @@ fn parse_list<Time>(
     for element in rule.children(name) {
         let time = parse_time(element)?;
         let class = element.child_text("StorageClass")?.map(str::trim).and_then(StorageClass::from_name);
-        let class =
-            class.filter(|class| StorageClass::Standard.rank() < class.rank()).ok_or(ErrorCode::MalformedXml)?;
+        let class = class.filter(|class| is_target(*class)).ok_or_else(invalid_target)?;
         if transitions.iter().any(|earlier| earlier.class == class) {
             return Err(refuse("'StorageClass' must be different for the transitions of one kind in the same rule"));
         }
@@ -43,16 +42,28 @@ fn parse_list<Time>(
     Ok(transitions)
 }
 
+fn is_target(class: StorageClass) -> bool {
+    StorageClass::Standard.rank() < class.rank()
+}
+
+/// Returns the error for a transition to any other name, such as that of a MinIO tier. Its code is that of Amazon S3.
+fn invalid_target() -> Error {
+    let targets = StorageClass::ALL.into_iter().filter(|class| is_target(*class));
+    let names = targets.map(StorageClass::name).collect::<Vec<_>>().join(", ");
+    Error::with_message(ErrorCode::MalformedXml, format!("The 'StorageClass' of a transition must be one of {names}"))
+}
+
+/// Parses the time of a transition. An omitted time means 0 days, because MinIO's clients omit that value.
 fn parse_time(element: &Element) -> Result<TransitionTime> {
     match (element.child_text("Days")?, element.child_text("Date")?) {
-        (Some(days), None) => Ok(TransitionTime::Days(parse_delay(days, "Days")?)),
+        (days, None) => Ok(TransitionTime::Days(parse_delay(days.unwrap_or("0"), "Days")?)),
         (None, Some(date)) => Ok(TransitionTime::Date(parse_date(date)?)),
-        _ => Err(ErrorCode::MalformedXml.into()),
+        (Some(_), Some(_)) => Err(ErrorCode::MalformedXml.into()),
     }
 }
 
 fn parse_noncurrent(element: &Element) -> Result<Noncurrent> {
-    let days = element.child_text("NoncurrentDays")?.ok_or(ErrorCode::MalformedXml)?;
+    let days = element.child_text("NoncurrentDays")?.unwrap_or("0");
     Ok(Noncurrent { days: parse_delay(days, "NoncurrentDays")?, keep: parse_keep(element)? })
 }
 
