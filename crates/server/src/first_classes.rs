@@ -109,8 +109,9 @@ async fn is_new(cluster: &Cluster) -> anyhow::Result<bool> {
 /// Returns the profile with `parity` for the disks of all machines that start together. Warns if they are too few.
 fn reduced_profile(parity: u8, config: &Config) -> Option<Profile> {
     let discovery = config.cluster.node.as_ref().and_then(|node| node.discovery.as_ref());
-    let disks = config.cluster.disks.len() * discovery.map_or(1, |discovery| discovery.listed.len().max(1));
-    let profile = profile_with_parity(parity, disks);
+    let nodes = discovery.map_or(1, |discovery| discovery.listed.len().max(1));
+    let disks = config.cluster.disks.len() * nodes;
+    let profile = profile_with_parity(parity, disks, nodes);
     if profile.is_none() {
         tracing::warn!(
             parity,

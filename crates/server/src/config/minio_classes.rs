@@ -45,7 +45,7 @@ impl MinioClasses {
 /// Parses `EC:n`. The parity must leave a data shard in the widest stripe.
 fn parity(value: &str) -> Option<u8> {
     let parity = value.trim().strip_prefix("EC:")?.parse().ok()?;
-    cluster::profile_with_parity(parity, usize::MAX).map(|_| parity)
+    cluster::profile_with_parity(parity, usize::MAX, 1).map(|_| parity)
 }
 
 /// Parses a MinIO switch.

@@ -145,7 +145,7 @@ impl ClusterConfig {
         match (self.profile, self.parity) {
             (Some(profile), _) => Ok(profile),
             (None, None) => Ok(Profile::default_for(disks, nodes)),
-            (None, Some(parity)) => profile_with_parity(parity, disks).ok_or_else(|| {
+            (None, Some(parity)) => profile_with_parity(parity, disks, nodes).ok_or_else(|| {
                 let profile = Profile::new(1, parity).expect("1+255 is a valid profile");
                 Error::TooFewDisks { profile, disks }
             }),
@@ -153,10 +153,18 @@ impl ClusterConfig {
     }
 }
 
-/// Returns the profile with `parity` parity shards that spans all `disks`, but at most 16 of them. Returns `None` if
-/// that leaves no data shard.
-pub fn profile_with_parity(parity: u8, disks: usize) -> Option<Profile> {
-    let shards = u8::try_from(disks).unwrap_or(u8::MAX).min(DERIVED_SHARDS_MAX);
+/// Returns the profile with `parity` parity shards that MinIO uses for `disks` disks on `nodes` nodes. Where MinIO
+/// refuses them, the profile spans all disks, but at most 16. Returns `None` if that leaves no data shard.
+///
+/// MinIO divides the disks into equal sets that are spread evenly over the nodes. A wider profile with the same parity
+/// would put more shards on a node, and might not tolerate its loss.
+pub fn profile_with_parity(parity: u8, disks: usize, nodes: usize) -> Option<Profile> {
+    let widest = u8::try_from(disks).unwrap_or(u8::MAX).min(DERIVED_SHARDS_MAX);
+    let is_set_size = |shards: &u8| {
+        let shards = usize::from(*shards);
+        disks.is_multiple_of(shards) && (shards.is_multiple_of(nodes) || nodes.is_multiple_of(shards))
+    };
+    let shards = (2..=widest).rev().find(is_set_size).filter(|shards| parity <= shards / 2).unwrap_or(widest);
     Profile::new(shards.checked_sub(parity)?, parity)
 }
 
@@ -165,11 +173,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_parity_spans_the_disks_up_to_sixteen() {
-        let cases = [(2, 6, Some("4+2")), (4, 300, Some("12+4")), (0, 1, Some("1+0")), (4, 4, None), (16, 99, None)];
-        for (parity, disks, expected) in cases {
-            let profile = profile_with_parity(parity, disks).map(|profile| profile.to_string());
-            assert_eq!(profile.as_deref(), expected, "parity {parity} on {disks} disks");
+    fn a_parity_has_the_width_of_a_minio_erasure_set() {
+        for (parity, disks, nodes, expected) in [
+            (2, 6, 1, Some("4+2")),
+            (0, 1, 1, Some("1+0")),
+            (4, 32, 4, Some("12+4")),
+            (4, 24, 3, Some("8+4")),
+            (4, 48, 3, Some("8+4")),
+            (2, 20, 5, Some("8+2")),
+            (4, 17, 1, Some("12+4")),
+            (4, 34, 2, Some("12+4")),
+            (4, 4, 1, None),
+            (16, 99, 1, None),
+        ] {
+            let profile = profile_with_parity(parity, disks, nodes).map(|profile| profile.to_string());
+            assert_eq!(profile.as_deref(), expected, "parity {parity} on {disks} disks of {nodes} nodes");
         }
     }
 }
