@@ -14,14 +14,15 @@ from kept_contents import content
 from kept_description import ENDING, describe, differences
 from kept_store import RELEASES, KeptStore, addresses_held
 from machine_clock import machine_clock
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
+from support.classes import Operator
 from support.kept_sites import ARCHIVE_NAME, EVENTS, LINKS, PAIRS, TARGETS, KeptSites, Site
 from support.receiver import Receiver
 from test_identities import Identity, allow, code, policy
 
 SITE_ARCHIVES = sorted(RELEASES.glob(f"*/{ARCHIVE_NAME}.tar.xz"))
 ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES))
-# The default tier opens one archive of each release and of each shape. The nightly tier opens all.
+# The default tier opens one archive of each release and of each shape. The nightly tier opens all, and also re-encodes them.
 DEFAULT_ARCHIVES = [RELEASES / f"{name}.tar.xz" for name in ("0.1/three", "level-4/six-killed", "level-5/one-killed")]
 
 
@@ -30,12 +31,18 @@ def test_releases_are_kept():
     assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6"}
 
 
-@pytest.mark.parametrize(
-    "archive",
-    [pytest.param(archive, marks=() if archive in DEFAULT_ARCHIVES else pytest.mark.nightly) for archive in ARCHIVES],
-    ids=lambda archive: f"{archive.parent.name}-{archive.name.split('.')[0]}",
-)
-def test_a_store_of_an_earlier_release_opens_whole(archive, tmp_path):
+def cases(defaults, is_reencoded):
+    return [
+        pytest.param(
+            archive, is_reencoded, marks=() if archive in defaults else pytest.mark.nightly,
+            id=f"{archive.parent.name}-{archive.name.split('.')[0]}{'-reencoded' if is_reencoded else ''}",
+        )
+        for archive in ARCHIVES
+    ]
+
+
+@pytest.mark.parametrize(("archive", "is_reencoded"), cases(DEFAULT_ARCHIVES, False) + cases([], True))
+def test_a_store_of_an_earlier_release_opens_whole(archive, is_reencoded, tmp_path):
     name = archive.name.split(".")[0]
     shape = name.removesuffix("-killed")
     manifest = json.loads((archive.parent / f"{name}.json").read_text())
@@ -46,6 +53,8 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, tmp_path):
             node.environment |= machine_clock(tmp_path, is_kept=True)
         try:
             store.start()
+            if is_reencoded:
+                reencode(store.nodes[0])
             # All nodes have the same, so one tells everything: another one in each archive.
             teller = store.nodes[-1 if "killed" in name else 0]
             assert differences(manifest["told"], describe(teller, manifest["keys"])) == []
@@ -64,6 +73,25 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, tmp_path):
                 assert report.returncode == 0, report.stdout
         finally:
             store.kill()
+
+
+def reencode(node):
+    """Finishes the upgrade, and rewrites all data twice: with another erasure code, and then with compression."""
+    operator = Operator(node)
+    erasure = "1+1" if len(node.disks) == 1 else "3+3"
+    operator.set_class("STANDARD", "--compress", code=1, said="finish the upgrade first: `stonecrop admin upgrade finish`")
+    operator("admin", "upgrade", "finish")
+    if len(node.disks) == 1:
+        node.disks.append(node.root / "disk2")
+        operator("admin", "disk", "add", "1", str(node.disks[1]), "--yes")
+    # A store of 0.1 refuses the change until it has built its write index in the background.
+    dry_run = ["class", "set", "STANDARD", "--erasure", erasure, "--dry-run"]
+    wait_until(lambda: admin(node.admin_port, *dry_run).returncode == 0, what="the write index")
+    for flags in (["--erasure", erasure], ["--compress"]):
+        operator.set_class("STANDARD", *flags, "--wait")
+        assert operator.codes() == [erasure]
+    pool = operator.pools()["STANDARD"]
+    assert 0 < pool["stored_bytes"] < 2 * pool["bytes"], "without compression, both codes double the size"
 
 
 def root(node):
@@ -141,15 +169,16 @@ def write(node, manifest):
 
 
 @pytest.mark.parametrize("archive", SITE_ARCHIVES, ids=lambda archive: archive.parent.name)
-def test_sites_of_an_earlier_release_continue_their_work(archive, tmp_path):
+@pytest.mark.parametrize("is_reencoded", [False, True], ids=["unchanged", "reencoded"])
+def test_sites_of_an_earlier_release_continue_their_work(archive, is_reencoded, tmp_path):
     manifest = json.loads((archive.parent / f"{ARCHIVE_NAME}.json").read_text())
     with addresses_held(), Receiver() as webhook:
         sites = KeptSites(tmp_path, webhook.url).unpack(archive)
         try:
             # Each site is read while the other is down, because replication changes both.
-            assert sites.tokyo.start().contents() == manifest["tokyo"]
+            check_site(sites.tokyo.start(), manifest["tokyo"], is_reencoded)
             sites.tokyo.stop()
-            assert sites.home.start().contents() == manifest["home"]
+            check_site(sites.home.start(), manifest["home"], is_reencoded)
             sites.tokyo.start()
             check_events(sites.home, webhook, manifest["changes"])
             check_pending_replication(sites, manifest)
@@ -161,6 +190,12 @@ def test_sites_of_an_earlier_release_continue_their_work(archive, tmp_path):
                 assert report.returncode == 0, report.stdout
         finally:
             sites.kill()
+
+
+def check_site(site, contents, is_reencoded):
+    if is_reencoded:
+        reencode(site)
+    assert site.contents() == contents
 
 
 def check_events(home, webhook, changes):

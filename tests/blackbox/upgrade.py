@@ -16,6 +16,8 @@ from stonecrop import binary, wait_until
 
 # Any node may be away, and there is room for all shards of a write on the others.
 NODES, DISKS = 3, 3
+# The cluster starts with 4+2. This code uses all its disks, and also tolerates the loss of a node.
+WIDER_CODE = "6+3"
 # More than followers wait for a leader, and than an election takes.
 FROZEN_SECONDS, ELECTED_SECONDS = 3, 1
 # Between two attempts to have a release lead, so that clients get on.
@@ -101,7 +103,7 @@ class Upgrade(Chaos):
 
 
 def finished(upgrade):
-    """all nodes are upgraded, one of them twice, and the upgrade is finished: a release of a lower level is kept out from then on"""
+    """all nodes are upgraded, one of them twice; the upgrade is finished, which keeps out a lower level; the data is re-encoded"""
     cluster, last = upgrade.cluster, upgrade.cluster.nodes[-1]
     upgrade.exchange_all(upgrade.newer)
     upgrade.exchange(last, upgrade.older)
@@ -120,6 +122,32 @@ def finished(upgrade):
         # Both releases reach the same feature level, so the older one can still be put back.
         upgrade.exchange(last, upgrade.older)
         upgrade.exchange(last, upgrade.newer)
+    reencode(upgrade)
+
+
+def reencode(upgrade):
+    """Rewrites the data of both releases under load, with another erasure code and compression."""
+    cluster = upgrade.cluster
+
+    def is_accepted():
+        """The change is refused until the node that started last is in service, and until the write index is complete."""
+        try:
+            print(cluster.admin("class", "set", "STANDARD", "--erasure", WIDER_CODE, "--compress"), end="")
+        except RuntimeError as error:
+            print(error, flush=True)
+            return False
+        return True
+
+    def rewritten_bytes():
+        return sum(cluster.metrics(node).get("stonecrop_rewritten_bytes_total", 0) for node in cluster.nodes)
+
+    cluster.refresh()
+    wait_until(is_accepted, 60, "the change of the erasure code")
+    wait_until(lambda: cluster.overview()["rewrite"]["finished"], 180, "the end of the rewrite")
+    classes = json.loads(cluster.admin("class", "list", "--json"))
+    assert [entry["pool"]["erasure"] for entry in classes["classes"]] == [WIDER_CODE] and not classes["closed_pools"], classes
+    assert 0 < rewritten_bytes(), "no data was rewritten"
+    upgrade.phase(f"{rewritten_bytes():.0f} bytes are re-encoded as {WIDER_CODE}")
 
 
 def taken_back(upgrade):
