@@ -58,18 +58,26 @@ impl Node {
         profile: &str,
         store_config: StoreConfig,
     ) -> Self {
-        let env = Env { files: Arc::new(files.clone()), ..env };
-        let disks: Vec<PathBuf> = (0..disk_count).map(disk_path).collect();
-        for disk in &disks {
-            files.create_directories(disk).unwrap();
-            disk.ancestors().skip(1).for_each(|above| files.sync_directory(above).unwrap());
-        }
-        let config = ClusterConfig {
+        Self::open_configured(env, files, Self::cluster_config(disk_count, profile), store_config).await
+    }
+
+    /// Returns the cluster settings for tests.
+    pub fn cluster_config(disk_count: usize, profile: &str) -> ClusterConfig {
+        ClusterConfig {
             profile: Some(profile.parse().unwrap()),
             extent_size_max: 16 << 20,
             probe_interval: Duration::from_millis(2),
-            ..ClusterConfig::new(disks)
-        };
+            ..ClusterConfig::new((0..disk_count).map(disk_path).collect())
+        }
+    }
+
+    /// Opens or creates the cluster like [`Node::open_in`], with the given cluster settings.
+    pub async fn open_configured(env: Env, files: SimFiles, config: ClusterConfig, store_config: StoreConfig) -> Self {
+        let (env, disk_count) = (Env { files: Arc::new(files.clone()), ..env }, config.disks.len());
+        for disk in &config.disks {
+            files.create_directories(disk).unwrap();
+            disk.ancestors().skip(1).for_each(|above| files.sync_directory(above).unwrap());
+        }
         let cluster = Arc::new(Cluster::open(&env, config).await.unwrap());
         let (store, maintenance, queues) = Store::open(env, cluster.clone(), store_config).await.unwrap();
         Self { store, maintenance, cluster, queues, files, disk_count }

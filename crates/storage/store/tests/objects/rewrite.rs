@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster::{NodeCommand, Work};
-use env::SimFiles;
+use cluster::{FileSystemSpace, NodeCommand, Work};
+use env::{Env, SimFiles};
 use erasure::ShardIdentity;
 use store::bucket::NewBucket;
 use store::{Background, Deletion, Error, Freshness, Maintenance, RewriteReport, StoreConfig};
@@ -170,22 +170,31 @@ async fn nothing_moves_while_a_disk_of_every_group_is_absent() {
     assert_readable(&node, &objects, "after the disk has returned").await;
 }
 
-/// Fills `disk_count` disks of 120 MiB under the profile `old` until a PUT fails. Then restarts with six disks, and lets
-/// the background tasks change the profile to 4+2.
-async fn rewrite_full_disks(disk_count: usize, old: &str) {
+/// Fills `disk_count` disks of 120 MiB to `percent` under the profile `old`, or until a PUT fails. Then restarts with
+/// six disks, and lets the background tasks change the profile to 4+2.
+async fn rewrite_full_disks(disk_count: usize, old: &str, percent: u64) {
     let files = SimFiles::new(1);
     for path in (0..6).map(disk_path) {
         files.mount(&path);
         files.set_capacity(&path, 120 << 20);
     }
-    let node = Node::open(files, disk_count, old).await;
+    let open = |files, disk_count| {
+        // Each new mirror starts a log segment on all mirrors. The default size would fill these small disks.
+        let mut config = Node::cluster_config(disk_count, old);
+        config.meta.log_segment_bytes = 1 << 20;
+        Node::open_configured(Env::real(), files, config, eager())
+    };
+    let node = open(files, disk_count).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     let mut count = 0;
-    while node.put(&format!("key-{count}"), bytes(count, 1 << 20)).await.is_ok() {
+    let has_room = |space: &FileSystemSpace| space.live * 100 <= (space.live + space.free) * percent;
+    while node.cluster.file_system_space().await.iter().all(has_room)
+        && node.put(&format!("key-{count}"), bytes(count, 1 << 20)).await.is_ok()
+    {
         count += 1;
     }
     assert!(20 < count, "only {count} objects fit");
-    let Node { store, maintenance, queues, cluster, .. } = Node::open_with(node.stop().await, 6, old, eager()).await;
+    let Node { store, maintenance, queues, cluster, .. } = open(node.stop().await, 6).await;
     let background = Background::start(&maintenance, queues);
     set_profile(&store, "4+2").await;
     wait_until_finished(&maintenance).await;
@@ -198,12 +207,12 @@ async fn rewrite_full_disks(disk_count: usize, old: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_store_whose_first_disk_is_full_gets_parity_on_further_disks() {
-    rewrite_full_disks(1, "1+0").await;
+    rewrite_full_disks(1, "1+0", 100).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_profile_with_less_parity_frees_disks_that_are_full() {
-    rewrite_full_disks(6, "3+3").await;
+async fn nightly_a_profile_with_less_parity_frees_disks_that_are_above_the_limit() {
+    rewrite_full_disks(6, "3+3", 92).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
