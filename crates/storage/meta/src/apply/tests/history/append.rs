@@ -1,7 +1,7 @@
 //! Append steps of the random histories, checked against the reference model.
 
-use super::super::fixture::segment;
 use super::super::model::{Subject, condition_on};
+use super::super::pools::segment_in;
 use super::{History, check_key};
 use crate::command::{AppendObject, Command, ObjectBase, StripeBody};
 use crate::outcome::{ObjectPut, Refusal, Reply};
@@ -73,7 +73,7 @@ impl History {
     }
 
     fn new_part(&mut self, size: u64) -> PartRecord {
-        let segment = segment(self.fixture.write_id(), size);
+        let segment = segment_in(self.fixture.classes().standard_pool(), self.fixture.write_id(), size);
         let etag = Etag::Md5(segment.write_id.0.to_be_bytes());
         let unknown = UnknownFields::default();
         PartRecord { modified: Hlc::ZERO, etag, checksum: None, segment, plain_size: None, unknown }
