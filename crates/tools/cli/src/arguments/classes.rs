@@ -30,6 +30,7 @@ pub(crate) enum ClassAction {
     /// Delete this cluster's objects at a remote tier that no data refers to. Crashes can leave such objects.
     ///
     /// Do not run this command on a copy of a cluster: it would delete what the original has uploaded since.
+    #[command(override_usage = "stonecrop admin class sweep --tier <URL> --credentials-file <FILE>")]
     Sweep {
         /// Sweep the tier at this URL, as it was given to `class set`.
         #[arg(long, value_name = "URL")]
