@@ -160,7 +160,8 @@ def test_orders_are_waited_for(make_server):
     command = [binary(), "admin", "disk", "drain", first, "--wait"]
     with subprocess.Popen(command, stderr=subprocess.PIPE, env=environment(**keys), text=True) as drain:
         try:
-            assert "left" in drain.stderr.readline()
+            # The first poll can precede the calculation of the remaining work.
+            assert any("left" in line for line in drain.stderr)
             admin(server.admin_port, "rebalance", "resume").check_returncode()
             assert drain.wait(60 * PATIENCE) == 0, drain.stderr.read()
         finally:
