@@ -12,18 +12,10 @@ use crate::record::{Body, Coding, DiskPool, Medium, POOLS_MAX, PoolState, Storag
 
 const SIZE: u64 = 9 << 20;
 
-fn put(fixture: &mut Fixture, key: &str, class: StorageClass) -> WriteId {
-    let mut put = fixture.striped(key, SIZE);
-    put.object.set_class(class);
-    let write_id = put.write_id;
-    fixture.put(put).unwrap();
-    write_id
-}
-
 /// Returns a state with one write in the first pool, which is closed.
 fn with_closed_pool() -> (Fixture, WriteId) {
     let mut fixture = Fixture::new();
-    let write_id = put(&mut fixture, "key", StorageClass::Standard);
+    let write_id = fixture.put_in_class("key", SIZE, StorageClass::Standard);
     fixture.open_pool(StorageClass::Standard, Medium::default());
     (fixture, write_id)
 }
@@ -132,7 +124,7 @@ fn impossible_changes_of_a_class_are_refused() {
 fn a_removed_class_returns_to_the_pool_of_standard() {
     let mut fixture = Fixture::new();
     let pool = fixture.open_pool(StorageClass::GlacierIr, tier());
-    let write_id = put(&mut fixture, "key", StorageClass::GlacierIr);
+    let write_id = fixture.put_in_class("key", SIZE, StorageClass::GlacierIr);
     fixture.rewrite(write_id);
     assert_eq!(query::segments(&fixture.view, None, 9).unwrap(), [], "a tier has no shards to audit");
     fixture.apply(fixture.class_change(StorageClass::GlacierIr, ClassChange::Remove)).unwrap();
@@ -145,7 +137,7 @@ fn a_removed_class_returns_to_the_pool_of_standard() {
 fn the_layout_of_a_deleted_object_waits_in_the_deletion_list_of_its_tier() {
     let mut fixture = Fixture::new();
     let pool = fixture.open_pool(StorageClass::GlacierIr, tier());
-    let write_id = put(&mut fixture, "key", StorageClass::GlacierIr);
+    let write_id = fixture.put_in_class("key", SIZE, StorageClass::GlacierIr);
     let layout = fixture.rewrite(write_id);
     let deletion = fixture.deletion("key");
     fixture.apply(Command::DeleteObject(deletion)).unwrap();
@@ -157,9 +149,9 @@ fn the_layout_of_a_deleted_object_waits_in_the_deletion_list_of_its_tier() {
 #[test]
 fn a_write_has_a_class_only_from_the_feature_level_of_classes() {
     let mut fixture = Fixture::at(level::PAIRS);
-    let before = put(&mut fixture, "before", StorageClass::StandardIa);
+    let before = fixture.put_in_class("before", SIZE, StorageClass::StandardIa);
     fixture.apply(Command::RaiseLevel(RaiseLevel { to: level::CLASSES })).unwrap();
-    let after = put(&mut fixture, "after", StorageClass::StandardIa);
+    let after = fixture.put_in_class("after", SIZE, StorageClass::StandardIa);
     let classes = [before, after].map(|id| query::live_write(&fixture.view, id).unwrap().unwrap().class);
     assert_eq!(classes, [StorageClass::Standard, StorageClass::StandardIa]);
 }

@@ -1,4 +1,4 @@
-//! Helpers of the test fixture that open pools and copy writes between them.
+//! Helpers of the test fixture that open pools, store objects in them, and copy writes between them.
 
 use placement::{Epoch, GroupId, PoolId};
 
@@ -29,6 +29,15 @@ pub(super) fn segment_in(pool: PoolId, write_id: WriteId, size: u64) -> Segment 
 impl Fixture {
     pub(super) fn classes(&self) -> Classes {
         query::classes(&self.view).unwrap()
+    }
+
+    /// Stores a striped object of `class`, and returns its write.
+    pub(super) fn put_in_class(&mut self, key: &str, size: u64, class: StorageClass) -> WriteId {
+        let mut put = self.striped(key, size);
+        put.object.set_class(class);
+        let write_id = put.write_id;
+        self.put(put).unwrap();
+        write_id
     }
 
     /// Builds the command that changes a class from its present state.

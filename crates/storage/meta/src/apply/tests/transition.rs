@@ -19,7 +19,7 @@ use crate::query::{self, DueEntry, LifecycleState, RestoreStatus};
 use crate::record::StorageClass::{DeepArchive, Glacier, GlacierIr, Standard, StandardIa};
 use crate::record::{
     Governance, ObjectHead, ObjectRecord, Record, StorageClass, UnknownFields, UploadRecord, VersionName,
-    VersionRecord, Versioning, WriteId,
+    VersionRecord, Versioning,
 };
 use crate::view::BucketId;
 
@@ -29,14 +29,6 @@ const SIZE: u64 = 1 << 20;
 fn after_days(steps: &[(u32, StorageClass)]) -> LifecycleRule {
     let transition = |&(days, class)| TransitionRule { time: TransitionTime::Days(days), class, size_min: SIZE };
     LifecycleRule { transitions: steps.iter().map(transition).collect(), ..LifecycleRule::default() }
-}
-
-fn put(fixture: &mut Fixture, key: &str, class: StorageClass) -> WriteId {
-    let mut put = fixture.striped(key, SIZE);
-    put.object.set_class(class);
-    let write_id = put.write_id;
-    fixture.put(put).unwrap();
-    write_id
 }
 
 /// Lets `millis` pass, and applies the transitions that are due then.
@@ -89,7 +81,7 @@ const NOT_SHARED: Outcome = Err(Refusal::BaseChanged { size: Some(SIZE) });
 #[test]
 fn a_transition_changes_the_class_on_time_and_nothing_that_is_compared() {
     let mut fixture = Fixture::new();
-    let (bucket, write_id) = (fixture.bucket, put(&mut fixture, KEY, Standard));
+    let (bucket, write_id) = (fixture.bucket, fixture.put_in_class(KEY, SIZE, Standard));
     let small = fixture.striped("small", SIZE - 1);
     fixture.put(small).unwrap();
     let snapshot = created(fixture.apply(Command::TakeSnapshot(TakeSnapshot::manual(bucket, "before".to_owned()))));
@@ -114,7 +106,7 @@ fn a_transition_changes_the_class_on_time_and_nothing_that_is_compared() {
 #[test]
 fn a_permanent_deletion_takes_precedence_over_a_transition() {
     let mut fixture = Fixture::new();
-    put(&mut fixture, KEY, Standard);
+    fixture.put_in_class(KEY, SIZE, Standard);
     let rule = LifecycleRule { expiration: Some(Expiration::Days(2)), ..after_days(&[(1, Glacier)]) };
     set_rules(&mut fixture, vec![rule]);
     assert_eq!(transition_after(&mut fixture, 2 * DAY), [TransitionOutcome::Obsolete]);
@@ -124,7 +116,7 @@ fn a_permanent_deletion_takes_precedence_over_a_transition() {
 #[test]
 fn a_transition_is_skipped_if_it_would_move_a_copy() {
     let mut fixture = Fixture::new();
-    put(&mut fixture, KEY, Standard);
+    fixture.put_in_class(KEY, SIZE, Standard);
     let bucket = fixture.bucket;
     copy(&mut fixture, bucket, Standard).unwrap();
     set_rules(&mut fixture, vec![after_days(&[(1, Glacier)])]);
@@ -148,7 +140,7 @@ fn a_fork_refuses_transitions() {
 fn a_copy_shares_only_writes_of_its_class_between_buckets_without_transitions() {
     let mut fixture = Fixture::new();
     let source = fixture.bucket;
-    put(&mut fixture, KEY, Standard);
+    fixture.put_in_class(KEY, SIZE, Standard);
     let snapshot = created(fixture.apply(Command::TakeSnapshot(TakeSnapshot::manual(source, "one".to_owned()))));
     set_rules(&mut fixture, vec![after_days(&[(1, Glacier)])]);
     transition_after(&mut fixture, DAY);
@@ -169,7 +161,7 @@ fn a_copy_shares_only_writes_of_its_class_between_buckets_without_transitions() 
 #[test]
 fn a_copy_shares_writes_of_any_class_below_the_level_of_classes() {
     let mut fixture = Fixture::at(level::CLASSES - 1);
-    let (bucket, write_id) = (fixture.bucket, put(&mut fixture, KEY, Standard));
+    let (bucket, write_id) = (fixture.bucket, fixture.put_in_class(KEY, SIZE, Standard));
     copy(&mut fixture, bucket, StandardIa).unwrap();
     assert_eq!(fixture.object("copy").unwrap().segments()[0].write_id, write_id);
 }
@@ -177,7 +169,7 @@ fn a_copy_shares_writes_of_any_class_below_the_level_of_classes() {
 #[test]
 fn a_part_shares_only_a_write_of_the_class_of_its_upload() {
     let mut fixture = Fixture::new();
-    put(&mut fixture, KEY, Glacier);
+    fixture.put_in_class(KEY, SIZE, Glacier);
     let (bucket, source) = (fixture.bucket, ObjectBase::of(&fixture.object(KEY).unwrap()));
     for (class, is_shared) in [(StandardIa, false), (Glacier, true)] {
         let (key, source) = ("parts".to_owned(), source.clone());
@@ -199,7 +191,7 @@ fn restore(fixture: &mut Fixture, days: u32) -> Outcome {
 fn a_restore_brings_a_write_to_local_disks_until_its_end() {
     let mut fixture = Fixture::new();
     assert_eq!(restore(&mut fixture, 1), Err(Refusal::NoSuchKey));
-    let write_id = put(&mut fixture, KEY, GlacierIr);
+    let write_id = fixture.put_in_class(KEY, SIZE, GlacierIr);
     assert_eq!(restore(&mut fixture, 1), Err(Refusal::NotArchived));
     fixture.open_pool(GlacierIr, tier());
     fixture.rewrite(write_id);
@@ -298,7 +290,7 @@ fn expected_classes(fixture: &Fixture, rules: &[LifecycleRule]) -> BTreeMap<Vers
 
 fn take(fixture: &mut Fixture, step: &Step) {
     match step {
-        Step::Put(class) => _ = put(fixture, KEY, *class),
+        Step::Put(class) => _ = fixture.put_in_class(KEY, SIZE, *class),
         Step::Delete => {
             let deletion = fixture.deletion(KEY);
             fixture.apply(Command::DeleteObject(deletion)).unwrap();
