@@ -97,8 +97,6 @@ def written(bench: Bench) -> Iterator[Figure]:
     """bytes that the server writes during a rewrite, also if it is killed every five seconds"""
     with bench.store("1+0") as store:
         store.load("put", MIB, bench.scaled(1024, 64))
-        # The restart seals the extents. A large store has almost only sealed ones, and only those are compacted.
-        store.server.restart()
         before = store.io_bytes("wchar")
         store.rewrite("4+2")
         total = store.io_bytes("wchar") - before

@@ -393,8 +393,19 @@ impl Disk {
 
     /// Announces that many shards will be deleted in the order in which they were written. Compaction then leaves up to
     /// two partly deleted extents alone, because it would copy shards that are about to be deleted.
+    ///
+    /// The open extent is sealed, so that compaction need not copy later shards to reclaim the space of earlier ones. A
+    /// full disk keeps its open extent, which has the space for tombstones.
     pub fn defer_compaction(&self) {
-        self.device.expects_deletions.store(true, Ordering::Relaxed);
+        let was_deferred = self.device.expects_deletions.swap(true, Ordering::Relaxed);
+        if was_deferred || self.device.is_full() || self.device.health.require_service().is_err() {
+            return;
+        }
+        if let Some(open) = self.device.extents.all().into_iter().find(|extent| !extent.is_sealed) {
+            // The result is not needed: a failure takes the disk out of service, and a closed disk has no open extent.
+            let job = Job { task: Task::Seal { extent: open.id }, done: oneshot::channel().0, permits: Vec::new() };
+            let _ = self.writes.push(job);
+        }
     }
 
     /// Ends the effect of [`Disk::defer_compaction`].

@@ -98,3 +98,22 @@ fn deferred_compaction_leaves_at_most_two_partly_deleted_extents() {
         assert_eq!(disk.compact().await.unwrap(), 2);
     });
 }
+
+#[test]
+fn shards_from_before_a_deferral_share_no_extent_with_later_ones() {
+    let files = formatted(1);
+    let (disk, _) = open(&files);
+    run(async {
+        for number in 0..3 {
+            disk.append(shard(number, 1, 8000)).await.unwrap();
+        }
+        disk.defer_compaction();
+        for number in 3..20 {
+            disk.append(shard(number, 1, 8000)).await.unwrap();
+        }
+        disk.delete((0..3).map(identity).collect()).await.unwrap();
+        assert_eq!(disk.compact().await.unwrap(), 1, "the first extent has only garbage");
+        disk.resume_compaction();
+        assert_eq!(disk.compact().await.unwrap(), 0);
+    });
+}
