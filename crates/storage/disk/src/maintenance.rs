@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::sync::oneshot;
 
-use crate::Result;
 use crate::checkpoint;
 use crate::compact::Compactor;
 use crate::config::{DiskConfig, Maintenance};
 use crate::device::Device;
 use crate::queue::{EndWithWorker, Queue};
+use crate::{Error, Result};
 
 /// A task for the disk's maintenance worker.
 pub(crate) enum MaintenanceTask {
@@ -94,8 +94,11 @@ impl Maintainer {
         if self.device.health.require_service().is_err() {
             return;
         }
-        if let Err(error) = self.tidy().await {
-            tracing::warn!(%disk, %error, "compaction failed");
+        match self.tidy().await {
+            Ok(_) => {}
+            // The disk is being closed. Compaction continues after the next open.
+            Err(Error::Closed) => return,
+            Err(error) => tracing::warn!(%disk, %error, "compaction failed"),
         }
         let written = self.device.counters.records.value();
         let entries = self.device.index.total().records;
