@@ -231,6 +231,7 @@ impl DiskCopy<'_> {
             stripes.push(self.write_stripe(number, data).await?);
             self.rewriter.note_copied(end - start);
         }
+        shared.pacer.note_step_end();
         Ok(stripes)
     }
 
@@ -249,6 +250,7 @@ impl DiskCopy<'_> {
         shared.pacer.wait_for_turn(0).await;
         let _memory = shared.budget.reserve_without_timeout(memory_size(new, &range)).await?;
         let pieces = read_range(shared.store.bodies(), new, range, CacheUse::Bypass).await?;
+        shared.pacer.note_step_end();
         Ok(self.hash(pieces).await)
     }
 

@@ -16,6 +16,10 @@ use crate::maintenance::work_progress::WorkProgress;
 const WORK_SPAN: Duration = Duration::from_millis(50);
 const REST_MAX: Duration = Duration::from_secs(1);
 
+/// The length of a rest, in percent of the work before it. Clients that saturate the disks get little done during a
+/// span, so the rests alone must leave them 60% of their throughput.
+const REST_PERCENT: u32 = 150;
+
 /// The rewriter waits until repair has placed no shard for this time.
 const REPAIR_QUIET: Duration = Duration::from_millis(500);
 
@@ -24,19 +28,41 @@ const RATE_DOCUMENT: &str = "rewriter/rate";
 const RATE_VERSION: u8 = 1;
 
 /// The delays of all copies on one node. They rest at the same time, so that clients have the node to themselves for
-/// half of the time.
+/// more than half of the time.
 pub(super) struct Pacer {
     clock: Arc<dyn Clock>,
     progress: Arc<WorkProgress>,
-    /// The monotonic time at which the current span of work began, or will begin after a rest.
-    work_began: Mutex<Duration>,
+    cycle: Mutex<Cycle>,
     /// This node's rate limit in bytes per second, and its token bucket.
     limit: Mutex<Option<(u64, Arc<Throttle>)>>,
 }
 
+/// One span of work and the rest that follows it, in monotonic time.
+struct Cycle {
+    work_began: Duration,
+    /// The end of the rest, once the span is over.
+    rest_ends: Option<Duration>,
+}
+
+impl Cycle {
+    fn starting(now: Duration) -> Self {
+        Self { work_began: now, rest_ends: None }
+    }
+
+    /// Makes the rest begin at `now`, in proportion to the work before it.
+    fn rest_from(&mut self, now: Duration) {
+        let worked = now.saturating_sub(self.work_began);
+        self.rest_ends = Some(now + (worked * REST_PERCENT / 100).min(REST_MAX));
+    }
+
+    fn rest_left(&self, now: Duration) -> Duration {
+        self.rest_ends.map_or(Duration::ZERO, |end| end.saturating_sub(now))
+    }
+}
+
 impl Pacer {
     pub(super) fn new(clock: Arc<dyn Clock>, progress: Arc<WorkProgress>) -> Self {
-        Self { work_began: Mutex::new(clock.monotonic()), clock, progress, limit: Mutex::default() }
+        Self { cycle: Mutex::new(Cycle::starting(clock.monotonic())), clock, progress, limit: Mutex::default() }
     }
 
     /// Sets this node's rate limit, in bytes per second.
@@ -49,8 +75,18 @@ impl Pacer {
 
     /// Starts a new span of work after an idle period, which needs no rest.
     pub(super) fn resume(&self) {
-        let mut work_began = self.work_began.lock();
-        *work_began = self.clock.monotonic().max(*work_began);
+        let (mut cycle, now) = (self.cycle.lock(), self.clock.monotonic());
+        if cycle.rest_left(now).is_zero() {
+            *cycle = Cycle::starting(now);
+        }
+    }
+
+    /// Records the end of a step. A step that outlasts its span counts as work, so the rest begins anew.
+    pub(super) fn note_step_end(&self) {
+        let (mut cycle, now) = (self.cycle.lock(), self.clock.monotonic());
+        if !cycle.rest_left(now).is_zero() {
+            cycle.rest_from(now);
+        }
     }
 
     /// Returns whether repair or a rebuild is making progress on this node.
@@ -63,8 +99,7 @@ impl Pacer {
         while self.yields_to_repair() {
             self.clock.sleep(REPAIR_QUIET).await;
         }
-        let rest = self.rest_due();
-        if !rest.is_zero() {
+        while let Some(rest) = self.rest_due() {
             self.clock.sleep(rest).await;
         }
         // The bytes are charged one second's worth at a time, so that a new limit takes effect within seconds.
@@ -78,14 +113,14 @@ impl Pacer {
     }
 
     /// Returns the remainder of the current rest, or starts a rest if a span of work is over.
-    fn rest_due(&self) -> Duration {
-        let now = self.clock.monotonic();
-        let mut work_began = self.work_began.lock();
-        let worked = now.saturating_sub(*work_began);
-        if WORK_SPAN <= worked {
-            *work_began = now + worked.min(REST_MAX);
+    fn rest_due(&self) -> Option<Duration> {
+        let (mut cycle, now) = (self.cycle.lock(), self.clock.monotonic());
+        match cycle.rest_ends {
+            Some(end) if end <= now => *cycle = Cycle::starting(now),
+            None if cycle.work_began + WORK_SPAN <= now => cycle.rest_from(now),
+            _ => {}
         }
-        work_began.saturating_sub(now)
+        Some(cycle.rest_left(now)).filter(|rest| !rest.is_zero())
     }
 }
 
@@ -136,7 +171,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_rewriter_rests_as_long_as_it_works() {
+    async fn the_rewriter_works_for_two_fifths_of_the_time() {
         let pacer = pacer();
         pacer.clock.sleep(Duration::from_secs(100)).await;
         pacer.resume();
@@ -144,7 +179,20 @@ mod tests {
             pacer.clock.sleep(Duration::from_millis(10)).await;
             pacer.wait_for_turn(1 << 20).await;
         }
-        assert_eq!(pacer.clock.monotonic(), Duration::from_secs(120));
+        assert_eq!(pacer.clock.monotonic(), Duration::from_secs(125));
+    }
+
+    #[tokio::test]
+    async fn a_rest_begins_when_the_last_running_step_has_ended() {
+        let pacer = pacer();
+        pacer.clock.sleep(WORK_SPAN).await;
+        assert_eq!(pacer.rest_due(), Some(Duration::from_millis(75)));
+        pacer.clock.sleep(Duration::from_millis(30)).await;
+        pacer.note_step_end();
+        pacer.wait_for_turn(0).await;
+        assert_eq!(pacer.clock.monotonic(), Duration::from_millis(80 + 120));
+        pacer.note_step_end();
+        assert_eq!(pacer.rest_due(), None, "a step within its span causes no rest");
     }
 
     #[tokio::test]
