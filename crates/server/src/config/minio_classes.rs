@@ -3,8 +3,13 @@
 use super::Error;
 use super::minio_protection::is_off;
 
-/// The variables that turn compression on, in MinIO's order of precedence. The last two are former names.
-const COMPRESSION: [&str; 3] = ["MINIO_COMPRESSION_ENABLE", "MINIO_COMPRESS_ENABLE", "MINIO_COMPRESS"];
+/// The variables that turn compression on, in MinIO's order of precedence, each with its error message. The last two
+/// are former names.
+const COMPRESSION: [(&str, &str); 3] = [
+    ("MINIO_COMPRESSION_ENABLE", "MINIO_COMPRESSION_ENABLE takes on or off"),
+    ("MINIO_COMPRESS_ENABLE", "MINIO_COMPRESS_ENABLE takes on or off"),
+    ("MINIO_COMPRESS", "MINIO_COMPRESS takes on or off"),
+];
 
 /// The storage classes that MinIO's variables request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,8 +31,8 @@ impl MinioClasses {
         } else if name == "MINIO_STORAGE_CLASS_RRS" {
             let takes = "MINIO_STORAGE_CLASS_RRS takes 0 to 15 parity shards, such as EC:1";
             self.reduced_parity = Some(parity(value).ok_or_else(|| Error::value(takes, value))?);
-        } else if let Some(position) = COMPRESSION.iter().position(|known| *known == name) {
-            let takes = "MINIO_COMPRESSION_ENABLE takes on or off";
+        } else if let Some(position) = COMPRESSION.iter().position(|(known, _)| *known == name) {
+            let (_, takes) = COMPRESSION[position];
             let given = (position, switch(value).ok_or_else(|| Error::value(takes, value))?);
             self.compression = Some(self.compression.map_or(given, |earlier| earlier.min(given)));
         } else {
@@ -84,6 +89,13 @@ mod tests {
         assert!(is_compressed(&[("MINIO_COMPRESS", "On")]));
         assert!(!is_compressed(&[("MINIO_COMPRESS", "on"), ("MINIO_COMPRESSION_ENABLE", "off")]));
         assert!(is_compressed(&[("MINIO_COMPRESSION_ENABLE", "true"), ("MINIO_COMPRESS_ENABLE", "off")]));
-        assert!(read(&[("MINIO_COMPRESSION_ENABLE", "lz4")]).is_err());
+    }
+
+    #[test]
+    fn a_malformed_switch_is_reported_under_its_own_name() {
+        for (name, _) in COMPRESSION {
+            let message = read(&[(name, "lz4")]).unwrap_err().to_string();
+            assert!(message.starts_with(&format!("{name} takes on or off")), "{message}");
+        }
     }
 }
