@@ -70,7 +70,10 @@ impl From<Error> for Failure {
 impl Failure {
     /// Classifies an error of reading the old layout. A tier that is down does not make its writes unreadable.
     fn of_source(error: Error) -> Self {
-        if matches!(error, Error::Unavailable { .. }) { Self::Unreadable(error) } else { Self::Failed(error) }
+        match error {
+            Error::Unavailable { .. } | Error::LostAtTier { .. } => Self::Unreadable(error),
+            _ => Self::Failed(error),
+        }
     }
 }
 

@@ -81,7 +81,7 @@ impl Pacer {
         }
     }
 
-    /// Records the end of a step. A step that outlasts its span counts as work, so the rest begins anew.
+    /// Records the end of a step. A step that outlasts its span counts as work, so the rest begins again.
     pub(super) fn note_step_end(&self) {
         let (mut cycle, now) = (self.cycle.lock(), self.clock.monotonic());
         if !cycle.rest_left(now).is_zero() {
