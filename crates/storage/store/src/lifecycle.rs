@@ -102,16 +102,13 @@ impl ObjectSettings<'_> {
         }
     }
 
-    /// Returns whether an object of `bucket` that shows the storage class `class` can have a [`RestoreStatus`]. It
-    /// reads no metadata.
-    pub fn may_be_archived(self, bucket: &Bucket, class: Option<&str>) -> bool {
-        // The objects of a snapshot or fork keep their class when a transition in its origin moves their data.
-        let is_copy = bucket.origin != bucket.id;
-        if class.is_none() && !is_copy {
-            return false;
-        }
+    /// Returns whether an object that shows the storage class `class` can have a [`RestoreStatus`]. It reads no
+    /// metadata.
+    pub fn may_be_archived(self, class: Option<&str>) -> bool {
+        // The data of any object can be at a tier: snapshots, forks and restored buckets show the class that an object
+        // had before a transition moved its data.
         let topology = self.store.cluster().topology();
-        topology.classes().is_archived(StorageClass::of(class)) || (is_copy && has_tier(topology.classes()))
+        topology.classes().is_archived(StorageClass::of(class)) || has_tier(topology.classes())
     }
 
     /// Returns the state of the restore of each version, by default the current one. A version that does not exist, or
@@ -132,9 +129,10 @@ impl ObjectSettings<'_> {
             let status = query::restore_status(view, &found.record, now)?;
             Ok(status.filter(|status| *status != RestoreStatus::Permanent || classes.is_archived(found.record.class())))
         };
-        let reading = self.store.metadata().read_since(bucket.found_at).await?;
+        let (metadata, is_single) = (self.store.metadata(), versions.len() == 1);
+        let reading = metadata.read_since(bucket.found_at).await?;
         let all = move |view: &dyn View| versions.iter().map(|(key, version)| status(view, key, *version)).collect();
-        self.store.metadata().query_on(reading, all).await
+        if is_single { metadata.query_small(reading, all).await } else { metadata.query_on(reading, all).await }
     }
 }
 

@@ -40,7 +40,7 @@ pub(super) async fn restore_object(frontend: &Frontend, mut request: Request) ->
     let class = object.storage_class.as_deref();
     let restore = match days {
         Some(days) => settings.restore(bucket, key, version, days).await,
-        None if settings.may_be_archived(bucket, class) => {
+        None if settings.may_be_archived(class) => {
             return Err(Error::with_message(ErrorCode::MalformedXml, "A restore request must specify Days"));
         }
         None => Err(store::Error::NotArchived),
@@ -64,7 +64,7 @@ pub(super) async fn announce(
     headers: &mut HeaderMap,
 ) -> Result<()> {
     let settings = frontend.store.object_settings();
-    if !settings.may_be_archived(bucket, object.storage_class.as_deref()) {
+    if !settings.may_be_archived(object.storage_class.as_deref()) {
         return Ok(());
     }
     let statuses = settings.restore_statuses(bucket, vec![(key.to_owned(), object.version)]);
@@ -94,7 +94,7 @@ impl<'a> ListedRestores<'a> {
         let values = headers.get_all(OPTIONAL_ATTRIBUTES).iter().filter_map(|value| value.to_str().ok());
         let is_requested = values.flat_map(|value| value.split(',')).any(|name| name.trim() == "RestoreStatus");
         let settings = frontend.store.object_settings();
-        listed.retain(|(object, _)| is_requested && settings.may_be_archived(bucket, object.storage_class.as_deref()));
+        listed.retain(|(object, _)| is_requested && settings.may_be_archived(object.storage_class.as_deref()));
         if listed.is_empty() {
             return Ok(Self::default());
         }
