@@ -3,18 +3,7 @@
 use admin_wire::work::Tally;
 use time::OffsetDateTime;
 
-/// Formats a size with one decimal, such as `1.5 GiB`.
-pub(crate) fn bytes(count: u64) -> String {
-    const UNITS: [&str; 6] = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB"];
-    let mut unit = 0;
-    #[expect(clippy::cast_precision_loss, reason = "three digits are printed")]
-    let mut value = count as f64;
-    while 1000.0 <= value && unit + 1 < UNITS.len() {
-        value /= 1024.0;
-        unit += 1;
-    }
-    if unit == 0 { format!("{count} bytes") } else { format!("{value:.1} {}", UNITS[unit]) }
-}
+pub(crate) use env::size_text as bytes;
 
 /// Formats a timestamp in milliseconds since 1970 as a UTC date, such as `2026-12-23`. Empty if it is out of range.
 pub(crate) fn day(millis: u64) -> String {
@@ -55,10 +44,6 @@ mod tests {
 
     #[test]
     fn quantities_are_short() {
-        let sizes = [(0, "0 bytes"), (999, "999 bytes"), (1000, "1.0 KiB"), (1536, "1.5 KiB"), (5 << 40, "5.0 TiB")];
-        for (count, expected) in sizes {
-            assert_eq!(bytes(count), expected);
-        }
         let spans = [(0, "0 s"), (59, "59 s"), (61, "1 min 1 s"), (7260, "2 h 1 min"), (90_000, "1 d 1 h")];
         for (seconds, expected) in spans {
             assert_eq!(span(seconds), expected);
