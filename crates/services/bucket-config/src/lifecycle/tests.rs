@@ -153,6 +153,8 @@ fn invalid_transitions_are_refused() {
         (after(1, "STANDARD"), malformed),
         (after(1, "REDUCED_REDUNDANCY"), malformed),
         (after(1, "COLD"), malformed),
+        (current("<Day>30</Day>", "GLACIER"), malformed),
+        (noncurrent(30, "GLACIER").replace("NoncurrentDays", "Days"), malformed),
         (current(&format!("<Days>1</Days>{DATE}"), "GLACIER"), malformed),
         (current("<Date>2030-01-01T00:00:01Z</Date>", "GLACIER"), argument),
         (after(-1, "GLACIER"), argument),

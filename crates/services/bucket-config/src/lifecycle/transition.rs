@@ -53,18 +53,28 @@ fn invalid_target() -> Error {
     Error::with_message(ErrorCode::MalformedXml, format!("The 'StorageClass' of a transition must be one of {names}"))
 }
 
-/// Parses the time of a transition. An omitted time means 0 days, because MinIO's clients omit that value.
 fn parse_time(element: &Element) -> Result<TransitionTime> {
     match (element.child_text("Days")?, element.child_text("Date")?) {
-        (days, None) => Ok(TransitionTime::Days(parse_delay(days.unwrap_or("0"), "Days")?)),
+        (Some(days), None) => Ok(TransitionTime::Days(parse_delay(days, "Days")?)),
         (None, Some(date)) => Ok(TransitionTime::Date(parse_date(date)?)),
+        (None, None) => omitted_delay(element).map(TransitionTime::Days),
         (Some(_), Some(_)) => Err(ErrorCode::MalformedXml.into()),
     }
 }
 
+/// Returns 0 days for a transition without a time, because MinIO's clients omit that value. A transition with an
+/// unknown element is refused instead: the element may be a misspelled time, and the data would move at once.
+fn omitted_delay(element: &Element) -> Result<u32> {
+    let is_known = |child: &Element| matches!(child.name(), "StorageClass" | "NewerNoncurrentVersions");
+    if element.all_children().iter().all(is_known) { Ok(0) } else { Err(ErrorCode::MalformedXml.into()) }
+}
+
 fn parse_noncurrent(element: &Element) -> Result<Noncurrent> {
-    let days = element.child_text("NoncurrentDays")?.unwrap_or("0");
-    Ok(Noncurrent { days: parse_delay(days, "NoncurrentDays")?, keep: parse_keep(element)? })
+    let days = match element.child_text("NoncurrentDays")? {
+        Some(days) => parse_delay(days, "NoncurrentDays")?,
+        None => omitted_delay(element)?,
+    };
+    Ok(Noncurrent { days, keep: parse_keep(element)? })
 }
 
 /// Parses the number of days before a transition. Unlike that of an expiration, it may be 0.
