@@ -48,12 +48,14 @@ impl From<cluster::Error> for Refused {
             Error::NoSuchNode { .. } => (StatusCode::NOT_FOUND, Code::NoSuchNode),
             Error::InvalidDiskKind { .. } => (StatusCode::BAD_REQUEST, Code::InvalidRequest),
             Error::TooFewLeft { .. }
+            | Error::RackNeeded { .. }
             | Error::NoRoom { .. }
             | Error::Shortfall { .. }
             | Error::DiskInUse { .. }
             | Error::NotDrained { .. }
             | Error::DiskChanged { .. }
             | Error::SubstitutesLeft { .. }
+            | Error::MirrorLeft { .. }
             | Error::LastDisk { .. }
             | Error::NotAdded { .. }
             | Error::NotFinished { .. }

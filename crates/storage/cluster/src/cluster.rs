@@ -64,6 +64,7 @@ pub struct Cluster {
     pub(crate) leaving: watch::Sender<bool>,
     pub(crate) env: Env,
     pub(crate) mirror_count: usize,
+    pub(crate) log_segment_bytes: u64,
     pub(crate) has_new_disks: bool,
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) tasks: Mutex<Vec<Task>>,
@@ -213,7 +214,7 @@ impl Cluster {
 
     /// Returns the health of this node.
     pub fn health(&self) -> Health {
-        Health::of(self.node(), &self.publisher.current(), &self.consensus, self.mirrors_wanted())
+        Health::of(self.node(), &self.publisher.current(), &self.consensus, self.mirrors().target)
     }
 
     /// Waits until this node can no longer serve requests, typically because none of its disks accepts metadata.

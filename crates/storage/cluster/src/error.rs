@@ -220,6 +220,22 @@ pub enum Error {
         /// The number of working disks that would be left.
         left: usize,
     },
+    /// The command would keep a storage class from tolerating the loss of a rack, although the class requires that.
+    #[error(
+        "{class} must survive the loss of a rack, but the remaining disks could hold only {safe} of the {} shards of \
+         {profile} with at most {} in each rack: add disks first, or drop the requirement with `stonecrop admin class \
+         set {class} --survive none`",
+        profile.shards(),
+        profile.parity()
+    )]
+    RackNeeded {
+        /// The storage class that has the requirement.
+        class: meta::record::StorageClass,
+        /// Its erasure coding profile.
+        profile: Profile,
+        /// The number of shards of a stripe that the remaining disks could hold under the requirement.
+        safe: usize,
+    },
     /// The remaining disks lack space for the shards that would have to move.
     #[error("{needed} bytes would have to move, but the other disks have space for only {free} bytes: add disks first")]
     NoRoom {
@@ -261,6 +277,12 @@ pub enum Error {
         disk: placement::DiskId,
         /// The number of handoff shards that manifests reference on the disk.
         shards: usize,
+    },
+    /// The disk holds a metadata mirror that has not been replaced yet. Retry when the disk is empty.
+    #[error("disk {disk} still holds needed metadata: wait until `admin info` shows it as empty")]
+    MirrorLeft {
+        /// The disk.
+        disk: placement::DiskId,
     },
     /// The node would have no working disk left. Remove the node, or add another disk to it first.
     #[error("node {} would have no working disk left for its metadata: remove or stop the node instead", node.0)]

@@ -225,6 +225,7 @@ impl Parts {
             links: self.links.clone(),
             env: self.env.clone(),
             mirror_count: self.config.meta.mirror_count,
+            log_segment_bytes: self.config.meta.log_segment_bytes,
             has_new_disks: !admitted.is_empty(),
             stopping: watch::Sender::new(false),
             tasks: Mutex::new(Vec::new()),

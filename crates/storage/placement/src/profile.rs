@@ -55,6 +55,15 @@ impl Profile {
         self.data as usize + self.parity as usize
     }
 
+    /// Returns how many shards of a stripe can be placed so that the loss of any one failure domain is tolerated.
+    /// `domains` has the node or the rack of each disk. The result is at most [`Profile::shards`].
+    pub fn safe_shards<Domain: Ord>(self, domains: impl IntoIterator<Item = Domain>) -> usize {
+        let mut domains: Vec<Domain> = domains.into_iter().collect();
+        domains.sort_unstable();
+        let safe: usize = domains.chunk_by(Domain::eq).map(|disks| disks.len().min(self.parity.into())).sum();
+        safe.min(self.shards())
+    }
+
     /// Returns the number of shards that must be durable before a write may be committed: `k + ceil(m / 2)`.
     pub const fn write_quorum(self) -> usize {
         self.data as usize + self.parity.div_ceil(2) as usize

@@ -9,7 +9,6 @@ use meta::record::DiskPool;
 use placement::{DiskId, DiskSpec, DiskState, FaultTolerance, NodeId, PoolId, Profile, RackId, Table};
 
 use crate::cluster::Cluster;
-use crate::disks::mirrors::mirrors_of_profile;
 use crate::error::Result;
 use crate::membership::fleet::Fleet;
 use crate::tables;
@@ -58,9 +57,13 @@ impl Cluster {
         let (view, down) = (self.consensus.read().await?.view, self.down_nodes());
         let planned = self.env.blocking(move || tables::first_table(view.as_ref(), &down, id, profile, &pool));
         let (table, command) = planned.await?;
-        let mirror_count = self.mirrors_wanted().max(mirrors_of_profile(profile, &self.consensus));
-        let tolerance = self.evidence().with_mirror_count(mirror_count).tolerance_of(&table);
+        let tolerance = self.evidence().with_mirror_count(self.mirrors().target_with(profile)).tolerance_of(&table);
         Ok(PlannedPool { table: Arc::new(table), command, tolerance })
+    }
+
+    /// Returns the failures that a pool with `table` tolerates while no disk or node is missing. Performs no I/O.
+    pub fn tolerance_when_whole(&self, table: &Table) -> FaultTolerance {
+        self.evidence().with_mirror_count(self.mirrors().target_with(table.profile())).tolerance_when_whole(table)
     }
 
     /// Returns the space on the file systems of all disks that respond.

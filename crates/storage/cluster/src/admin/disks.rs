@@ -96,8 +96,8 @@ impl Cluster {
     /// # Errors
     ///
     /// [`Error::NoSuchDisk`]; [`Error::TooFewLeft`], [`Error::NoRoom`], [`Error::Shortfall`], [`Error::DiskInUse`],
-    /// [`Error::NotDrained`], [`Error::SubstitutesLeft`] or [`Error::LastDisk`] if the command would lose data;
-    /// [`Error::DiskChanged`]; [`Error::Meta`].
+    /// [`Error::NotDrained`], [`Error::SubstitutesLeft`], [`Error::MirrorLeft`] or [`Error::LastDisk`] if the command
+    /// would lose data; [`Error::RackNeeded`]; [`Error::DiskChanged`]; [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
         Change::Command(command).apply(self, disk).await
     }
@@ -108,8 +108,9 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// [`Error::NoSuchDisk`]; [`Error::InvalidDiskKind`]; [`Error::TooFewLeft`] or [`Error::NoRoom`] if a storage
-    /// class needs the disk with its former kind; [`Error::DiskChanged`]; [`Error::Meta`].
+    /// [`Error::NoSuchDisk`]; [`Error::InvalidDiskKind`]; [`Error::TooFewLeft`], [`Error::RackNeeded`] or
+    /// [`Error::NoRoom`] if a storage class needs the disk with its former kind; [`Error::DiskChanged`];
+    /// [`Error::Meta`].
     pub async fn label_disk(&self, disk: &str, kind: &str) -> Result<String> {
         level::require(self.consensus.read().await?.view.as_ref(), level::CLASSES)?;
         check_disk_kind(kind)?;

@@ -31,16 +31,14 @@ impl Cluster {
     /// # Errors
     ///
     /// [`Error::NoSuchNode`]; [`Error::TooFewLeft`] or [`Error::NoRoom`] if the command would lose data;
-    /// [`Error::Meta`].
+    /// [`Error::RackNeeded`]; [`Error::Meta`].
     pub async fn command_node(&self, node: u64, command: NodeCommand) -> Result<()> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         if !fleet.nodes.members.contains_key(&node) {
             return Err(Error::NoSuchNode { node });
         }
         if command != NodeCommand::Undrain {
-            let (checks, taken) = (SafetyChecks { cluster: self, fleet: &fleet }, Taken::Node(NodeId(node)));
-            checks.refuse_too_few(taken)?;
-            checks.refuse_no_space(taken).await?;
+            SafetyChecks { cluster: self, fleet: &fleet }.refuse_drain(Taken::Node(NodeId(node))).await?;
         }
         let documents = NodeDocuments { consensus: self.consensus.clone(), node };
         match command {

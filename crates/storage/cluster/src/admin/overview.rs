@@ -115,11 +115,12 @@ impl Cluster {
         }
         let disk = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             let (state, slots) = (disk_state(&fleet, &topology, node, id, entry), held.get(&id).copied().unwrap_or(0));
+            let is_mirror_needed = state.is_draining() && self.mirrors().depends_on(&fleet, id);
             DiskOverview {
                 id: id.to_string(),
                 node: node.0,
                 path: entry.path.display().to_string(),
-                state: state.shown(slots),
+                state: state.shown(slots + usize::from(is_mirror_needed)),
                 kind: entry.kind.clone(),
                 full: state.is_full(),
                 weight: entry.weight,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use meta::record::{DiskPool, PoolState, StorageClass};
-use placement::{DiskId, DiskState, NodeId, Profile};
+use placement::{DiskId, DiskSpec, DiskState, NodeId, Profile};
 
 use super::disks::DiskCommand;
 use crate::cluster::Cluster;
@@ -53,6 +53,19 @@ impl Demand {
         let disk_kind = self.settings.disk_kind.clone();
         Err(Error::TooFewLeft { class: self.class, disk_kind, profile: self.profile, left })
     }
+
+    /// Refuses to move shards off the disks that are `taken` if the pool must survive the loss of a rack, and fewer of
+    /// its shards could then be placed accordingly. A command that does not add to an existing shortage is accepted.
+    fn refuse_rack_shortage(&self, fleet: &Fleet, taken: Taken) -> Result<()> {
+        let disks = || in_service(fleet, &self.settings);
+        let before = self.profile.safe_shards(disks().map(|disk| disk.rack));
+        let left = disks().filter(|disk| !taken.includes(disk.node, disk.id));
+        let safe = self.profile.safe_shards(left.map(|disk| disk.rack));
+        if self.settings.survives_rack && safe < before {
+            return Err(Error::RackNeeded { class: self.class, profile: self.profile, safe });
+        }
+        Ok(())
+    }
 }
 
 /// The safety checks of one operator command.
@@ -79,13 +92,20 @@ impl SafetyChecks<'_> {
     }
 
     /// Refuses an operator command if an open pool would keep fewer disks than its stripes have shards.
-    pub(super) fn refuse_too_few(&self, taken: Taken) -> Result<()> {
+    fn refuse_too_few(&self, taken: Taken) -> Result<()> {
         self.demands(taken)?.iter().try_for_each(|demand| demand.refuse_too_few(self.fleet, taken))
+    }
+
+    /// Refuses a drain if the remaining disks are too few, in too few racks, or too full.
+    pub(super) async fn refuse_drain(&self, taken: Taken) -> Result<()> {
+        self.refuse_too_few(taken)?;
+        self.demands(taken)?.iter().try_for_each(|demand| demand.refuse_rack_shortage(self.fleet, taken))?;
+        self.refuse_no_space(taken).await
     }
 
     /// Refuses a drain if the remaining disks lack space for the shards of the drained disks and of all others that are
     /// leaving. The check is made for all disks, and for the disks of each kind that an open pool is limited to.
-    pub(super) async fn refuse_no_space(&self, taken: Taken) -> Result<()> {
+    async fn refuse_no_space(&self, taken: Taken) -> Result<()> {
         let capacities = self.cluster.capacities().await;
         refuse_overfill(&capacities, self.fleet, &DiskPool::default(), taken)?;
         let demands = self.demands(taken)?;
@@ -97,6 +117,7 @@ impl SafetyChecks<'_> {
         let taken = Taken::Disk(disk);
         for demand in self.demands(taken)?.into_iter().filter(|demand| !is_of_kind(&demand.settings, kind)) {
             demand.refuse_too_few(self.fleet, taken)?;
+            demand.refuse_rack_shortage(self.fleet, taken)?;
             refuse_overfill(&self.cluster.capacities().await, self.fleet, &demand.settings, taken)?;
         }
         Ok(())
@@ -113,10 +134,7 @@ impl SafetyChecks<'_> {
     pub(super) async fn refuse_command(&self, node: NodeId, disk: DiskId, command: DiskCommand) -> Result<()> {
         let taken = Taken::Disk(disk);
         match command {
-            DiskCommand::Drain => {
-                self.refuse_too_few(taken)?;
-                self.refuse_no_space(taken).await
-            }
+            DiskCommand::Drain => self.refuse_drain(taken).await,
             DiskCommand::Offline => {
                 refuse_last(self.fleet, node, disk)?;
                 self.refuse_too_few(taken)?;
@@ -141,6 +159,9 @@ impl SafetyChecks<'_> {
         // Only a draining disk can be removed, because any other disk can be assigned slots at any time.
         if !self.fleet.rosters[&node].disks[&disk].state.is_draining() {
             return Err(Error::NotDrained { disk });
+        }
+        if self.cluster.mirrors().depends_on(self.fleet, disk) {
+            return Err(Error::MirrorLeft { disk });
         }
         let Cluster { env, consensus, tables, .. } = self.cluster;
         match find_use(env, consensus.as_ref(), tables, &BTreeSet::from([disk])).await? {
@@ -190,9 +211,10 @@ fn refuse_overfill(capacities: &DiskCapacities, fleet: &Fleet, settings: &DiskPo
 
 /// Returns the disks that are in service for a pool with `settings`, and remain so after the command.
 fn staying(fleet: &Fleet, settings: &DiskPool, taken: Taken) -> BTreeSet<DiskId> {
-    let specs = fleet.specs_for(settings, &BTreeSet::new()).into_iter();
-    specs
-        .filter(|disk| disk.state == DiskState::In && !taken.includes(disk.node, disk.id))
-        .map(|disk| disk.id)
-        .collect()
+    in_service(fleet, settings).filter(|disk| !taken.includes(disk.node, disk.id)).map(|disk| disk.id).collect()
+}
+
+/// Returns the disks that are in service for a pool with `settings`.
+fn in_service(fleet: &Fleet, settings: &DiskPool) -> impl Iterator<Item = DiskSpec> {
+    fleet.specs_for(settings, &BTreeSet::new()).into_iter().filter(|disk| disk.state == DiskState::In)
 }

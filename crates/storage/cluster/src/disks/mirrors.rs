@@ -1,6 +1,6 @@
 //! Decides how many metadata mirrors a node has, and which disks hold them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -10,7 +10,9 @@ use super::cluster_disk::ClusterDisk;
 use super::kind::SSD;
 use super::monitor::{Monitor, with_timeout};
 use super::open::meta_directory;
+use crate::admin::FileSystemSpace;
 use crate::cluster::Cluster;
+use crate::membership::fleet::Fleet;
 use crate::raft::RaftConsensus;
 use crate::topology::Topology;
 
@@ -24,7 +26,8 @@ pub(crate) const MIRRORS_MAX: usize = 5;
 pub struct MetadataMirrors<'a> {
     cluster: &'a Cluster,
     topology: Arc<Topology>,
-    target: usize,
+    /// The target number of mirrors on a node that has enough disks.
+    pub(crate) target: usize,
 }
 
 /// A disk that holds a mirror, or could hold one.
@@ -32,6 +35,7 @@ pub struct MetadataMirrors<'a> {
 struct Candidate {
     directory: PathBuf,
     is_mirror: bool,
+    is_draining: bool,
     /// Whether the disk is an SSD that either holds a mirror or accepts new data.
     is_preferred: bool,
     /// The device number of the disk's file system, if it is known.
@@ -45,7 +49,7 @@ fn mirrors_for(parity: u8, voters: usize) -> usize {
 }
 
 /// Returns the number of mirrors that a node needs for a pool with `profile`.
-pub(crate) fn mirrors_of_profile(profile: Profile, consensus: &RaftConsensus) -> usize {
+fn mirrors_of_profile(profile: Profile, consensus: &RaftConsensus) -> usize {
     mirrors_for(profile.parity(), consensus.metrics().borrow().membership_config.voter_ids().count())
 }
 
@@ -59,14 +63,14 @@ fn mirrors_wanted(configured: usize, topology: &Topology, consensus: &RaftConsen
 
 /// Splits `candidates` into the `count` that should hold a mirror, and the others.
 ///
-/// A separate file system matters most, because directories on one file system fail together. An SSD comes next. Among
-/// equals, an existing mirror stays.
+/// Draining disks come last, because they are about to be removed. A separate file system matters most otherwise,
+/// because directories on one file system fail together. An SSD comes next. Among equals, an existing mirror stays.
 fn choose(mut candidates: Vec<Candidate>, count: usize) -> (Vec<Candidate>, Vec<Candidate>) {
     let mut chosen: Vec<Candidate> = Vec::new();
     while chosen.len() < count {
         let cost = |candidate: &Candidate| {
             let sharing = chosen.iter().filter(|other| other.device.is_some() && other.device == candidate.device);
-            (sharing.count(), !candidate.is_preferred, !candidate.is_mirror)
+            (candidate.is_draining, sharing.count(), !candidate.is_preferred, !candidate.is_mirror)
         };
         let Some(best) = (0..candidates.len()).min_by_key(|index| cost(&candidates[*index])) else { break };
         chosen.push(candidates.remove(best));
@@ -120,22 +124,18 @@ impl Monitor {
         let candidate = |(id, disk): (&DiskId, &ClusterDisk)| {
             let directory = meta_directory(disk.local()?.path());
             let is_mirror = mirrors.iter().any(|mirror| mirror.in_service && mirror.directory == directory);
-            let accepts_data = disk.state().takes_shards() && !disk.state().is_draining();
+            let is_draining = disk.state().is_draining();
+            let accepts_data = disk.state().takes_shards() && !is_draining;
             let is_preferred = self.disks.kind(*id) == Some(SSD) && (is_mirror || accepts_data);
             let device = self.devices.get(id).map(|device| device.number);
             let is_usable = is_mirror || !self.is_backing_off(&directory);
-            is_usable.then_some(Candidate { directory, is_mirror, is_preferred, device })
+            is_usable.then_some(Candidate { directory, is_mirror, is_draining, is_preferred, device })
         };
         topology.disks().iter().filter_map(candidate).collect()
     }
 }
 
 impl Cluster {
-    /// Returns the target number of metadata mirrors on a node that has enough disks.
-    pub(crate) fn mirrors_wanted(&self) -> usize {
-        mirrors_wanted(self.mirror_count, &self.topology(), &self.consensus)
-    }
-
     /// Returns the state of the metadata mirrors under the current topology.
     pub fn mirrors(&self) -> MetadataMirrors<'_> {
         let topology = self.topology();
@@ -148,6 +148,24 @@ impl MetadataMirrors<'_> {
     /// Returns whether this node's metadata has the target number of complete mirrors, or one on each open disk.
     pub fn is_complete(&self) -> bool {
         self.target.min(self.topology.local_disks().count()) <= self.own_count()
+    }
+
+    /// Returns whether `disk` holds a mirror of this node, and the disks that are not draining do not have all their
+    /// mirrors yet. The mirrors of other nodes are not known.
+    pub(crate) fn depends_on(&self, fleet: &Fleet, disk: DiskId) -> bool {
+        let mirrors = self.cluster.engine().mirrors();
+        let mirror_on = |id: DiskId| {
+            let directory = meta_directory(self.topology.disks().get(&id)?.local()?.path());
+            mirrors.iter().find(|mirror| mirror.in_service && mirror.directory == directory)
+        };
+        let staying = || {
+            fleet.disks().filter(|&(node, id, entry)| {
+                let state = fleet.state(node, entry, &BTreeSet::new());
+                node == self.cluster.node() && id != disk && state.is_responsive() && !state.is_draining()
+            })
+        };
+        let complete = || staying().filter_map(|(_, id, _)| mirror_on(id)).filter(|mirror| mirror.complete).count();
+        mirror_on(disk).is_some() && complete() < self.target.min(staying().count())
     }
 
     /// Records that `node` has reported complete mirrors, and that it knew the pools of this topology at that time.
@@ -169,6 +187,24 @@ impl MetadataMirrors<'_> {
         voters.iter().any(|node| *node != self.cluster.node() && count(node) < self.expected(*node))
     }
 
+    /// Returns the target number of mirrors once a further pool with `profile` exists.
+    pub(crate) fn target_with(&self, profile: Profile) -> usize {
+        let profiles = self.topology.tables().map(|table| table.profile()).chain([profile]);
+        profiles.map(|profile| mirrors_of_profile(profile, &self.cluster.consensus)).fold(self.target, usize::max)
+    }
+
+    /// Returns the bytes of `space` that further mirrors can take once a pool with `profile` exists. Each new mirror
+    /// starts a log segment on all mirrors of its node. The size of the metadata itself is not included.
+    pub fn growth(&self, profile: Profile, space: &FileSystemSpace) -> u64 {
+        let target = self.target_with(profile).min(self.working_disks(space.node));
+        let present = match space.node == self.cluster.node() {
+            true => self.own_count(),
+            false => self.counts().get(&space.node).copied().unwrap_or(self.cluster.mirror_count),
+        };
+        let segments = target.saturating_sub(present) * target.min(space.disks.len());
+        self.cluster.log_segment_bytes.saturating_mul(segments as u64)
+    }
+
     /// Returns the number of mirrors of each node for which it is known. The other nodes are assumed to have the
     /// configured number, as are all nodes until a storage class is set.
     pub(crate) fn counts(&self) -> BTreeMap<NodeId, usize> {
@@ -186,8 +222,11 @@ impl MetadataMirrors<'_> {
 
     /// Returns the number of mirrors that `node` can have on its working disks.
     fn expected(&self, node: NodeId) -> usize {
-        let disks = self.topology.disks().values().filter(|disk| disk.node == node && disk.is_responsive());
-        self.target.min(disks.count())
+        self.target.min(self.working_disks(node))
+    }
+
+    fn working_disks(&self, node: NodeId) -> usize {
+        self.topology.disks().values().filter(|disk| disk.node == node && disk.is_responsive()).count()
     }
 }
 
@@ -203,11 +242,13 @@ mod tests {
         }
     }
 
-    /// Returns the chosen disks. Each word of `disks` is a device number, then `s` for an SSD and `m` for a mirror.
+    /// Returns the chosen disks. Each word of `disks` is a device number, then `s` for an SSD, `m` for a mirror and
+    /// `d` for a draining disk.
     fn chosen(disks: &str, count: usize) -> String {
         let candidate = |(index, word): (usize, &str)| Candidate {
             directory: index.to_string().into(),
             is_mirror: word.contains('m'),
+            is_draining: word.contains('d'),
             is_preferred: word.contains('s'),
             device: word[..1].parse().ok(),
         };
@@ -227,6 +268,8 @@ mod tests {
             ("1m 1m 1m 2 3", 3, "034"),
             ("?m ?m ?m ?", 3, "012"),
             ("1m 2", 3, "01"),
+            ("1smd 2m 3m 3", 3, "123"),
+            ("1d 2md 3md 4md 5", 3, "124"),
         ];
         for (disks, count, expected) in cases {
             assert_eq!(chosen(disks, count), expected, "{disks}");

@@ -73,9 +73,18 @@ pub struct FaultTolerance {
 impl FaultTolerance {
     /// Computes the fault tolerance of `table`, given the reachable `disks` and `voters`.
     pub fn of(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, voters: &Voters) -> Self {
+        Self::of_slots(table, disks, voters, |slot| slot)
+    }
+
+    /// Computes the fault tolerance that `table` will have once its slots are no longer being moved or rebuilt.
+    pub fn when_settled(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, voters: &Voters) -> Self {
+        Self::of_slots(table, disks, voters, |slot| slot.write_target().map_or(Slot::Vacant, Slot::Stable))
+    }
+
+    fn of_slots(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, voters: &Voters, seen_as: fn(Slot) -> Slot) -> Self {
         let Some(quorum) = losses_of_voters(voters) else { return Self { reads: None, writes: None } };
         Self {
-            reads: losses_of_readers(table, disks).map(|losses| losses.and(quorum)),
+            reads: losses_of_readers(table, disks, seen_as).map(|losses| losses.and(quorum)),
             writes: losses_of_writers(table, disks).map(|losses| losses.and(quorum)),
         }
     }
@@ -103,13 +112,13 @@ fn losses_of_voters(voters: &Voters) -> Option<Losses> {
 type Holder = (usize, LiveDisk);
 
 /// Returns how many failures still leave every placement group with enough shards to decode its stripes.
-fn losses_of_readers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Option<Losses> {
+fn losses_of_readers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, seen_as: fn(Slot) -> Slot) -> Option<Losses> {
     let data = usize::from(table.profile().data());
     let mut least: Option<Losses> = None;
     let mut holders: Vec<Holder> = Vec::with_capacity(2 * table.profile().shards());
     for (_, group) in table.groups() {
         holders.clear();
-        let is_intact = |(index, slot): &(usize, &Slot)| add_holders(*index, **slot, disks, &mut holders);
+        let is_intact = |(index, slot): &(usize, &Slot)| add_holders(*index, seen_as(**slot), disks, &mut holders);
         let intact = group.slots.iter().enumerate().filter(is_intact).count();
         let losses = losses_of(&holders, intact.checked_sub(data)?);
         least = Some(least.map_or(losses, |least| least.and(losses)));

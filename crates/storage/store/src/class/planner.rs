@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster::{Cluster, FileSystemSpace, Topology};
+use env::size_text;
 use meta::command::{ClassChange, SetClass};
 use meta::query::Classes;
 use meta::record::{DiskPool, Medium, POOLS_MAX, StorageClass, TierPool};
@@ -13,7 +14,7 @@ use super::request::{ClassPlan, ClassRequest, DiskRequest, is_lower};
 use super::space::{FILL_PERCENT_MAX, Forecast, scale};
 use super::{of_cluster, spread};
 use crate::error::{Error, Result};
-use crate::maintenance::rewrite::{self, Holding, size_text};
+use crate::maintenance::rewrite::{self, Holding};
 use crate::store::Store;
 use crate::tier;
 
@@ -230,12 +231,14 @@ impl Survey<'_> {
         let mut forecast = self.forecast(&others);
         forecast.add(table, plan.needed_bytes);
         if 0 < plan.rewrite_bytes {
-            self.check_space(&forecast, plan)?;
+            self.check_space(&forecast, table.profile(), plan)?;
         }
-        let sources = rewritten().map(|holding| holding.pool);
-        let mut sources = [self.classes().open_pool(self.class)].into_iter().chain(sources);
-        if let Some(stronger) = sources.find(|pool| self.is_stronger(*pool, table.profile(), home.tolerance)) {
-            (plan.lowers_tolerance, plan.tolerance_before) = (true, self.cluster.pool_tolerance(stronger));
+        let mut sources = vec![self.classes().open_pool(self.class)];
+        sources.extend(rewritten().map(|holding| holding.pool).collect::<BTreeSet<_>>());
+        if let Some(stronger) = sources.iter().find(|pool| self.is_stronger(**pool, table.profile(), home.tolerance)) {
+            (plan.lowers_tolerance, plan.tolerance_before) = (true, self.cluster.pool_tolerance(*stronger));
+        } else if let Some((before, after)) = sources.iter().find_map(|pool| self.hidden_decline(*pool, table)) {
+            (plan.lowers_tolerance, plan.tolerance_before, plan.tolerance_after) = (true, Some(before), Some(after));
         }
         Ok(())
     }
@@ -269,15 +272,19 @@ impl Survey<'_> {
         forecast
     }
 
-    fn check_space(&self, forecast: &Forecast, plan: &ClassPlan) -> Result<()> {
-        let Some((space, expected)) = forecast.overfilled(&self.file_systems) else { return Ok(()) };
+    fn check_space(&self, forecast: &Forecast, profile: Profile, plan: &ClassPlan) -> Result<()> {
+        let (mirrors, mut file_systems) = (self.cluster.mirrors(), self.file_systems.clone());
+        for space in &mut file_systems {
+            space.free = space.free.saturating_sub(mirrors.growth(profile, space));
+        }
+        let Some((space, expected)) = forecast.overfilled(&file_systems) else { return Ok(()) };
         let disk = space.disks.iter().find_map(|disk| self.topology.disks().get(disk));
         let path = disk.map(|disk| disk.path.display().to_string()).unwrap_or_default();
         let [needed, capacity, expected, size] =
             [plan.needed_bytes, plan.capacity_bytes, expected, space.live + space.free].map(size_text);
         Err(refusal(format!(
             "the data of {} would take {needed} of {capacity}, and the file system of {path} on node {} would hold \
-             {expected} of {size}, which is more than {FILL_PERCENT_MAX} %: add disks, or choose a code that uses less \
+             {expected} of {size}, which is more than {FILL_PERCENT_MAX}%: add disks, or choose a code that uses less \
              space",
             self.class, space.node.0
         )))
@@ -291,6 +298,16 @@ impl Survey<'_> {
         let losses = |tolerance: Option<FaultTolerance>| tolerance?.reads;
         let is_weaker = |before| losses(tolerance).is_none_or(|after| is_lower(before, after));
         profile.parity() < table.profile().parity() || losses(self.cluster.pool_tolerance(pool)).is_some_and(is_weaker)
+    }
+
+    /// Returns the tolerances of `pool` and of `table` while nothing is missing, if that of `table` is lower.
+    ///
+    /// A pool that lacks a disk may not tolerate the loss of a node until the disk has returned or is rebuilt. The
+    /// present tolerances then do not show that a wider profile gives up this protection.
+    fn hidden_decline(&self, pool: PoolId, table: &Table) -> Option<(FaultTolerance, FaultTolerance)> {
+        let before = self.cluster.tolerance_when_whole(self.topology.table_of(pool)?);
+        let after = self.cluster.tolerance_when_whole(table);
+        is_lower(before.reads?, after.reads?).then_some((before, after))
     }
 }
 

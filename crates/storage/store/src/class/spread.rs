@@ -20,11 +20,6 @@ fn disk_counts<Domain: Ord>(domains: impl Iterator<Item = Domain>) -> Vec<usize>
     counts.into_values().collect()
 }
 
-/// Returns how many shards of a stripe fit into domains with `counts` disks, if each domain may be lost.
-fn safe_shards(profile: Profile, counts: &[usize]) -> usize {
-    counts.iter().map(|count| (*count).min(profile.parity().into())).sum()
-}
-
 /// Refuses a `profile` that needs more than the `disks`, or that cannot tolerate the loss of a rack although `settings`
 /// require it.
 pub(super) fn check(class: StorageClass, profile: Profile, settings: &DiskPool, disks: &[Place]) -> Result<()> {
@@ -41,9 +36,10 @@ pub(super) fn check(class: StorageClass, profile: Profile, settings: &DiskPool, 
             ),
         });
     }
-    let racks = disk_counts(disks.iter().map(|(_, rack)| rack));
-    if settings.survives_rack && safe_shards(profile, &racks) < shards {
-        let (parity, safe) = (profile.parity(), safe_shards(profile, &racks));
+    let racks = || disks.iter().map(|(_, rack)| rack);
+    let safe = profile.safe_shards(racks());
+    if settings.survives_rack && safe < shards {
+        let (parity, racks) = (profile.parity(), disk_counts(racks()));
         return Err(Error::ClassRefused {
             reason: format!(
                 "{class} would not survive the loss of a rack with the erasure code {profile}: a rack may hold at most \
@@ -60,11 +56,10 @@ pub(super) fn check(class: StorageClass, profile: Profile, settings: &DiskPool, 
 /// A better profile has at least as much parity, and survives the loss of a node or a rack if `present` does. It may
 /// use more space only while `present` has little parity, because a wide profile is the operator's choice.
 pub(super) fn better_profile(present: Profile, disks: &[Place]) -> Option<Profile> {
-    let nodes = disk_counts(disks.iter().map(|(node, _)| node));
-    let racks = disk_counts(disks.iter().map(|(_, rack)| rack));
-    let best = Profile::default_for(disks.len(), nodes.len());
-    let survives = |profile: Profile, counts: &[usize]| profile.shards() <= safe_shards(profile, counts);
-    let keeps_domains = [nodes, racks].iter().all(|counts| survives(best, counts) || !survives(present, counts));
+    let (nodes, racks): (Vec<NodeId>, Vec<RackId>) = disks.iter().copied().unzip();
+    let best = Profile::default_for(disks.len(), disk_counts(nodes.iter()).len());
+    let survived = |it: Profile| [it.safe_shards(&nodes), it.safe_shards(&racks)].map(|safe| safe == it.shards());
+    let keeps_domains = survived(best).into_iter().zip(survived(present)).all(|(best, present)| best || !present);
     let (best_space, present_space) =
         (best.shards() * usize::from(present.data()), present.shards() * usize::from(best.data()));
     let has_more_parity = present.parity() < best.parity();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::{DiskCommand, NodeCommand};
 use env::SimFiles;
 use meta::command::{DropPool, SealPool};
 use meta::{Command, query};
@@ -108,6 +109,66 @@ async fn a_failed_disk_does_not_hide_a_lower_parity() {
     node.lose(&[5]).await;
     let refused = set(&node, STANDARD, erasure("2+1")).await;
     assert!(matches!(refused, Err(Error::ConsentNeeded { .. })), "{refused:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_disk_does_not_hide_that_a_wider_profile_tolerates_no_lost_node() {
+    let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("2+1", Node::config()) };
+    let world = World::start(settings, 3, 2).await;
+    let cluster = &world.members[0].cluster;
+    while cluster.pool_tolerance(PoolId::FIRST).unwrap().reads.is_none_or(|losses| losses.nodes == 0) {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    world.lose(&[(2, 0)].into(), 2).await;
+    let classes = world.members[0].store.classes();
+    assert!(!classes.plan(INFREQUENT, &ClassRequest::Disks(erasure("1+1"))).await.unwrap().lowers_tolerance);
+    let refused = classes.set(STANDARD, &ClassRequest::Disks(erasure("4+1")), Consent::Absent).await;
+    let Err(Error::ConsentNeeded { reason }) = refused else { panic!("{refused:?}") };
+    assert!(reason.contains("from (disks: 1, nodes: 1, racks: 0) to (disks: 1, nodes: 0,"), "{reason}");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_command_takes_the_disks_that_a_class_needs_to_survive_a_rack() {
+    let settings = Settings { nodes_per_rack: Some(1), ..Settings::new("2+1", Node::config()) };
+    let mut world = World::start(settings, 2, 2).await;
+    world.join(1).await;
+    world.settle().await;
+    let (Member { cluster, store, .. }, topology) = (&world.members[0], world.members[0].cluster.topology());
+    for disk in topology.disks().keys() {
+        cluster.label_disk(&disk.to_string(), "hdd").await.unwrap();
+    }
+    let disk_of = |node| topology.disks().iter().find(|(_, disk)| disk.node.0 == node).unwrap().0.to_string();
+    let require = async |survives_rack| {
+        let request = DiskRequest { disk_kind: Some(Some("hdd".to_owned())), survives_rack, ..erasure("2+1") };
+        store.classes().set(INFREQUENT, &ClassRequest::Disks(request), Consent::LowerTolerance).await.unwrap();
+    };
+    require(Some(true)).await;
+    for refused in [
+        cluster.command_disk(&disk_of(3), DiskCommand::Drain).await.map(drop),
+        cluster.label_disk(&disk_of(3), "ssd").await.map(drop),
+        cluster.command_node(3, NodeCommand::Drain).await,
+        cluster.command_node(3, NodeCommand::Remove).await,
+    ] {
+        assert!(matches!(refused, Err(cluster::Error::RackNeeded { class: INFREQUENT, safe: 2, .. })), "{refused:?}");
+    }
+    // The first rack keeps another disk.
+    cluster.command_disk(&disk_of(1), DiskCommand::Drain).await.unwrap();
+    require(Some(false)).await;
+    cluster.command_node(3, NodeCommand::Drain).await.unwrap();
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_space_check_counts_the_log_segments_of_further_metadata_mirrors() {
+    let node = start(6, "4+2", 120 << 20).await;
+    for number in 0..14 {
+        node.put(&format!("key-{number}"), bytes(number, 8 << 20)).await.unwrap();
+    }
+    // Both profiles take 56 MiB of each disk, but only the first needs two further mirrors.
+    let reason = refusal(&node, STANDARD, ClassRequest::Disks(erasure("2+4"))).await;
+    assert!(reason.contains("would hold 56.0 MiB"), "{reason}");
+    node.store.classes().plan(STANDARD, &ClassRequest::Disks(erasure("1+2"))).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -82,6 +82,12 @@ impl Evidence {
         FaultTolerance::of(planned, &disks, &self.live_voters())
     }
 
+    /// Computes the failures that `table` would tolerate with all disks and nodes available, after any rebuilding.
+    pub(crate) fn tolerance_when_whole(&self, table: &Table) -> FaultTolerance {
+        let disks = self.disks_among(self.topology.disks().iter(), |_| true);
+        FaultTolerance::when_settled(table, &disks, &self.voters_among(self.voters.iter(), &disks))
+    }
+
     fn is_down(&self, node: NodeId) -> bool {
         self.availability.down.contains_key(&node) || self.without_nodes.contains(&node)
     }
@@ -112,14 +118,22 @@ impl Evidence {
         self.live_disks_writing_to(|disk| topology.has_slot_in(pool, disk) || is_eligible(disk))
     }
 
-    /// Returns the available disks, of which only those that pass `is_target` count as accepting shards. A disk whose
-    /// file system is unknown is assumed to have its own.
+    /// Returns the available disks, of which only those that pass `is_target` count as accepting shards.
     fn live_disks_writing_to(&self, is_target: impl Fn(DiskId) -> bool) -> BTreeMap<DiskId, LiveDisk> {
         let is_responsive = |(id, cluster_disk): &(&DiskId, &ClusterDisk)| {
             cluster_disk.is_responsive() && !self.is_down(cluster_disk.node) && !self.without_disks.contains(id)
         };
+        self.disks_among(self.topology.disks().iter().filter(is_responsive), is_target)
+    }
+
+    /// Describes `disks` as available. A disk whose file system is unknown is assumed to have its own.
+    fn disks_among<'a>(
+        &self,
+        disks: impl Iterator<Item = (&'a DiskId, &'a ClusterDisk)>,
+        is_target: impl Fn(DiskId) -> bool,
+    ) -> BTreeMap<DiskId, LiveDisk> {
         let mut devices: BTreeMap<(NodeId, Result<u64, DiskId>), u64> = BTreeMap::new();
-        let live = self.topology.disks().iter().filter(is_responsive).map(|(&id, cluster_disk)| {
+        let live = disks.map(|(&id, cluster_disk)| {
             let file_system = self.availability.file_systems.get(&id).copied().ok_or(id);
             let next = devices.len() as u64;
             let device = *devices.entry((cluster_disk.node, file_system)).or_insert(next);
@@ -136,14 +150,18 @@ impl Evidence {
 
     /// Returns the voters that are up, whether or not they have a leader.
     fn running_voters(&self) -> Voters {
-        let disks = self.live_disks();
+        self.voters_among(self.voters.iter().filter(|node| !self.is_down(**node)), &self.live_disks())
+    }
+
+    /// Describes the voters as available that are among `nodes` and have one of `disks`.
+    fn voters_among<'a>(&self, nodes: impl Iterator<Item = &'a NodeId>, disks: &BTreeMap<DiskId, LiveDisk>) -> Voters {
         let voter = |node: &NodeId| {
             let devices = disks.values().filter(|disk| disk.node == *node).map(|disk| disk.device);
             let count = self.availability.mirrors.get(node).copied().unwrap_or(self.mirror_count);
             let mirrors = fewest_with(devices.collect(), count);
             LiveVoter { rack: self.rack(*node), mirrors }
         };
-        let live = self.voters.iter().filter(|node| !self.is_down(**node)).map(voter);
+        let live = nodes.map(voter);
         // A voter without a working disk does not count as available, because its process exits.
         Voters { count: self.voters.len(), live: live.filter(|voter| 0 < voter.mirrors).collect() }
     }
