@@ -51,10 +51,7 @@ impl Maintenance {
             let found;
             (found, absent_disks) = search(&topology, &stripes).await;
             // Omit a stripe whose shards have returned, because the next repair pass restores it.
-            stripes.retain(|stripe| {
-                let present = stripe.indices().filter(|index| found.contains(&stripe.identity(*index)));
-                present.count() < stripe.geometry.data_count()
-            });
+            stripes.retain(|stripe| lacks_shards(stripe, &found));
         }
         let writes: Vec<WriteId> = stripes.iter().map(|stripe| stripe.write_id).collect();
         let (count, names) = store.metadata().query(move |view| objects_of(view, &writes)).await?;
@@ -88,8 +85,13 @@ fn unreadable_stripes(view: &dyn View) -> meta::Result<(Vec<Stripe>, bool)> {
     Ok((stripes.into_values().collect(), true))
 }
 
+/// Returns whether too few shards of `stripe` are among those that were `found` to decode it.
+pub(super) fn lacks_shards(stripe: &Stripe, found: &BTreeSet<ShardIdentity>) -> bool {
+    stripe.indices().filter(|index| found.contains(&stripe.identity(*index))).count() < stripe.geometry.data_count()
+}
+
 /// Looks up the shards of `stripes` on every disk. Returns the intact ones, and the disks that did not respond.
-async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet<ShardIdentity>, Vec<String>) {
+pub(super) async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet<ShardIdentity>, Vec<String>) {
     let shards: Arc<[ShardIdentity]> =
         stripes.iter().flat_map(|stripe| stripe.indices().map(move |index| stripe.identity(index))).collect();
     let mut lookups = Vec::new();

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cluster::{FileSystemSpace, NodeCommand, Work};
 use env::{Env, SimFiles};
 use erasure::ShardIdentity;
 use store::bucket::NewBucket;
-use store::{Background, Deletion, Error, Freshness, Maintenance, RewriteReport, StoreConfig};
+use store::write::append::Append;
+use store::{Background, Deletion, Error, Freshness, Maintenance, PutRequest, RewriteReport, StoreConfig};
 
 use crate::members::{Settings, World, get, put};
 use crate::node::{Node, bytes, disk_path, finish_rewriting, held_by, set_profile};
@@ -150,8 +152,67 @@ async fn an_unreadable_object_is_named_and_keeps_its_shards_and_its_pool() {
     assert!(kept.iter().all(|shard| identities(&node).contains(shard)), "a shard of the damaged object was deleted");
 
     node.store.delete_object(&node.bucket().await, Deletion::of("damaged")).await.unwrap();
+    let before_the_next_pass = report(&node.maintenance).await;
+    assert!(!before_the_next_pass.is_stuck && before_the_next_pass.unreadable.is_empty(), "{before_the_next_pass:?}");
     node.finish_rewriting().await;
     assert_readable(&node, &objects, "at the end").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_unreadable_object_is_named_once_whatever_the_number_of_its_parts() {
+    let node = Node::start(2, "1+0").await;
+    let bucket = node.bucket().await;
+    node.put("log", bytes(0, 20_000)).await.unwrap();
+    for number in 1..60 {
+        let (append, body) = (Append { offset: number * 20_000, names_encryption: false }, bytes(number, 20_000));
+        let body = Box::new(Bytes::from(body));
+        node.store.append_object(&bucket, "log", &append, PutRequest::default(), body).await.unwrap();
+    }
+    node.put("single", bytes(60, 20_000)).await.unwrap();
+    for disk in node.cluster.topology().local_disks() {
+        disk.delete(held_by(disk).iter().map(|shard| shard.identity).collect()).await.unwrap();
+    }
+    node.set_profile("1+1").await;
+    let stuck = run_passes(&node.maintenance).await;
+    let mut names: Vec<&str> = stuck.unreadable.iter().map(|write| write.name.as_str()).collect();
+    names.sort_unstable();
+    assert_eq!((stuck.unreadable_count, names), (61, vec!["bucket/log", "bucket/single"]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn data_stops_counting_as_unreadable_as_soon_as_its_disk_returns() {
+    let node = node_with(&objects(4), 3, "1+0").await;
+    let holder =
+        node.cluster.topology().local_disks().find(|disk| !held_by(disk).is_empty()).unwrap().path().to_owned();
+    node.lose(&[(0..3).find(|disk| disk_path(*disk) == holder).unwrap()]).await;
+    node.set_profile("1+1").await;
+    assert!(run_passes(&node.maintenance).await.is_stuck);
+    node.lose(&[]).await;
+    let before_the_next_pass = report(&node.maintenance).await;
+    assert!(!before_the_next_pass.is_stuck && before_the_next_pass.unreadable_count == 0, "{before_the_next_pass:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn data_on_a_silent_node_is_waited_for() {
+    let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("1+0", Node::config()) };
+    let mut world = World::start(settings, 3, 1).await;
+    for number in 0..64 {
+        world.members[0].put(&format!("key-{number}"), bytes(number, 20_000)).await.unwrap();
+    }
+    let position = world.members.iter().rposition(|member| !member.cluster.is_leader()).unwrap();
+    let silent = world.members.remove(position);
+    let node = silent.cluster.node();
+    silent.kill().await;
+    let mut topologies = world.members[0].cluster.subscribe();
+    drop(topologies.wait_for(|topology| topology.disks().values().any(|disk| !disk.is_responsive())).await.unwrap());
+    set_profile(&world.members[0].store, "1+1").await;
+    for member in &world.members {
+        run_passes(&member.maintenance).await;
+    }
+    let waiting = run_passes(&world.members[0].maintenance).await;
+    assert!(0 < waiting.bytes_left && !waiting.is_stuck && waiting.unreadable_count == 0, "{waiting:?}");
+    assert!(waiting.obstacle.as_ref().unwrap().contains(&format!("node {} does not respond", node.0)), "{waiting:?}");
+    world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

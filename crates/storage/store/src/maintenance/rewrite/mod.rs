@@ -4,7 +4,8 @@
 //!
 //! * [`survey`] scans the write index and counts the writes of each pool.
 //! * [`pass`] rewrites this node's share of the misplaced writes, and those that requests have queued in [`hints`].
-//!   [`copy`] rewrites one write. [`pace`] and [`space`] decide when it may do so.
+//!   [`copy`] rewrites one write. [`pace`] and [`space`] decide when it may do so. [`unreadable`] determines whether
+//!   a failed read will succeed later.
 //! * [`deletions`] deletes replaced layouts once every node has the switch. [`closed_pools`] seals and drops pools.
 //!   [`tier_audit`] compares tiers with the index. All three run on the leader.
 //! * [`node_report`] is the call between nodes, and [`report`] combines the responses for operators. [`health`] adds
@@ -24,6 +25,7 @@ mod copy;
 mod pace;
 mod pass;
 mod space;
+mod unreadable;
 
 mod closed_pools;
 mod deletions;
@@ -56,7 +58,6 @@ use space::CrowdedDisks;
 use survey::{Share, Survey};
 use tier_audit::TierFindings;
 
-pub(crate) use health::size_text;
 pub(crate) use hints::RewriteHints;
 pub use report::{ClassReport, Freshness, PoolReport, RewriteReport, UnreadableWrite};
 pub(crate) use survey::{Holding, count};

@@ -127,7 +127,7 @@ impl Rewriter {
             survey: state.survey.clone(),
             bytes_per_second: state.meter.rate(self.monotonic()).unwrap_or(0),
             yields_to_repair: self.shared.pacer.yields_to_repair(),
-            failures: state.failures.clone(),
+            failures: state.failures.still_valid(&store.cluster().topology()),
             deletion_obstacle: state.deletion_obstacle.clone(),
             tier_findings: state.tier_findings.clone(),
         }
@@ -220,7 +220,12 @@ mod tests {
             survey: Some(survey),
             bytes_per_second: 307,
             yields_to_repair: false,
-            failures: Failures { obstacle, unreadable_count: 308, unreadable: vec![WriteId(309)] },
+            failures: Failures {
+                obstacle,
+                unreadable_count: 308,
+                unreadable: vec![WriteId(309)],
+                ..Failures::default()
+            },
             deletion_obstacle: Some("deletion".to_owned()),
             tier_findings: [(PoolId(5), findings)].into(),
         };

@@ -7,16 +7,17 @@ use std::time::Duration;
 
 use cluster::{NoGroup, Topology};
 use futures_util::{FutureExt, StreamExt, stream};
-use meta::View;
 use meta::query::{self, Classes};
 use meta::record::WriteId;
+use meta::{BucketId, View};
 use parking_lot::Mutex;
-use placement::{PoolId, StripeId};
+use placement::{DiskId, PoolId, StripeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
 use super::copy::Failure;
 use super::survey::{Entry, Homes, Scan, Share, Survey};
+use super::unreadable::{Diagnosis, Finding, responsive_disks};
 use super::{Rewriter, current_classes};
 use crate::class::FILL_PERCENT_MAX;
 use crate::error::{Error, Result};
@@ -31,7 +32,7 @@ const KIB_AT_ONCE: u32 = 16 << 10;
 /// Queued writes that are looked up at a time.
 const HINTS_AT_ONCE: usize = 256;
 
-/// Maximum number of unreadable writes that are listed individually.
+/// Maximum number of unreadable objects that are listed individually.
 pub(super) const UNREADABLE_MAX: usize = 20;
 
 /// The writes that a pass could not rewrite.
@@ -40,8 +41,22 @@ pub(super) struct Failures {
     /// The first reason why a readable write was not rewritten.
     pub(super) obstacle: Option<String>,
     pub(super) unreadable_count: u64,
-    /// The first writes whose old layout cannot be read.
+    /// The first writes whose old layout cannot be read, with at most one write of each object.
     pub(super) unreadable: Vec<WriteId>,
+    /// The disks that responded whenever a write was found unreadable. Other nodes do not receive this field.
+    #[serde(skip)]
+    pub(super) searched_disks: BTreeSet<DiskId>,
+}
+
+impl Failures {
+    /// Returns the failures that still apply under `topology`. A disk that has returned since may have the shards of
+    /// the unreadable writes.
+    pub(super) fn still_valid(&self, topology: &Topology) -> Self {
+        if self.unreadable_count == 0 || responsive_disks(topology).is_subset(&self.searched_disks) {
+            return self.clone();
+        }
+        Self { obstacle: self.obstacle.clone(), ..Self::default() }
+    }
 }
 
 /// The figures of a pass that determine when the next one begins.
@@ -67,6 +82,8 @@ struct Batch<'a> {
 struct BatchProgress {
     switched: u64,
     failures: Failures,
+    /// The objects of the writes that `failures` lists.
+    listed_objects: BTreeSet<Option<(BucketId, String)>>,
     /// The pairs of pool and home pool that are skipped, because a tier among them has failed.
     blocked: BTreeSet<(PoolId, PoolId)>,
 }
@@ -207,16 +224,23 @@ impl<'a> Batch<'a> {
                 "switched"
             }
             Err(Failure::Obsolete) => "obsolete",
-            Err(Failure::Unreadable(error)) => {
-                self.note_unreadable(&entry, &error);
-                "unreadable"
-            }
-            Err(Failure::Failed(error)) => {
-                if matches!(error, Error::TierUnavailable { .. }) {
-                    self.progress.lock().blocked.insert((entry.position.pool, entry.position.home));
+            Err(Failure::Unreadable(error)) => match self.rewriter.diagnose(entry.write_id, &error).await {
+                Ok(Diagnosis::Deleted) => "obsolete",
+                Ok(Diagnosis::Passing(reason)) => {
+                    self.note_obstacle(reason);
+                    "failed"
                 }
-                tracing::debug!(%error, "cannot rewrite a write");
-                self.note_obstacle(error.to_string());
+                Ok(Diagnosis::Unreadable(finding)) => {
+                    self.note_unreadable(&entry, finding, &error);
+                    "unreadable"
+                }
+                Err(error) => {
+                    self.note_failed(&entry, &error);
+                    "failed"
+                }
+            },
+            Err(Failure::Failed(error)) => {
+                self.note_failed(&entry, &error);
                 "failed"
             }
         };
@@ -250,10 +274,20 @@ impl<'a> Batch<'a> {
         }
     }
 
-    fn note_unreadable(&self, entry: &Entry, error: &Error) {
-        let failures = &mut self.progress.lock().failures;
+    fn note_failed(&self, entry: &Entry, error: &Error) {
+        if matches!(error, Error::TierUnavailable { .. }) {
+            self.progress.lock().blocked.insert((entry.position.pool, entry.position.home));
+        }
+        tracing::debug!(%error, "cannot rewrite a write");
+        self.note_obstacle(error.to_string());
+    }
+
+    fn note_unreadable(&self, entry: &Entry, Finding { object, mut disks }: Finding, error: &Error) {
+        let BatchProgress { failures, listed_objects, .. } = &mut *self.progress.lock();
+        disks.retain(|disk| failures.unreadable_count == 0 || failures.searched_disks.contains(disk));
+        failures.searched_disks = disks;
         failures.unreadable_count += 1;
-        if failures.unreadable.len() < UNREADABLE_MAX {
+        if failures.unreadable.len() < UNREADABLE_MAX && listed_objects.insert(object) {
             failures.unreadable.push(entry.write_id);
             let write = format!("{:032x}", entry.write_id.0);
             tracing::debug!(write, %error, "cannot read a write to rewrite it");

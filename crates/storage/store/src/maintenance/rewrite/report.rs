@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::FaultTolerance;
 use env::UnixMillis;
 use meta::View;
-use meta::query::Classes;
+use meta::query::{self, Classes};
 use meta::record::{PoolRecord, PoolState, StorageClass, WriteId};
 use placement::{PoolId, Profile};
 
@@ -51,12 +51,14 @@ pub struct RewriteReport {
     pub rate_max: Option<u64>,
     /// The reason why the remaining work does not proceed, as a phrase.
     pub obstacle: Option<String>,
-    /// The first writes that cannot be rewritten, because they cannot be read.
+    /// The first objects that cannot be rewritten, each with one of its writes that cannot be read.
     pub unreadable: Vec<UnreadableWrite>,
     /// The number of writes that the last pass could not read.
     pub unreadable_count: u64,
-    /// The differences between tiers and the write index, as phrases.
+    /// The data that is missing at tiers, as phrases.
     pub tier_warnings: Vec<String>,
+    /// The unused objects at tiers, as phrases. They cost space, but are no fault.
+    pub tier_notes: Vec<String>,
     /// Whether every node has as many complete metadata mirrors as it should have.
     pub has_mirrors: bool,
     /// Whether no closed pool is left, every write is in its home pool, and every node has its mirrors.
@@ -140,10 +142,8 @@ impl Rewriter {
         let rate = report.bytes_per_second;
         report.time_left = (0 < report.bytes_left && 0 < rate).then(|| Duration::from_secs(report.bytes_left / rate));
         report.obstacle = if report.is_finished { None } else { self.obstacle(&report, &classes, &nodes) };
-        let homes = Homes::of(&classes);
-        let unreadable = nodes.under(&homes).flat_map(|node| node.failures.unreadable.iter().copied());
-        report.unreadable = self.describe(unreadable.take(UNREADABLE_MAX).collect()).await?;
-        report.tier_warnings = self.tier_warnings(&classes, &nodes).await?;
+        self.add_unreadable(&mut report, &classes, &nodes).await?;
+        self.add_tier_findings(&mut report, &classes, &nodes).await?;
         Ok(report)
     }
 
@@ -237,13 +237,44 @@ impl Rewriter {
         first(|node| node.deletion_obstacle.clone()).or(uploads.or(mirrors).map(str::to_owned))
     }
 
+    /// Names the unreadable objects. Writes that were deleted since the last pass no longer keep the work from ending.
+    async fn add_unreadable(&self, report: &mut RewriteReport, classes: &Classes, nodes: &NodeReports) -> Result<()> {
+        if report.unreadable_count == 0 {
+            return Ok(());
+        }
+        let homes = Homes::of(classes);
+        let listed: Vec<WriteId> = nodes.under(&homes).flat_map(|node| node.failures.unreadable.clone()).collect();
+        let partition = move |view: &dyn View| {
+            let (mut live, mut deleted_count) = (Vec::new(), 0);
+            for write_id in listed {
+                if query::live_write(view, write_id)?.is_some() { live.push(write_id) } else { deleted_count += 1 }
+            }
+            Ok((live, deleted_count))
+        };
+        let (live, deleted_count) = self.store().metadata().query(partition).await?;
+        report.is_stuck &= deleted_count == 0;
+        report.unreadable = self.describe(live).await?;
+        report.unreadable_count = report.unreadable_count.saturating_sub(deleted_count);
+        Ok(())
+    }
+
+    /// Names the first objects among `writes`. An object appears once, although each of its parts is a write.
     pub(super) async fn describe(&self, writes: Vec<WriteId>) -> Result<Vec<UnreadableWrite>> {
         if writes.is_empty() {
             return Ok(Vec::new());
         }
         let describe = move |view: &dyn View| {
-            let named = |write_id| Ok(UnreadableWrite { write_id, name: describe_write(view, write_id)? });
-            writes.into_iter().map(named).collect()
+            let mut named: Vec<UnreadableWrite> = Vec::new();
+            for write_id in writes {
+                let name = describe_write(view, write_id)?;
+                if named.iter().all(|other| other.name != name) {
+                    named.push(UnreadableWrite { write_id, name });
+                }
+                if named.len() == UNREADABLE_MAX {
+                    break;
+                }
+            }
+            Ok(named)
         };
         self.store().metadata().query(describe).await
     }

@@ -78,6 +78,8 @@ impl Rewriter {
         }
         let is_crowded = self.shared.state.lock().crowded.includes(self.store().cluster().node());
         if 0 < pass.misplaced && pass.switched == 0 && is_crowded {
+            // The garbage in extents whose compaction is deferred counts as used space.
+            self.store().cluster().topology().local_disks().for_each(|disk| disk.resume_compaction());
             // Rebalancing leaves its old shards for garbage collection, which would otherwise run only minutes later.
             log_failure("collect", self.shared.garbage_collector.run().await);
         }
@@ -182,7 +184,7 @@ impl Rewriter {
     }
 
     /// Waits until the classes and pools satisfy `is_wanted`, and returns them.
-    async fn wait_for_classes(&self, is_wanted: impl Fn(&Classes) -> bool) -> Arc<Classes> {
+    pub(super) async fn wait_for_classes(&self, is_wanted: impl Fn(&Classes) -> bool) -> Arc<Classes> {
         let mut topologies = self.store().cluster().subscribe();
         let found = topologies.wait_for(|topology| is_wanted(topology.classes())).await;
         let found = found.map(|topology| topology.classes().clone());
@@ -194,7 +196,7 @@ impl Rewriter {
     }
 }
 
-fn has_tier(classes: &Classes) -> bool {
+pub(super) fn has_tier(classes: &Classes) -> bool {
     classes.pools.keys().any(|pool| classes.tier(*pool).is_some())
 }
 
