@@ -8,7 +8,7 @@ import pytest
 import kept_contents
 from kept_description import describe_bucket, differences
 from stonecrop import free_port, wait_until
-from support.classes import Operator
+from support.classes import Operator, check_objects, put_objects
 from two_sites import commands
 
 KINDS = [getattr(kept_contents, name) for name in ("objects", "uploads", "versions", "locks", "secrets", "past")]
@@ -118,3 +118,21 @@ def test_a_grown_store_survives_the_losses_that_its_status_allows(mounted, tmp_p
         store.nodes.remove(store.first)
     store.start()
     assert differences(store.contents, store.read(store.nodes[0])) == []
+
+
+def test_a_shrunk_store_keeps_its_metadata_without_the_removed_disks(make_server):
+    server = make_server(disks=6).start()
+    operator, objects = Operator(server), put_objects(server.client(), 3, 20_000)
+    leaving = [disk for disk in server.disks if (disk / "meta/mirror").exists()]
+    assert len(leaving) == 3
+    operator.set_class("STANDARD", "--erasure", "1+2", "--yes", "--wait")
+    ids = [operator.disk_id(disk) for disk in leaving]
+    for words in (["drain"], ["drain", "--wait"], ["remove"]):
+        for disk in ids:
+            operator("admin", "disk", *words, disk)
+    server.kill()
+    server.disks = [disk for disk in server.disks if disk not in leaving]
+    for disk in leaving:
+        shutil.rmtree(disk)
+    assert all((disk / "meta/mirror").exists() for disk in server.disks)
+    check_objects(server.start().client(), objects)

@@ -153,3 +153,28 @@ async fn a_disk_that_changes_its_kind_is_drained_from_the_pools_of_that_kind() {
     assert!(refused.starts_with("erasure code 1+1 needs 2 working disks of kind fast, but only 1 would"), "{refused}");
     node.close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_disk_without_slots_is_empty_only_once_its_mirror_is_replaced() {
+    let world = World::new(69);
+    let node = world.open(4).await;
+    let [leaving, others @ ..] = [1, 2, 3, 4].map(|number| disk_at(&node.topology(), number).to_string());
+    for disk in others {
+        node.label_disk(&disk, "data").await.unwrap();
+    }
+    propose(&node, plan_class(&node, StorageClass::Standard, "1+2", Some("data")).await).await.unwrap();
+    drop_pool(&node, PoolId::FIRST).await;
+    let state = async || node.overview().await.unwrap().disks.iter().find(|disk| disk.id == leaving).unwrap().state;
+
+    // The monitor moves no mirror until the clock ticks.
+    node.command_disk(&leaving, DiskCommand::Drain).await.unwrap();
+    assert_eq!(state().await, "draining");
+    let refused = node.command_disk(&leaving, DiskCommand::Remove).await;
+    assert!(matches!(refused, Err(Error::MirrorLeft { .. })), "{refused:?}");
+
+    let is_replaced = || node.engine().mirrors().iter().any(|it| it.complete && it.directory.starts_with(path(4)));
+    world.wait_for(&node, |_| is_replaced()).await;
+    assert_eq!(state().await, "empty");
+    node.command_disk(&leaving, DiskCommand::Remove).await.unwrap();
+    node.close().await.unwrap();
+}
