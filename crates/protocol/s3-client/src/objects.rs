@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::UnixMillis;
-use http::{HeaderMap, Method};
+use http::{HeaderMap, Method, StatusCode};
 use md5::{Digest, Md5};
 use s3_wire::timestamp;
 use s3_wire::uri::encode_path;
@@ -226,6 +226,23 @@ impl Service {
     pub async fn delete(&self, name: ObjectName<'_>) -> Result<()> {
         let path = object_path(name.bucket, name.key, name.version);
         self.pool.request(&Call::new(Method::DELETE, path)).await.map(drop)
+    }
+
+    /// Like [`Service::delete`], but does not trust every status of success. S3 specifies 204 No Content. An empty
+    /// 200 OK is accepted only with S3's request id, because proxies and other web servers send that status too.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::buckets`]; [`Error::InvalidResponse`] if the response does not confirm the deletion.
+    pub async fn delete_confirmed(&self, name: ObjectName<'_>) -> Result<()> {
+        let path = object_path(name.bucket, name.key, name.version);
+        let response = self.pool.request(&Call::new(Method::DELETE, path)).await?;
+        let is_from_s3 = !header(&response, "x-amz-request-id").is_empty();
+        match response.status() {
+            StatusCode::NO_CONTENT => Ok(()),
+            StatusCode::OK if is_from_s3 && response.body().trim_ascii().is_empty() => Ok(()),
+            _ => Err(Error::InvalidResponse { operation: "DeleteObject", what: "204 No Content" }),
+        }
     }
 
     /// Deletes an object if it still has this ETag. Servers without conditional deletes ignore the condition.

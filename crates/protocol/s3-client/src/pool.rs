@@ -48,6 +48,7 @@ struct Shared {
 
 /// A response whose body is streamed.
 pub struct Download {
+    status: StatusCode,
     /// The response headers.
     pub headers: HeaderMap,
     body: Incoming,
@@ -126,7 +127,7 @@ impl Pool {
         };
         self.0.has_responded.store(true, Ordering::Relaxed);
         let (Parts { status, headers, .. }, body) = begun.into_parts();
-        let download = Download { headers, body, connection: Some(connection), pool: self.clone() };
+        let download = Download { status, headers, body, connection: Some(connection), pool: self.clone() };
         if status.is_success() {
             return Ok(download);
         }
@@ -193,7 +194,7 @@ impl Download {
         }
     }
 
-    /// Reads the rest of the body into memory, and returns it with the headers.
+    /// Reads the rest of the body into memory, and returns it with the status and the headers.
     ///
     /// # Errors
     ///
@@ -207,6 +208,7 @@ impl Download {
             body.extend_from_slice(&data);
         }
         let mut response = Response::new(Bytes::from(body));
+        *response.status_mut() = self.status;
         *response.headers_mut() = std::mem::take(&mut self.headers);
         Ok(response)
     }

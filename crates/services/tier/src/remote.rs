@@ -57,7 +57,7 @@ impl TierBucket for RemoteBucket {
 
     fn delete<'a>(&'a self, key: &'a str) -> TierFuture<'a, ()> {
         Box::pin(async move {
-            match self.service.delete(self.object(key)).await {
+            match self.service.delete_confirmed(self.object(key)).await {
                 // Google Cloud Storage reports a missing object, unlike Amazon S3.
                 Err(error) if !error.has_code(&["NoSuchKey"]) => Err(failure(error)),
                 _ => Ok(()),

@@ -113,11 +113,30 @@ async fn only_an_etag_without_a_body_confirms_an_upload() {
 }
 
 #[tokio::test]
-async fn only_an_existing_bucket_confirms_a_deletion() {
-    let (_, bucket) = connect(&[refusal(404, "NoSuchKey")]).await;
-    assert_eq!(bucket.delete("key").await, Ok(()));
-    let (_, bucket) = connect(&[refusal(404, "NoSuchBucket")]).await;
-    assert!(bucket.delete("key").await.is_err());
+async fn only_an_s3_response_of_an_existing_bucket_confirms_a_deletion() {
+    let with_id = |response: String| response.replacen("\r\n", "\r\nx-amz-request-id: 1\r\n", 1);
+    for (sent, is_confirmed) in [
+        (response(204, ""), true),
+        (with_id(response(200, "")), true),
+        (refusal(404, "NoSuchKey"), true),
+        (refusal(404, "NoSuchBucket"), false),
+        (response(404, "<html>Not found</html>"), false),
+        (with_id(refusal(200, "InternalError")), false),
+        (response(200, "<html>Down for maintenance</html>"), false),
+        (response(200, ""), false),
+        (with_id(response(202, "")), false),
+    ] {
+        let (_, bucket) = connect(std::slice::from_ref(&sent)).await;
+        assert_eq!(bucket.delete("key").await.is_ok(), is_confirmed, "{sent}");
+    }
+}
+
+#[tokio::test]
+async fn a_response_that_is_no_listing_does_not_show_an_empty_bucket() {
+    for sent in [response(200, ""), response(200, "<html></html>"), refusal(200, "InternalError")] {
+        let (_, bucket) = connect(std::slice::from_ref(&sent)).await;
+        assert!(bucket.list("p/", "p/a").await.is_err(), "{sent}");
+    }
 }
 
 #[tokio::test]
