@@ -6,7 +6,7 @@ use std::sync::Arc;
 use env::{Env, SeededEntropy};
 use golden::{Samples, variants};
 
-use crate::chunk::CHUNK_SIZE;
+use crate::chunk::{CHUNK_SIZE, TAG_SIZE};
 use crate::cipher::{Ending, SegmentCipher, SegmentName};
 use crate::customer::CustomerKey;
 use crate::data_key::{DataKey, DataKeys};
@@ -14,10 +14,15 @@ use crate::envelope::{Envelope, KeyUse, Method, WrappedKey, Wrapping};
 use crate::envelopes::{EnvelopeConfig, Envelopes, Protection};
 use crate::key_name::{KeyName, MANAGED_KEY};
 use crate::local::{LocalKeys, MasterKey};
+use crate::tier_key::TierKey;
 use crate::wrap::derive;
 
 fn key(byte: u8) -> DataKey {
     DataKey::from_bytes(&[byte; DataKey::SIZE]).unwrap()
+}
+
+fn master() -> MasterKey {
+    MasterKey::parse("pO3upElrwuEXSoFwCfnZPdSsmt/xWeFa0N9KgDijwVs=").unwrap()
 }
 
 #[test]
@@ -74,8 +79,7 @@ async fn golden_wrapped_keys() {
     let env = Env { entropy: Arc::new(SeededEntropy::new(1)), ..Env::real() };
     let names = BTreeMap::from([(KeyName::parse("named").unwrap(), key(1))]);
     let service = Some(Arc::new(LocalKeys::new(names, env.entropy.clone())) as Arc<_>);
-    let master = MasterKey::parse("pO3upElrwuEXSoFwCfnZPdSsmt/xWeFa0N9KgDijwVs=").unwrap();
-    let envelopes = Envelopes::new(&env, EnvelopeConfig { master, service, s3_key: None });
+    let envelopes = Envelopes::new(&env, EnvelopeConfig { master: master(), service, s3_key: None });
     let key_use =
         |name: &str, bucket_key| KeyUse { key_id: name.to_owned(), context: Some("{}".to_owned()), bucket_key };
     let customer = || CustomerKey::parse(&format!("{}=", "A".repeat(43))).unwrap();
@@ -102,4 +106,24 @@ async fn golden_wrapped_keys() {
             "{name}"
         );
     }
+}
+
+/// The stored keys and credentials of a tier can still be opened with their master key.
+#[test]
+fn golden_tier_keys() {
+    const URL: &str = "https://tier.invalid/cold";
+    const LAYOUT: u128 = 1 << 100 | 300;
+    let key = TierKey::new(&master(), Arc::new(SeededEntropy::new(1)));
+    let wrapped = key.create_layout_key(LAYOUT);
+    let mut encrypted = [0; 4 + TAG_SIZE];
+    key.layout_cipher(&wrapped, LAYOUT).unwrap().encrypt(0, b"data", Ending::Final, &mut encrypted);
+    let mut samples = Samples::new("tier-keys");
+    samples.add(7, "layout-key", wrapped);
+    samples.add(7, "object", encrypted);
+    samples.add(7, "sealed", key.seal(b"secret", URL));
+    let kept = samples.keep();
+    let (cipher, mut plain) = (key.layout_cipher(&kept["layout-key"], LAYOUT).unwrap(), [0; 4 + TAG_SIZE]);
+    let size = cipher.decrypt(0, &[&kept["object"]], Ending::Final, &mut plain).unwrap();
+    assert_eq!(&plain[..size], b"data");
+    assert_eq!(*key.unseal(&kept["sealed"], URL).unwrap(), b"secret");
 }

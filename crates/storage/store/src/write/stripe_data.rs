@@ -84,4 +84,15 @@ mod tests {
         let stripe = StripeData::join(&buffers, std::slice::from_ref(&plain), 255).compress(&buffers, 255);
         assert_eq!(stripe.padded[..stripe.size], plain);
     }
+
+    /// The repair of a compressed stripe from a good copy needs the same bytes from every later release.
+    #[test]
+    fn golden_compressed_stripe() {
+        let plain = b"GET /photos/1 200\n".iter().copied().cycle().take(erasure::FRAME_SIZE).chain(1..=20);
+        let buffers = used_buffers();
+        let stripe = StripeData::join(&buffers, &[plain.collect()], 1).compress(&buffers, 1);
+        let mut samples = golden::Samples::new("compressed-stripes");
+        samples.add(7, "lz4-and-raw-frame", &stripe.padded[..stripe.size]);
+        samples.check();
+    }
 }
