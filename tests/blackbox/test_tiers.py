@@ -9,6 +9,8 @@ import pytest
 import old_store
 from stonecrop import ACCESS_KEY, SECRET_KEY, admin, body, wait_until
 from support.commands import Commands
+from test_sites import Side
+from two_sites import add_site
 
 MIB = 1 << 20
 CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
@@ -57,6 +59,13 @@ class Tiered:
     def classes(self):
         return json.loads(self.run("admin", "class", "list", "--json"))
 
+    def warns_of_missing_data(self):
+        return b"data is missing at the tier" in admin(self.server.admin_port, "info").stdout
+
+    def lose_all(self):
+        for key in self.remote_keys():
+            self.cold.delete_object(Bucket="cold", Key=key)
+
     def settle(self, remote_count):
         """Waits until all data is in its home pool, and the tier has so many objects."""
         wait_until(lambda: self.classes()["rewrite"]["finished"] and len(self.remote_keys()) == remote_count, what="the rewrite")
@@ -104,7 +113,6 @@ def test_an_unusable_tier_is_refused_with_the_cause(tiered):
     for options, said in [
         ({"secret": "not-the-secret"}, "SignatureDoesNotMatch"),
         ({"url": f"{tiered.remote.endpoint}/absent"}, "NoSuchBucket"),
-        ({"url": tiered.remote.endpoint}, "has no bucket"),
         ({"url": f"{tiered.server.endpoint}/data"}, "cannot be its own tier"),
     ]:
         tiered.run("admin", "class", "set", "GLACIER_IR", *tiered.tier(**options), "--yes", code=1, said=said)
@@ -173,10 +181,51 @@ def test_an_object_that_the_tier_has_lost_is_reported(tiered):
     tiered.put("kept", body(MIB))
     tiered.settle(1)
     assert tiered.refusal("lost") == 503 and tiered.get("kept") == body(MIB)
-    # A sweep ends with an audit.
-    tiered.run("admin", "class", "sweep", *tiered.tier())
-    wait_until(lambda: b"data is missing at the tier" in admin(tiered.server.admin_port, "info").stdout, what="the audit")
+    with pytest.raises(botocore.exceptions.ClientError, match="data at its remote tier is missing"):
+        tiered.get("lost")
+    wait_until(tiered.warns_of_missing_data, what="the audit")
+    assert tiered.run("admin", "heal", "lost", code=1).split() == ["data/lost"]
     tiered.run("admin", "class", "remove", "GLACIER_IR", "--yes", "--wait", code=1, said="lost")
+
+
+def test_a_backup_repairs_missing_data_but_not_while_the_tier_refuses_access(tiered):
+    run, vault, data = tiered.run, ("vault", "--key-file", "vault.key"), body(MIB)
+    tiered.define()
+    tiered.put("key", data, ServerSideEncryption="AES256")
+    tiered.settle(1)
+    run("snapshot", "create", "data", "--name", "one")
+    run("backup", "init", *vault)
+    run("backup", "run", *vault, "data")
+    tiered.lose_all()
+    assert run("admin", "heal", "lost", code=1).split() == ["data/key"]
+    wait_until(tiered.warns_of_missing_data, what="the audit")
+    restore = ("backup", "restore", *vault, "data", "--without-identities")
+    assert "proven" in run(*restore)
+    assert tiered.get("key") == tiered.s3.get_object(Bucket="data--at-one", Key="key")["Body"].read() == data
+    wait_until(lambda: not tiered.warns_of_missing_data(), what="the audit after the repair")
+
+    tiered.change_remote_secret("second-secret")
+    assert "proven" not in run(*restore, code=1, said="its tier")
+    assert run("admin", "heal", "lost", code=1, said=f"the tier {tiered.url} is unavailable") == ""
+
+
+def test_replication_repairs_missing_data_and_does_not_prove_a_replica_whose_tier_is_down(tiered, make_server):
+    source, data = Side(make_server().start()), body(MIB)
+    tiered.define()
+    add_site(source.run, "far", tiered.server.endpoint)
+    source.s3.create_bucket(Bucket="data")
+    source.s3.put_object(Bucket="data", Key="key", Body=data, StorageClass="GLACIER_IR")
+    source.run("replicate", "data", "far")
+    tiered.settle(1)
+    keys = tiered.remote_keys()
+    tiered.lose_all()
+    wait_until(lambda: tiered.remote_keys() == keys, what="the repair")
+    assert "proven" in source.run("replicate", "status", "data", "--wait", "120s")
+    assert tiered.get("key") == data
+
+    tiered.remote.kill()
+    status = source.run.start("replicate", "status", "data").communicate()[0]
+    assert b"proven" not in status and b"its tier" in status
 
 
 def test_new_credentials_reach_open_and_closed_pools(tiered):
@@ -203,3 +252,19 @@ def test_the_credentials_are_sealed_and_outlive_the_root_secret(tiered, tmp_path
     assert not [path for path in files if SECRET_KEY.encode() in path.read_bytes()]
     tiered.server.environment["STONECROP_SECRET_KEY"] = (tmp_path / "new.secret").read_text().strip()
     assert tiered.server.start().client().get_object(Bucket="data", Key="key")["Body"].read() == body(MIB)
+
+
+def test_a_bucket_that_was_restored_to_before_a_transition_shows_restored_objects(tiered):
+    tiered.define()
+    tiered.put("key", body(MIB), "STANDARD")
+    tiered.run("snapshot", "create", "data", "--name", "warm")
+    rule = {"Status": "Enabled", "Filter": {}, "Transitions": [{"Days": 0, "StorageClass": "GLACIER_IR"}]}
+    tiered.s3.put_bucket_lifecycle_configuration(Bucket="data", LifecycleConfiguration={"Rules": [rule]})
+    tiered.settle(1)
+    tiered.run("restore", "data", "--to", "warm", "--yes")
+    tiered.s3.restore_object(Bucket="data", Key="key", RestoreRequest={"Days": 1000})
+    tiered.settle(0)
+    head = tiered.s3.head_object(Bucket="data", Key="key")
+    assert "StorageClass" not in head and 'ongoing-request="false"' in head.get("Restore", "")
+    [listed] = tiered.s3.list_objects_v2(Bucket="data", OptionalObjectAttributes=["RestoreStatus"])["Contents"]
+    assert listed["RestoreStatus"]["IsRestoreInProgress"] is False

@@ -212,6 +212,11 @@ impl From<store::Error> for Error {
                 let message = "Please try again later: the remote tier that stores the object is unavailable.";
                 Self::with_message(ErrorCode::ServiceUnavailable, message)
             }
+            Store::LostAtTier { .. } => Self::with_message(
+                ErrorCode::ServiceUnavailable,
+                "The object's data at its remote tier is missing, corrupt or encrypted under a lost master key. Repair \
+                 the object from a backup or a replica.",
+            ),
             Store::MigrationSource(reason) => {
                 tracing::warn!(reason, "request to the migration source failed");
                 Self::with_message(

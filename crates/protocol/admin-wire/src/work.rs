@@ -91,16 +91,19 @@ pub struct Unreadable {
     pub absent_disks: Vec<String>,
 }
 
-/// One page of the object versions that are unreadable because they lack more shards than their parity.
+/// One page of the object versions that lack more shards than their parity, or whose data at a tier is lost.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersions {
     /// The unreadable object versions. A page can be empty although another one follows.
     pub versions: Vec<LostVersion>,
+    /// The URLs of the tiers that hold data of this page and are unavailable. Their data was not checked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unavailable_tiers: Vec<String>,
     /// The value of `after` for the next page. Null on the last page.
     pub next: Option<String>,
 }
 
-/// An object version that is unreadable because it lacks more shards than its parity.
+/// An object version that lacks more shards than its parity, or whose data at a tier is lost.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersion {
     /// The bucket name.

@@ -7,9 +7,10 @@ use crate::Name;
 /// How thoroughly a readability inspection checks the shards of each version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Depth {
-    /// The inspection consults only the disks' indexes. They know of the damage that reads and scrubbing have found.
+    /// The inspection consults only the disks' indexes and the listings of tiers. It also knows of the damage that
+    /// reads and scrubbing have found.
     Index,
-    /// The inspection reads and verifies every shard.
+    /// The inspection reads and verifies every shard, and all data at tiers.
     Bytes,
 }
 
@@ -25,14 +26,16 @@ pub struct Position {
 /// Why a version cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Cause {
-    /// Too many of the version's shards are lost or corrupt. An intact copy can repair them in place.
+    /// Too many of the version's shards are lost or corrupt, or its data at a tier is. An intact copy can repair the
+    /// version in place.
     #[error("too much of its data is lost or corrupt")]
     ShardsLost,
     /// The version's encryption key is missing. An intact copy can replace the version.
     #[error("its encryption key is missing")]
     KeyMissing,
-    /// Too many of the version's disks, or its key service, are unavailable. An intact copy does not help at present.
-    #[error("too many of its disks are unavailable, or its key service is unavailable")]
+    /// The version's tier, its key service or too many of its disks are unavailable. An intact copy does not help at
+    /// present.
+    #[error("too many of its disks are unavailable, or its tier or key service is unavailable")]
     Unavailable,
 }
 

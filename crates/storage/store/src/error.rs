@@ -209,6 +209,13 @@ pub enum Error {
         /// The cause.
         reason: String,
     },
+    /// A tier works, but its data is missing, is corrupt or needs a lost master key: `ServiceUnavailable`. A retry does
+    /// not help until the object is repaired.
+    #[error("{reason}")]
+    LostAtTier {
+        /// The remote object and its defect.
+        reason: String,
+    },
     /// Too few disks respond, or the metadata is unavailable: `ServiceUnavailable`. The client can retry later.
     #[error("unavailable: {reason}")]
     Unavailable {

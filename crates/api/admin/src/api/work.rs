@@ -28,7 +28,9 @@ pub(crate) struct Continuation {
     after: Option<String>,
 }
 
-/// Lists the versions of all buckets that lack more shards than their parity. Snapshots are not searched.
+/// Lists the versions of all buckets that lack more shards than their parity, or whose data at a tier is lost.
+///
+/// Snapshots are not searched.
 #[utoipa::path(
     get,
     path = "/admin/v2/heal/lost",
@@ -43,15 +45,18 @@ pub(crate) async fn lost_versions(
     let decode = |text: String| VersionCursor::decode(&hex::decode(text).ok()?);
     let after = after.map_or_else(|| Some(VersionCursor::default()), decode);
     let after = after.ok_or_else(|| Refused::invalid("`after` must be the value of `next` from a previous page"))?;
-    let (found, next) = state.maintenance.lost_versions(after).await?;
+    let store::LostVersions { versions, unavailable_tiers, next } = state.maintenance.lost_versions(after).await?;
     let version = |store::LostVersion { bucket, key, version, is_latest }| LostVersion {
         bucket,
         key,
         version: version.to_string(),
         latest: is_latest,
     };
-    let versions = found.into_iter().map(version).collect();
-    Ok(Json(LostVersions { versions, next: next.map(|next| hex::encode(next.encode())) }))
+    Ok(Json(LostVersions {
+        versions: versions.into_iter().map(version).collect(),
+        unavailable_tiers: unavailable_tiers.into_iter().collect(),
+        next: next.map(|next| hex::encode(next.encode())),
+    }))
 }
 
 /// Resumes repair if it was stopped, and starts a shard audit on all nodes.

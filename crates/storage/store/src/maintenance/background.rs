@@ -74,6 +74,7 @@ impl Background {
             spawn("mirror checks", Box::pin(rewriter().run_mirror_checks())),
             spawn("tier deletions", Box::pin(rewriter().run_tier_deletions())),
             spawn("tier audit", Box::pin(rewriter().run_tier_audits())),
+            spawn("tier findings", Box::pin(rewriter().run_tier_findings())),
         ];
         Self { tasks, cancelled }
     }

@@ -3,19 +3,25 @@
 //! The write index stores only one reference to each write, and it can be stale: the key may have been overwritten
 //! while a snapshot keeps the write. A complete list, including copies and forks, requires a scan of all versions.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use meta::query::{self, Annotations, ListVersions, VersionEntry};
 use meta::record::{Segment, VersionName, VersionRecord, WriteId};
 use meta::{BucketId, View};
+use replication_wire::readability::{Cause, Depth};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::read::layouts::PresentLayouts;
+use crate::tier::{self, TierRange};
 
 /// Versions and buckets that one page of the scan for lost versions reads.
 const PAGE_SIZE: usize = 4096;
+
+/// The size of a page in a store with tiers. Each of its versions can need a request to a tier.
+const TIERED_PAGE_SIZE: usize = 256;
 
 /// How many of a key's newest versions are searched for the one that references a given write.
 const VERSIONS_MAX: usize = 100;
@@ -64,23 +70,73 @@ impl VersionCursor {
 /// The versions that one page of the scan has found, and the position of the next page.
 type Page = (Vec<LostVersion>, Option<VersionCursor>);
 
+/// One page of the search for lost versions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LostVersions {
+    /// The lost versions. The list can be empty although another page follows.
+    pub versions: Vec<LostVersion>,
+    /// The URLs of the tiers that have data of this page, and could not be checked.
+    pub unavailable_tiers: BTreeSet<String>,
+    /// The position of the next page.
+    pub next: Option<VersionCursor>,
+}
+
 impl Maintenance {
-    /// Reads one page of the versions of all buckets, and returns those that lack more shards than their parity. A page
-    /// can be empty although another one follows. Snapshots are not searched.
+    /// Reads one page of the versions of all buckets, and returns those that lack more shards than their parity, or
+    /// whose data at a tier is lost. Snapshots are not searched.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read.
-    pub async fn lost_versions(&self, after: VersionCursor) -> Result<Page> {
-        let read = move |view: &dyn View| {
-            if query::repair_queue(view, None, 1)?.first().is_none_or(|worst| 0 <= worst.spare_shards) {
-                return Ok((Vec::new(), None));
-            }
-            let mut layouts = PresentLayouts::of(view)?;
-            scan_page(view, after, &mut |write_id| Ok(layouts.find(write_id)?.as_ref().is_some_and(is_unreadable)))
+    pub async fn lost_versions(&self, after: VersionCursor) -> Result<LostVersions> {
+        let (store, start) = (&self.shared.store, after.clone());
+        let (reading, classes) = (store.metadata().read().await?, store.cluster().topology().classes().clone());
+        let has_tier = classes.pools.keys().any(|pool| classes.tier(*pool).is_some());
+        let page_size = if has_tier { TIERED_PAGE_SIZE } else { PAGE_SIZE };
+        let classify = move |view: &dyn View| {
+            let is_complete = query::repair_queue(view, None, 1)?.first().is_none_or(|worst| 0 <= worst.spare_shards);
+            if is_complete && !has_tier { Ok(Suspects::default()) } else { suspects(view, start, page_size) }
         };
-        self.shared.store.metadata().query(read).await
+        let Suspects { mut lost, at_tiers, next } = store.metadata().query_on(reading.clone(), classify).await?;
+        let causes = tier::inspect(store.bodies(), at_tiers.values().collect(), Depth::Index).await?;
+        let mut page = LostVersions { next, ..LostVersions::default() };
+        for (write_id, TierRange { layout, .. }) in at_tiers {
+            match causes.get(&layout.write_id) {
+                Some(Cause::ShardsLost | Cause::KeyMissing) => lost.extend([write_id]),
+                Some(Cause::Unavailable) => {
+                    let tier = layout.pool().and_then(|pool| classes.tier(pool));
+                    page.unavailable_tiers.extend(tier.map(|tier| tier.url.clone()));
+                }
+                None => {}
+            }
+        }
+        if !lost.is_empty() {
+            let name = move |view: &dyn View| scan(view, after, page_size, &mut |write| Ok(lost.contains(&write)));
+            (page.versions, _) = store.metadata().query_on(reading, name).await?;
+        }
+        Ok(page)
     }
+}
+
+/// The writes of one page of versions that are lost or may be, by the ids that records have.
+#[derive(Default)]
+struct Suspects {
+    lost: BTreeSet<WriteId>,
+    at_tiers: BTreeMap<WriteId, TierRange>,
+    next: Option<VersionCursor>,
+}
+
+fn suspects(view: &dyn View, after: VersionCursor, page_size: usize) -> meta::Result<Suspects> {
+    let (mut layouts, mut found) = (PresentLayouts::of(view)?, Suspects::default());
+    let mut note = |write_id| {
+        match layouts.find(write_id)? {
+            Some(layout) if layout.is_at_tier() => found.at_tiers.extend([(write_id, TierRange::new(&layout, 0))]),
+            layout => found.lost.extend(layout.filter(is_unreadable).map(|_| write_id)),
+        }
+        Ok(false)
+    };
+    let (_, next) = scan(view, after, page_size, &mut note)?;
+    Ok(Suspects { next, ..found })
 }
 
 fn is_unreadable(manifest: &Segment) -> bool {
@@ -91,8 +147,12 @@ fn is_unreadable(manifest: &Segment) -> bool {
 type IsWanted<'a> = &'a mut dyn FnMut(WriteId) -> meta::Result<bool>;
 
 /// Reads one page of versions after `cursor`, and returns those that reference a wanted write.
-pub(super) fn scan_page(view: &dyn View, mut cursor: VersionCursor, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
-    let (mut found, mut left) = (Vec::new(), PAGE_SIZE);
+pub(super) fn scan_page(view: &dyn View, cursor: VersionCursor, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
+    scan(view, cursor, PAGE_SIZE, is_wanted)
+}
+
+fn scan(view: &dyn View, mut cursor: VersionCursor, page_size: usize, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
+    let (mut found, mut left) = (Vec::new(), page_size);
     while 0 < left {
         let unfinished = if cursor.marker.is_some() { query::bucket(view, &cursor.bucket)? } else { None };
         let (bucket, (key_marker, version_marker)) = match unfinished.zip(cursor.marker) {

@@ -69,7 +69,7 @@ pub use background::Background;
 pub use backups::BackupAges;
 pub use cluster_status::{HealReport, NodeWork, RebalanceReport, Waiting};
 pub use fsck::{FsckReport, Problem};
-pub use lost_versions::{LostVersion, VersionCursor};
+pub use lost_versions::{LostVersion, LostVersions, VersionCursor};
 pub use queues::Queues;
 pub use repair::RepairProgress;
 pub(crate) use rewrite::RewriteHints;

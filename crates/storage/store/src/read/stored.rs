@@ -27,7 +27,7 @@ pub(crate) enum CacheUse {
 ///
 /// # Errors
 ///
-/// `Unavailable` when too few shards are readable, and `TierUnavailable` when the layout's tier does not respond.
+/// `Unavailable` when too few shards are readable. `TierUnavailable` or `LostAtTier` for a layout at a tier.
 pub(crate) async fn read_range(
     store: &BodyStore,
     layout: &Segment,

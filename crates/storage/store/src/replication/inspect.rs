@@ -19,6 +19,7 @@ use crate::layout::Layout;
 use crate::presence::Presence;
 use crate::read::layouts::PresentLayouts;
 use crate::shards::{ShardFault, Stripe};
+use crate::tier::{self, TierRange};
 
 /// Maximum number of versions in one page of an inspection.
 const VERSIONS_MAX: usize = 256;
@@ -26,6 +27,8 @@ const VERSIONS_MAX: usize = 256;
 const LOOKED_UP_STRIPES_MAX: usize = 1024;
 /// Maximum number of stripes in one page of an inspection that reads their shards.
 const READ_STRIPES_MAX: usize = 128;
+/// An inspection that reads data at a tier counts so many bytes as one stripe.
+const TIER_BYTES_PER_STRIPE: u64 = 1 << 20;
 const READS_AT_ONCE: usize = 4;
 
 /// The body and the annotations of a version, as they are stored.
@@ -37,19 +40,43 @@ pub(super) struct StoredPiece {
     pub(super) layouts: Vec<Segment>,
 }
 
-/// A stripe to inspect.
-pub(crate) struct SelectedStripe {
+/// A part of a version's data to inspect.
+pub(crate) struct Sample {
     name: Name,
-    /// The id that the version's record has for the stripe's write.
+    /// The id that the version's record has for the write that holds the data.
     write_id: WriteId,
-    stripe: Stripe,
-    shard_size: usize,
+    /// The id of that write's present layout.
+    layout_id: WriteId,
+    place: Place,
 }
 
-impl SelectedStripe {
-    /// Selects stripe `number` of `layout`, which is the present layout of a write of the version `name`.
+/// The location of a [`Sample`].
+enum Place {
+    /// A stripe on disks, and the size of its shards.
+    Disks(Stripe, usize),
+    Tier(TierRange),
+}
+
+impl Sample {
+    /// Returns the number of samples in `layout`: its stripes, or its ranges at a tier.
+    fn count(layout: &Segment) -> u32 {
+        if layout.is_at_tier() { TierRange::count(layout) } else { layout.stripe_count() }
+    }
+
+    /// Selects sample `number` of `layout`, which is the present layout of a write of the version `name`.
     pub(crate) fn new(name: Name, write_id: WriteId, layout: &Segment, number: u32) -> Self {
-        Self { name, write_id, stripe: Stripe::of(layout, number), shard_size: Layout::of(layout).shard_size(number) }
+        let place = if layout.is_at_tier() {
+            Place::Tier(TierRange::new(layout, number))
+        } else {
+            Place::Disks(Stripe::of(layout, number), Layout::of(layout).shard_size(number))
+        };
+        Self { name, write_id, layout_id: layout.write_id, place }
+    }
+
+    /// Returns the number of stripes as which the sample counts in a page.
+    fn cost(&self, depth: Depth) -> usize {
+        let (Place::Tier(TierRange { bytes, .. }), Depth::Bytes) = (&self.place, depth) else { return 1 };
+        usize::try_from((bytes.end - bytes.start).div_ceil(TIER_BYTES_PER_STRIPE)).unwrap_or(READ_STRIPES_MAX)
     }
 }
 
@@ -77,10 +104,9 @@ impl Records<'_> {
         let _reading = self.store.metadata().begin_read();
         let (id, after) = (bucket.id, position.after.clone());
         let (mut versions, has_more) = self.store.metadata().query(move |view| Ok(page(view, id, after))).await??;
-        let stripes_max = if depth == Depth::Index { LOOKED_UP_STRIPES_MAX } else { READ_STRIPES_MAX };
-        let (stripes, partial) = select(&versions, position, stripes_max);
+        let (samples, partial) = select(&versions, position, depth);
         versions.retain(|(name, _)| partial.as_ref().is_none_or(|(last, _)| name <= last));
-        let mut causes = self.inspect_stripes(&stripes, depth).await?;
+        let mut causes = self.inspect_samples(&samples, depth).await?;
         let mut refused = RefusedKeys::new();
         for (name, pieces) in &versions {
             for piece in pieces.values() {
@@ -102,10 +128,10 @@ impl Records<'_> {
         })
     }
 
-    /// Looks up the shards of `stripes`. Returns the key of a stripe that cannot be read, and the cause.
-    pub(crate) async fn first_unreadable(self, stripes: &[SelectedStripe]) -> Result<Option<(String, Cause)>> {
-        for batch in stripes.chunks(LOOKED_UP_STRIPES_MAX) {
-            if let Some((name, cause)) = self.inspect_stripes(batch, Depth::Index).await?.pop_first() {
+    /// Looks up the data of `samples`. Returns the key of one that cannot be read, and the cause.
+    pub(crate) async fn first_unreadable(self, samples: &[Sample]) -> Result<Option<(String, Cause)>> {
+        for batch in samples.chunks(LOOKED_UP_STRIPES_MAX) {
+            if let Some((name, cause)) = self.inspect_samples(batch, Depth::Index).await?.pop_first() {
                 return Ok(Some((name.key, cause)));
             }
         }
@@ -122,15 +148,38 @@ impl Records<'_> {
         read
     }
 
-    async fn inspect_stripes(self, stripes: &[SelectedStripe], depth: Depth) -> Result<BTreeMap<Name, Cause>> {
+    /// Returns the first cause for each version that has an unreadable sample.
+    async fn inspect_samples(self, samples: &[Sample], depth: Depth) -> Result<BTreeMap<Name, Cause>> {
+        let (mut stripes, mut ranges) = (Vec::new(), Vec::new());
+        for sample in samples {
+            match &sample.place {
+                Place::Disks(stripe, shard_size) => stripes.push((stripe, *shard_size)),
+                Place::Tier(range) => ranges.push(range),
+            }
+        }
+        let mut on_disks = self.inspect_stripes(&stripes, depth).await?.into_iter();
+        let at_tiers = Box::pin(tier::inspect(self.store.bodies(), ranges, depth)).await?;
+        let mut unreadable = Vec::new();
+        for sample in samples {
+            let cause = match sample.place {
+                Place::Disks(..) => on_disks.next().flatten(),
+                Place::Tier(_) => at_tiers.get(&sample.layout_id).copied(),
+            };
+            unreadable.extend(cause.map(|cause| (sample, cause)));
+        }
+        self.without_replaced(unreadable).await
+    }
+
+    /// Returns for each stripe why it cannot be read, or `None` if it can. Each comes with the size of its shards.
+    async fn inspect_stripes(self, stripes: &[(&Stripe, usize)], depth: Depth) -> Result<Vec<Option<Cause>>> {
         let mut shards = Vec::new();
-        for SelectedStripe { stripe, .. } in stripes {
+        for &(stripe, _) in stripes {
             self.store.shards().wait_for_pool(stripe.pool()).await;
             shards.extend(stripe.indices().map(|index| (stripe, index)));
         }
         let mut presences = self.store.shards().presences(&self.store.cluster().topology(), &shards).await;
         if depth == Depth::Bytes {
-            let reads: Vec<_> = stripes.iter().map(|selected| self.faults(selected).boxed()).collect();
+            let reads: Vec<_> = stripes.iter().map(|&(stripe, size)| self.faults(stripe, size).boxed()).collect();
             let faults = stream::iter(reads).buffered(READS_AT_ONCE).try_concat().await?;
             for (presence, fault) in presences.iter_mut().zip(faults) {
                 *presence = match (fault, *presence) {
@@ -140,38 +189,35 @@ impl Records<'_> {
                 };
             }
         }
-        let (mut unreadable, mut rest) = (Vec::new(), presences.as_slice());
-        for selected in stripes {
-            let own = rest.split_off(..selected.stripe.geometry.shard_count()).expect("each shard has a lookup result");
-            unreadable.extend(self.cause(&selected.stripe, own).map(|cause| (selected, cause)));
+        let (mut causes, mut rest) = (Vec::new(), presences.as_slice());
+        for (stripe, _) in stripes {
+            let own = rest.split_off(..stripe.geometry.shard_count()).expect("each shard has a lookup result");
+            causes.push(self.cause(stripe, own));
         }
-        self.without_replaced(unreadable).await
+        Ok(causes)
     }
 
-    /// Returns the first cause for each version, except for stripes whose layout the rewriter has replaced since they
-    /// were selected. Their shards are deleted without waiting for readers, and the new layout was verified.
-    async fn without_replaced(self, unreadable: Vec<(&SelectedStripe, Cause)>) -> Result<BTreeMap<Name, Cause>> {
+    /// Returns the first cause for each version, except for samples whose layout the rewriter has replaced since they
+    /// were selected. Their data is deleted without waiting for readers, and the new layout was verified.
+    async fn without_replaced(self, unreadable: Vec<(&Sample, Cause)>) -> Result<BTreeMap<Name, Cause>> {
         let mut causes = BTreeMap::new();
         if unreadable.is_empty() {
             return Ok(causes);
         }
         let layouts: BTreeSet<(WriteId, WriteId)> =
-            unreadable.iter().map(|(selected, _)| (selected.write_id, selected.stripe.write_id)).collect();
+            unreadable.iter().map(|(sample, _)| (sample.write_id, sample.layout_id)).collect();
         let replaced = self.store.bodies().replaced_among(layouts).await?;
-        for (selected, cause) in unreadable {
-            if !replaced.contains(&selected.stripe.write_id) {
-                causes.entry(selected.name.clone()).or_insert(cause);
+        for (sample, cause) in unreadable {
+            if !replaced.contains(&sample.layout_id) {
+                causes.entry(sample.name.clone()).or_insert(cause);
             }
         }
         Ok(causes)
     }
 
-    async fn faults(
-        self,
-        SelectedStripe { stripe, shard_size, .. }: &SelectedStripe,
-    ) -> Result<Vec<Option<ShardFault>>> {
+    async fn faults(self, stripe: &Stripe, shard_size: usize) -> Result<Vec<Option<ShardFault>>> {
         let _memory = self.store.bodies().budget.reserve(shard_size * stripe.geometry.shard_count()).await?;
-        Ok(self.read_shards(stripe, *shard_size).await.into_iter().map(Result::err).collect())
+        Ok(self.read_shards(stripe, shard_size).await.into_iter().map(Result::err).collect())
     }
 
     /// Returns why a stripe with these shards cannot be read, or `None` if it can.
@@ -260,29 +306,28 @@ fn page(view: &dyn View, bucket: BucketId, after: Option<Name>) -> Result<(Vec<(
     Ok((versions, found.rest.is_some()))
 }
 
-/// Selects at most `limit` stripes, starting at `position`. If the limit is reached inside a version, also returns that
-/// version and its stripe offset, as in a [`Position`].
-fn select(
-    versions: &[(Name, StoredPieces)],
-    position: &Position,
-    limit: usize,
-) -> (Vec<SelectedStripe>, Option<(Name, u64)>) {
+/// Selects the samples of one page, starting at `position`. If the page ends inside a version, also returns that
+/// version and the number of its samples that were passed, as in a [`Position`].
+fn select(versions: &[(Name, StoredPieces)], position: &Position, depth: Depth) -> (Vec<Sample>, Option<(Name, u64)>) {
+    let mut left = if depth == Depth::Index { LOOKED_UP_STRIPES_MAX } else { READ_STRIPES_MAX };
     let mut selected = Vec::new();
     for (name, pieces) in versions {
         let skipped = position.partial.as_ref().filter(|(partial, _)| partial == name).map_or(0, |(_, count)| *count);
-        let stripes = pieces.values().flat_map(stripes_of);
-        for ((write_id, layout, number), count) in stripes.zip(0..).filter(|(_, count)| skipped <= *count) {
-            if selected.len() == limit {
+        let samples = pieces.values().flat_map(samples_of);
+        for ((write_id, layout, number), count) in samples.zip(0..).filter(|(_, count)| skipped <= *count) {
+            if left == 0 {
                 return (selected, Some((name.clone(), count)));
             }
-            selected.push(SelectedStripe::new(name.clone(), write_id, layout, number));
+            let sample = Sample::new(name.clone(), write_id, layout, number);
+            left = left.saturating_sub(sample.cost(depth));
+            selected.push(sample);
         }
     }
     (selected, None)
 }
 
-/// Returns the write, the present layout and the number of each stripe of `piece`. A layout at a tier has none.
-fn stripes_of(piece: &StoredPiece) -> impl Iterator<Item = (WriteId, &Segment, u32)> {
+/// Returns the write, the present layout and the number of each sample of `piece`.
+fn samples_of(piece: &StoredPiece) -> impl Iterator<Item = (WriteId, &Segment, u32)> {
     let writes = piece.record.segments().iter().map(|segment| segment.write_id).zip(&piece.layouts);
-    writes.flat_map(|(write_id, layout)| (0..layout.stripe_count()).map(move |number| (write_id, layout, number)))
+    writes.flat_map(|(write_id, layout)| (0..Sample::count(layout)).map(move |number| (write_id, layout, number)))
 }

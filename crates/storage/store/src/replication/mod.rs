@@ -2,7 +2,7 @@
 //!
 //! This file reads the records, `receive` writes them, and `pair` adds two-way replication. `convert` translates
 //! records, and `payload` splits a request body into pieces. `inspect` finds unreadable versions, `scan` caches its
-//! result, and `repair` restores their shards from a good copy. `settings` reads the bucket settings that are copied
+//! result, and `repair` restores their data from a good copy. `settings` reads the bucket settings that are copied
 //! too. `lead` refuses version ids from the future. `backup_term` marks the snapshots of completed backups.
 
 pub(crate) mod backup_term;
@@ -22,7 +22,7 @@ use meta::{View, level, query};
 use replication_wire::protocol::{Description, Excerpt, FencingToken, SnapshotPin, Versioning};
 use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span};
 
-pub(crate) use self::inspect::SelectedStripe;
+pub(crate) use self::inspect::Sample;
 pub use self::payload::Payload;
 pub(crate) use self::scan::Scans;
 use crate::annotation::AnnotationTarget;

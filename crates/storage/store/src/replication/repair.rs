@@ -1,7 +1,8 @@
-//! Repairs the lost shards of a version in place, from the bytes of a good copy (decision 0036).
+//! Repairs the lost data of a version in place, from the bytes of a good copy (decision 0036).
 //!
-//! Encryption, compression and encoding are deterministic, so the same bytes give the shards that were lost. The bytes
-//! are first stored as a temporary write, because their checksum is known only at their end.
+//! Encryption, compression and encoding are deterministic, so the same bytes give the shards, or the objects at a
+//! tier, that were lost. The bytes are first stored as a temporary write, because their checksum is known only at their
+//! end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -9,7 +10,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use encryption::{CHUNK_SIZE, DataKeys, Ending, Protection};
 use erasure::FramedShard;
-use futures_util::TryStreamExt;
+use futures_util::{FutureExt, TryStreamExt};
 use meta::command::{RepairDone, RepairedStripe};
 use meta::record::{ObjectRecord, Segment, VersionRecord, WriteId};
 use meta::{BucketId, Command, View, query};
@@ -23,10 +24,11 @@ use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::keys::ObjectEncryption;
 use crate::layout::Layout;
-use crate::read::compressed::is_compressed;
+use crate::read::compressed::{is_compressed, slice};
 use crate::read::decrypt::name_of;
 use crate::read::layouts::PresentLayouts;
 use crate::shards::{ShardFault, Stripe};
+use crate::tier;
 use crate::write::encrypt::SegmentEncryptor;
 use crate::write::stripe_data::StripeData;
 use crate::write::stripe_writer::frame;
@@ -52,7 +54,7 @@ struct Damaged<'a> {
 }
 
 impl Records<'_> {
-    /// Repairs the unreadable stripes of `pieces` (a version's body and annotations) from the bytes in the request
+    /// Repairs the unreadable data of `pieces` (a version's body and annotations) from the bytes in the request
     /// payload. Changes no record.
     pub(super) async fn repair(
         self,
@@ -96,6 +98,10 @@ impl Records<'_> {
                 return Err(INVALID);
             }
             let damaged = Damaged { write_id: segment.write_id, layout, plain: start..start + size, encryptor };
+            if layout.is_at_tier() {
+                let source = |range| self.stored_bytes(&damaged, copy, range).boxed();
+                Box::pin(tier::repair(self.store.bodies(), layout, &source)).await?;
+            }
             for number in 0..layout.stripe_count() {
                 self.repair_stripe(&damaged, number, copy).await?;
             }
@@ -145,11 +151,7 @@ impl Records<'_> {
         let offset = u64::from(stripe.number) * capacity;
         let range = plain.start + offset..plain.end.min(plain.start + offset + capacity);
         let ending = if range.end == plain.end { Ending::Final } else { Ending::More };
-        let (reading, mut bytes) = (self.store.metadata().begin_read(), Vec::new());
-        let mut body = self.store.bodies().open(&copy.record, copy.keys.as_deref(), range, reading).await?;
-        while let Some(chunk) = body.try_next().await? {
-            bytes.extend_from_slice(&chunk);
-        }
+        let bytes = self.read_copy(copy, range).await?;
         let (codec, buffers) = (self.store.shards().codec(stripe.geometry), self.store.env().buffers.clone());
         let (encryptor, write_id, number) = (encryptor.clone(), stripe.write_id.0, stripe.number);
         let data_count = stripe.geometry.data_count();
@@ -171,6 +173,33 @@ impl Records<'_> {
             frame(&codec, &buffers, write_id, number, &data.padded)
         };
         self.store.env().blocking(encode).await
+    }
+
+    /// Computes the bytes `range` of a damaged write. They are ciphertext if the version is encrypted.
+    async fn stored_bytes(self, damaged: &Damaged<'_>, copy: &GoodCopy, range: Range<u64>) -> Result<Vec<Bytes>> {
+        let (plain, chunk_size) = (&damaged.plain, CHUNK_SIZE as u64);
+        let Some(encryptor) = damaged.encryptor.clone() else {
+            return Ok(vec![self.read_copy(copy, plain.start + range.start..plain.start + range.end).await?.into()]);
+        };
+        let stored_chunk_size = encryptor.stored_size(chunk_size);
+        let chunks = range.start / stored_chunk_size..range.end.div_ceil(stored_chunk_size);
+        let (offset, end) = (chunks.start * chunk_size, plain.end.min(plain.start + chunks.end * chunk_size));
+        let ending = if end == plain.end { Ending::Final } else { Ending::More };
+        let (bytes, buffers) =
+            (self.read_copy(copy, plain.start + offset..end).await?, self.store.env().buffers.clone());
+        let encrypt = move || encryptor.encrypt_stripe(&buffers, offset, (&bytes, ending), 1);
+        let encrypted = self.store.env().blocking(encrypt).await;
+        let position = |byte: u64| usize::try_from(byte - chunks.start * stored_chunk_size).map_err(|_| INVALID);
+        Ok(slice(&[encrypted], position(range.start)?..position(range.end)?))
+    }
+
+    async fn read_copy(self, copy: &GoodCopy, range: Range<u64>) -> Result<Vec<u8>> {
+        let (reading, mut bytes) = (self.store.metadata().begin_read(), Vec::new());
+        let mut body = self.store.bodies().open(&copy.record, copy.keys.as_deref(), range, reading).await?;
+        while let Some(chunk) = body.try_next().await? {
+            bytes.extend_from_slice(&chunk);
+        }
+        Ok(bytes)
     }
 }
 

@@ -29,7 +29,8 @@ pub(crate) struct Scans(Mutex<BTreeMap<BucketId, Scan>>);
 /// A rolling inspection of a whole bucket, which restarts when it reaches the end.
 #[derive(Clone, PartialEq)]
 struct Scan {
-    /// A hash of the reachable disks and the lost stripes. The scan is valid while it is unchanged.
+    /// A hash of the reachable disks, the lost stripes and the state of the tiers. The scan is valid while it
+    /// is unchanged.
     conditions: blake3::Hash,
     position: Position,
     is_complete: bool,
@@ -94,6 +95,7 @@ impl Records<'_> {
         let disks =
             topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.is_responsive()).map(|(disk, _)| disk.0);
         let lost = urgent.iter().filter(|entry| entry.spare_shards < 0).map(|entry| (entry.write_id.0, entry.stripe));
-        Ok(blake3::hash(&replication_wire::message::encode(&(Vec::from_iter(disks), Vec::from_iter(lost)))))
+        let conditions = (Vec::from_iter(disks), Vec::from_iter(lost), self.store.bodies().tiers.conditions());
+        Ok(blake3::hash(&replication_wire::message::encode(&conditions)))
     }
 }

@@ -1,4 +1,4 @@
-//! Checks that the objects which a restore or a merge would put can be read: their encryption keys and their shards.
+//! Checks that the objects which a restore or a merge would put can be read: their encryption keys and their data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use super::{Effect, NewObject, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::Result;
 use crate::read::layouts::PresentLayouts;
-use crate::replication::SelectedStripe;
+use crate::replication::Sample;
 
 /// Versions whose encryption keys are checked concurrently. Each may need a request to the key service.
 const KEY_CHECKS_AT_ONCE: usize = 16;
@@ -49,7 +49,7 @@ impl Snapshots<'_> {
         Ok(())
     }
 
-    /// Returns the key of an object of `effects` that has too few shards to be read, and the cause. Reads no shard.
+    /// Returns the key of an object of `effects` whose shards or tier cannot deliver it, and the cause. Reads no data.
     ///
     /// # Errors
     ///
@@ -69,8 +69,8 @@ impl Snapshots<'_> {
             // lost.
             let _reading = self.metadata.begin_read();
             let batch = batch.to_vec();
-            let stripes = self.metadata.query(move |view| sample(view, &batch)).await?;
-            if let Some(found) = self.store.records().first_unreadable(&stripes).await? {
+            let samples = self.metadata.query(move |view| sample(view, &batch)).await?;
+            if let Some(found) = self.store.records().first_unreadable(&samples).await? {
                 return Ok(Some(found));
             }
         }
@@ -98,26 +98,27 @@ fn new_objects(effects: &[Effect]) -> Vec<(&str, &NewObject)> {
     effects.iter().filter_map(|effect| Some((effect.key.as_str(), effect.new_object()?))).collect()
 }
 
-/// Returns the stripes that represent `versions`, each with its key.
+/// Returns the samples that represent `versions`, each with its key.
 ///
 /// Stripes of one placement group and epoch are on the same disks, and the manifest records the shards that are known
 /// to be missing. One stripe for each group, epoch and number of missing shards therefore represents a version of any
-/// size. A layout at a tier has no stripes, and counts as readable.
-fn sample(view: &dyn View, versions: &[(String, (BucketId, VersionName))]) -> meta::Result<Vec<SelectedStripe>> {
-    let (mut layouts, mut stripes) = (PresentLayouts::of(view)?, Vec::new());
+/// size. The lookup of one sample at a tier covers its whole layout.
+fn sample(view: &dyn View, versions: &[(String, (BucketId, VersionName))]) -> meta::Result<Vec<Sample>> {
+    let (mut layouts, mut samples) = (PresentLayouts::of(view)?, Vec::new());
     for (key, (bucket, version)) in versions {
         let found = query::version_without_body(view, *bucket, key, *version)?;
         let Some(object) = found.and_then(VersionRecord::object) else { continue };
         let (annotations, mut seen) = (annotations(view, *bucket, key, &object)?, BTreeSet::new());
         for segment in std::iter::once(&object).chain(&annotations).flat_map(ObjectRecord::segments) {
             let layout = layouts.resolve(segment)?;
+            let sample = |number| Sample::new(Name { key: key.clone(), id: None }, segment.write_id, &layout, number);
+            samples.extend(layout.is_at_tier().then(|| sample(0)));
             for (slot, number) in layout.slots.iter().zip(0..) {
                 if seen.insert((slot.group, slot.epoch, layout.spare_shards(number))) {
-                    let name = Name { key: key.clone(), id: None };
-                    stripes.push(SelectedStripe::new(name, segment.write_id, &layout, number));
+                    samples.push(sample(number));
                 }
             }
         }
     }
-    Ok(stripes)
+    Ok(samples)
 }

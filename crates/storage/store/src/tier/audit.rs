@@ -10,6 +10,7 @@ use super::connection::Connection;
 use super::connection_of;
 use super::objects::Objects;
 use super::sweep::{SweepMode, sweep};
+use crate::body_store::BodyStore;
 use crate::error::Result;
 use crate::store::Store;
 
@@ -31,14 +32,14 @@ pub(crate) struct TierAudit {
 }
 
 /// A live layout whose objects the listing must show.
-struct Expected {
+pub(super) struct Expected {
     write_id: WriteId,
     objects: Objects,
     found_count: u64,
 }
 
 /// Expected layouts, by their ids.
-type Batch = BTreeMap<WriteId, Expected>;
+pub(super) type Batch = BTreeMap<WriteId, Expected>;
 
 /// Finds the missing and the unknown objects at the tier of `pool`. It reads no object and changes nothing.
 ///
@@ -52,12 +53,12 @@ pub(crate) async fn audit(store: &Store, pool: PoolId) -> Result<TierAudit> {
     let (mut audit, mut batch, mut after) = (TierAudit::default(), Batch::new(), None);
     loop {
         let page;
-        (page, after) = store.metadata().query(move |view| expected_layouts(view, pool, after)).await?;
+        (page, after) = store.metadata().query(move |view| expected_layouts(view, pool, after, PAGE_SIZE)).await?;
         batch.extend(page);
         if PAGE_SIZE <= batch.len() || after.is_none() {
-            let missing = find_missing(store, &connection, std::mem::take(&mut batch)).await?;
+            let missing = find_missing(store.bodies(), &connection, std::mem::take(&mut batch)).await?;
             audit.missing_count += missing.len() as u64;
-            audit.missing.extend(missing.into_iter().take(NAMED_MAX - audit.missing.len()));
+            audit.missing.extend(missing.into_values().take(NAMED_MAX - audit.missing.len()));
         }
         if after.is_none() {
             break;
@@ -71,9 +72,14 @@ pub(crate) async fn audit(store: &Store, pool: PoolId) -> Result<TierAudit> {
     Ok(audit)
 }
 
-/// Returns the live layouts of `pool` in one page of the index, and the position after which the next page starts.
-fn expected_layouts(view: &dyn View, pool: PoolId, after: Option<WriteId>) -> meta::Result<(Batch, Option<WriteId>)> {
-    let (writes, next) = query::live_writes(view, after, PAGE_SIZE)?;
+/// Returns the live layouts of `pool` among `limit` entries of the index, and the position of the next entries.
+pub(super) fn expected_layouts(
+    view: &dyn View,
+    pool: PoolId,
+    after: Option<WriteId>,
+    limit: usize,
+) -> meta::Result<(Batch, Option<WriteId>)> {
+    let (writes, next) = query::live_writes(view, after, limit)?;
     let expected = writes.iter().filter_map(|write| {
         let (objects, _) = Objects::of(&write.layout).ok().filter(|(_, tier)| tier.pool == pool)?;
         Some((objects.layout, Expected { write_id: write.write_id, objects, found_count: 0 }))
@@ -81,27 +87,36 @@ fn expected_layouts(view: &dyn View, pool: PoolId, after: Option<WriteId>) -> me
     Ok((expected.collect(), next))
 }
 
-/// Returns the writes of `batch` whose layouts are incomplete. A layout that is live both before and after the listing
-/// has been complete throughout, so concurrent uploads and deletions cause no false report.
-async fn find_missing(store: &Store, connection: &Connection, mut batch: Batch) -> Result<Vec<WriteId>> {
-    let Some((&first, &last)) = batch.keys().next().zip(batch.keys().next_back()) else { return Ok(Vec::new()) };
+/// Returns the incomplete layouts of `batch`, each with its write. A layout that is live both before and after the
+/// listing has been complete throughout, so concurrent uploads and deletions cause no false report.
+pub(super) async fn find_missing(
+    store: &BodyStore,
+    connection: &Connection,
+    mut batch: Batch,
+) -> Result<BTreeMap<WriteId, WriteId>> {
+    let Some(&first) = batch.keys().next() else { return Ok(BTreeMap::new()) };
     let (mut listing, mut reached) = (connection.list_from(first), first);
-    while reached <= last
+    while batch.range(reached..).next().is_some()
         && let Some(page) = listing.next().await?
     {
         for (name, size) in page.iter().filter_map(|listed| Some((listed.name?, listed.size))) {
             reached = name.layout;
             if let Some(expected) = batch.get_mut(&name.layout) {
                 expected.found_count += u64::from(expected.objects.includes(name, size));
+                if expected.found_count == expected.objects.count() {
+                    batch.remove(&name.layout);
+                }
             }
         }
     }
-    batch.retain(|_, expected| expected.found_count < expected.objects.count());
-    let still_live = store.metadata().query(move |view| {
-        let mut missing = Vec::new();
+    if batch.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let still_live = store.metadata.query(move |view| {
+        let mut missing = BTreeMap::new();
         for (layout, Expected { write_id, .. }) in batch {
             if query::live_write(view, write_id)?.is_some_and(|write| write.layout.write_id == layout) {
-                missing.push(write_id);
+                missing.insert(layout, write_id);
             }
         }
         Ok(missing)

@@ -10,6 +10,7 @@ use meta::record::WriteId;
 use parking_lot::Mutex;
 
 use super::bucket::{TierBucket, TierError, TierFuture};
+use super::findings::Findings;
 use super::objects::{ObjectName, folder};
 use super::request::TierAddress;
 use super::unavailable;
@@ -33,6 +34,7 @@ pub(super) struct Connection {
     outage: Mutex<Option<Error>>,
     /// The lock of the single read that may try a tier that is down.
     trial: tokio::sync::Mutex<()>,
+    pub(super) findings: Mutex<Findings>,
 }
 
 /// An object below the prefix of this cluster.
@@ -58,7 +60,13 @@ impl Connection {
         timeout: Duration,
     ) -> Self {
         let root = format!("{}{cluster:032x}/", address.prefix);
-        Self { bucket, address, root, clock, timeout, outage: Mutex::default(), trial: tokio::sync::Mutex::default() }
+        let (outage, trial, findings) = Default::default();
+        Self { bucket, address, root, clock, timeout, outage, trial, findings }
+    }
+
+    /// Returns whether the last read has failed because of the tier.
+    pub(super) fn is_down(&self) -> bool {
+        self.outage.lock().is_some()
     }
 
     /// Returns the key of an object within the bucket.
@@ -104,7 +112,7 @@ impl Connection {
 
     /// Returns the error for an object that a working tier cannot deliver.
     pub(super) fn damaged(&self, key: &str, problem: &str) -> Error {
-        Error::Unavailable { reason: format!("the object {key} of the tier {} {problem}", self.address) }
+        Error::LostAtTier { reason: format!("the object {key} of the tier {} {problem}", self.address) }
     }
 
     /// Returns the lock of the trial if the tier is down, and `None` if it works.
@@ -112,7 +120,7 @@ impl Connection {
         let Some(outage) = self.outage.lock().clone() else { return Ok(None) };
         tokio::select! {
             biased;
-            trial = self.trial.lock() => Ok(self.outage.lock().is_some().then_some(trial)),
+            trial = self.trial.lock() => Ok(self.is_down().then_some(trial)),
             () = async { self.clock.sleep(TRIAL_WAIT).await } => Err(outage),
         }
     }
@@ -127,6 +135,9 @@ impl Connection {
                 Err(TierError::Failed { reason: format!("no response within {} s", deadline.as_secs()) })
             }
         };
+        if !matches!(outcome, Err(TierError::Failed { .. })) {
+            self.findings.lock().note_response();
+        }
         let result = if outcome.is_ok() { "ok" } else { "error" };
         metrics::counter!("stonecrop_tier_requests_total", "operation" => operation, "result" => result).increment(1);
         outcome.map_err(|error| match error {
@@ -208,7 +219,7 @@ mod tests {
     async fn a_missing_object_is_not_an_outage() {
         let (_, connection) = connect(Arc::new(RealClock::new())).await;
         let read = connection.get(ObjectName { number: 1, ..NAME }, 0..4).await;
-        assert!(matches!(read, Err(Error::Unavailable { .. })));
-        assert!(connection.outage.lock().is_none());
+        assert!(matches!(read, Err(Error::LostAtTier { .. })));
+        assert!(!connection.is_down());
     }
 }

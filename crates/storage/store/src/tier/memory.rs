@@ -39,6 +39,7 @@ struct State {
     objects: BTreeMap<String, Bytes>,
     fault: Option<TierFault>,
     read_count: u64,
+    list_count: u64,
 }
 
 struct MemoryBucket {
@@ -71,6 +72,11 @@ impl MemoryTier {
     /// Returns the number of GET requests so far, including those that failed.
     pub fn read_count(&self) -> u64 {
         self.state.lock().read_count
+    }
+
+    /// Returns the number of LIST requests so far, including those that failed.
+    pub fn list_count(&self) -> u64 {
+        self.state.lock().list_count
     }
 
     pub(super) fn bucket(&self, address: &TierAddress) -> Arc<dyn TierBucket> {
@@ -133,6 +139,7 @@ impl TierBucket for MemoryBucket {
     }
 
     fn list<'a>(&'a self, prefix: &'a str, after: &'a str) -> TierFuture<'a, Vec<TierObject>> {
+        self.tier.state.lock().list_count += 1;
         self.serve(|state| {
             let (prefix, after) = (self.url_of(prefix), self.url_of(after));
             let start = if after < prefix { Bound::Included(prefix.clone()) } else { Bound::Excluded(after) };

@@ -2,16 +2,23 @@
 //!
 //! `prepare` tests a bucket and seals its credentials before a class may use it. The rewriter then calls `upload`, and
 //! later `delete`. Readers call `read`. `audit` finds missing objects, and `sweep` deletes the objects that crashes
-//! left. All requests pass through a `connection` to a [`TierBucket`], which the crate `tier` implements with S3.
+//! left. `inspect` determines whether certain layouts are readable, with the help of earlier `findings`, and `repair`
+//! uploads lost objects again. All requests pass through a `connection` to a [`TierBucket`], which the crate `tier`
+//! implements with S3.
 //!
 //! Invariants:
 //!
 //! * A tier receives no names and no plaintext, and every byte that is read from it is authenticated.
+//! * Data counts as lost only if its tier responds. A tier that fails makes it unavailable.
 //! * A request to a tier has a deadline, and holds no memory that requests for local data need.
 
 mod audit;
 mod bucket;
 mod connection;
+mod findings;
+#[cfg(test)]
+mod golden_tests;
+mod inspect;
 mod key_usage;
 mod memory;
 mod objects;
@@ -28,10 +35,10 @@ use std::time::Duration;
 use cluster::Cluster;
 use env::Env;
 use meta::query::{self, Classes};
-use meta::record::{PoolState, TierPool};
+use meta::record::{PoolState, TierPool, WriteId};
 use parking_lot::Mutex;
 use placement::PoolId;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::body_store::BodyStore;
 use crate::budget::MemoryBudget;
@@ -41,13 +48,15 @@ use crate::store::{Store, StoreConfig};
 pub(crate) use audit::{TierAudit, audit};
 pub use bucket::{TierBucket, TierConnector, TierError, TierFuture, TierObject};
 use connection::Connection;
+use findings::Findings;
+pub(crate) use inspect::{TierRange, inspect};
 pub(crate) use key_usage::{KEY_USAGE_CURSOR, key_usage};
 pub use memory::{MemoryTier, TierFault};
 pub(crate) use prepare::prepare;
 pub(crate) use read::{READ_SIZE_MAX, read};
 pub use request::{TierAddress, TierRequest};
 pub use sweep::{SweepMode, SweepReport};
-pub(crate) use upload::{delete, upload};
+pub(crate) use upload::{delete, repair, upload};
 
 /// The connections of this process to tiers, and the memory for requests to them.
 pub(crate) struct Tiers {
@@ -63,6 +72,8 @@ pub(crate) struct Tiers {
     pub(crate) budget: MemoryBudget,
     /// Memory for the objects that are being uploaded, with one permit per byte.
     upload_memory: Semaphore,
+    /// The signal that this node has found a loss or has repaired one, which outdates the last audit.
+    pub(crate) changes: Notify,
 }
 
 /// Connects a store to tiers, and deletes the objects that crashes have left there.
@@ -96,6 +107,31 @@ impl Tiers {
             connections: Mutex::default(),
             budget: MemoryBudget::new(config.memory_size_max, 4 * READ_SIZE_MAX, config.timeout, env.clock.clone()),
             upload_memory: Semaphore::new(upload::MEMORY_SIZE),
+            changes: Notify::new(),
+        }
+    }
+
+    /// Returns a value that changes when this node learns of a loss at a tier, and when reads begin or cease to fail.
+    pub(crate) fn conditions(&self) -> Vec<(PoolId, u64, bool)> {
+        let connections = self.connections.lock();
+        let all = connections.iter().map(|(pool, (_, it))| (*pool, it.findings.lock().revision(), it.is_down()));
+        all.filter(|(_, revision, is_down)| 0 < *revision || *is_down).collect()
+    }
+
+    /// Informs inspections that the leader's last audit of `pool` has found so many incomplete writes.
+    pub(crate) fn note_audit(&self, pool: PoolId, missing_count: u64, missing: &[WriteId]) {
+        if let Some((_, connection)) = self.connections.lock().get(&pool) {
+            connection.findings.lock().note_audit(missing_count, missing);
+        }
+    }
+
+    /// Updates the findings of `connection`, and signals a loss that is new.
+    fn note(&self, connection: &Connection, update: impl FnOnce(&mut Findings)) {
+        let mut findings = connection.findings.lock();
+        let before = findings.revision();
+        update(&mut findings);
+        if findings.revision() != before {
+            self.changes.notify_one();
         }
     }
 
@@ -134,6 +170,11 @@ async fn connection_of(store: &BodyStore, pool: PoolId) -> Result<Arc<Connection
     connections.retain(|pool, _| classes.tier(*pool).is_some());
     connections.insert(pool, (settings.clone(), connection.clone()));
     Ok(connection)
+}
+
+/// Returns whether `layout` is the present layout of a live write. The objects of other layouts may have been deleted.
+async fn is_live(store: &BodyStore, layout: WriteId) -> Result<bool> {
+    store.metadata.query(move |view| Ok(query::write_of_layout(view, layout)?.is_some())).await
 }
 
 /// Returns the URL and the credentials for `pool`. The credentials of a closed pool cannot be changed, so it uses those

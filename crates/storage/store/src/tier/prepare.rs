@@ -64,7 +64,7 @@ async fn is_stored_locally(store: &Store, connection: &Connection, name: ObjectN
 
 fn refusal(error: Error) -> Error {
     match error {
-        Error::TierUnavailable { reason } | Error::Unavailable { reason } => {
+        Error::TierUnavailable { reason } | Error::LostAtTier { reason } | Error::Unavailable { reason } => {
             Error::ClassRefused { reason: format!("the test of the tier failed: {reason}") }
         }
         error => error,

@@ -10,10 +10,11 @@ use meta::record::Segment;
 use tokio::sync::oneshot;
 
 use super::connection::Connection;
-use super::connection_of;
 use super::objects::{OBJECT_SIZE, ObjectName, Objects, chunk_format, in_memory};
+use super::{connection_of, is_live};
 use crate::body_store::BodyStore;
 use crate::error::{Error, Result};
+use crate::read::stored::memory_size;
 
 /// The largest range that a download reads from a tier at once, in bytes.
 pub(crate) const READ_SIZE_MAX: usize = 8 << 20;
@@ -23,7 +24,7 @@ pub(crate) const READ_SIZE_MAX: usize = 8 << 20;
 ///
 /// # Errors
 ///
-/// `TierUnavailable` if the tier is down. `Unavailable` if an object is missing or corrupt, or if the layout's key was
+/// `TierUnavailable` if the tier is down. `LostAtTier` if an object is missing or corrupt, or if the layout's key was
 /// wrapped under a master key that is lost.
 pub(crate) async fn read(store: &BodyStore, layout: &Segment, range: Range<u64>) -> Result<Vec<Bytes>> {
     let (objects, tier) = Objects::of(layout)?;
@@ -38,26 +39,48 @@ pub(crate) async fn read(store: &BodyStore, layout: &Segment, range: Range<u64>)
     let (mut pieces, mut start) = (Vec::new(), range.start);
     while start < range.end {
         let end = range.end.min(objects.range(start / OBJECT_SIZE).end);
-        pieces.push(read_object(store.env(), &connection, cipher.clone(), objects, start..end).await?);
+        pieces.push(read_object(store, &connection, cipher.clone(), objects, start..end).await?);
         start = end;
     }
     Ok(pieces)
 }
 
-/// Fetches and decrypts the chunks that cover `range`, which lies within one object.
+/// Reads the bytes `range` of a layout, and returns whether the tier has them intact.
+///
+/// # Errors
+///
+/// `TierUnavailable`, `SlowDown`.
+pub(super) async fn is_intact(store: &BodyStore, layout: &Segment, range: Range<u64>) -> Result<bool> {
+    for start in range.clone().step_by(READ_SIZE_MAX) {
+        let bytes = start..range.end.min(start + READ_SIZE_MAX as u64);
+        let _memory = store.tiers.budget.reserve(memory_size(layout, &bytes)).await?;
+        match read(store, layout, bytes).await {
+            Ok(_) => {}
+            Err(Error::LostAtTier { .. }) => return Ok(false),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(true)
+}
+
+/// Fetches and decrypts the chunks that cover `range`, which lies within one object. Inspections learn the outcome.
 async fn read_object(
-    env: &Env,
+    store: &BodyStore,
     connection: &Arc<Connection>,
     cipher: Arc<SegmentCipher>,
     objects: Objects,
     range: Range<u64>,
 ) -> Result<Bytes> {
     const CHUNK: u64 = CHUNK_SIZE as u64;
-    let number = range.start / OBJECT_SIZE;
+    let (env, number) = (store.env(), range.start / OBJECT_SIZE);
     let (name, whole) = (objects.name(number), objects.range(number));
     let within = range.start - whole.start..range.end - whole.start;
     let chunks = chunk_format().covering(&within, whole.end - whole.start);
-    let encrypted = fetch(env, connection.clone(), name, chunks).await?;
+    let fetched = fetch(env, connection.clone(), name, chunks).await;
+    if matches!(fetched, Err(Error::LostAtTier { .. })) && is_live(store, objects.layout).await? {
+        store.tiers.note(connection, |findings| findings.note_missing(objects.layout));
+    }
+    let encrypted = fetched?;
     let (first, ending) = (range.start / CHUNK, objects.ending(range.end.next_multiple_of(CHUNK)));
     let wanted = in_memory(range.start - first * CHUNK)..in_memory(range.end - first * CHUNK);
     let buffers = env.buffers.clone();
@@ -65,11 +88,14 @@ async fn read_object(
         let mut plain = buffers.take(encrypted.len());
         cipher.decrypt(first, &[encrypted], ending, plain.as_mut()).map(|_| plain.into_bytes(wanted))
     };
-    env.blocking(decrypt).await.map_err(|_| {
+    let Ok(plain) = env.blocking(decrypt).await else {
         let error = connection.damaged(&connection.key(name), "is corrupt");
         tracing::error!(%error, "cannot decrypt data from a tier");
-        error
-    })
+        store.tiers.note(connection, |findings| findings.note_corrupt(objects.layout, range, env.clock.monotonic()));
+        return Err(error);
+    };
+    store.tiers.note(connection, |findings| findings.note_intact(objects.layout, &range));
+    Ok(plain)
 }
 
 /// Sends a GET in a task of its own, which ends when the returned future is dropped.

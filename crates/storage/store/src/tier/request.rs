@@ -85,7 +85,11 @@ impl fmt::Debug for TierRequest {
 
 impl TierAddress {
     /// Parses a URL. An error never quotes it, because it may contain a password or a signature.
-    fn parse(url: &str) -> Result<Self> {
+    ///
+    /// # Errors
+    ///
+    /// `ClassRefused` if the URL is malformed.
+    pub fn parse(url: &str) -> Result<Self> {
         let invalid = |problem: &str| Error::ClassRefused {
             reason: format!("the URL of the tier {problem}; its form is https://HOST[:PORT]/BUCKET[/PREFIX]"),
         };

@@ -1,20 +1,25 @@
-//! Copies a layout to a tier, and deletes it there.
+//! Copies a layout to a tier, repairs it, and deletes it there.
 //!
 //! An upload is not read back, because providers charge for reads. Instead, the ciphertext is hashed, decrypted again
 //! and compared with its source, and the tier verifies the hash.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use encryption::{CHUNK_SIZE, Ending, SegmentCipher};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use md5::{Digest, Md5};
 use meta::record::{Coding, Segment, TierLayout};
 use placement::PoolId;
+use tokio::sync::SemaphorePermit;
 
 use super::connection::Connection;
-use super::connection_of;
 use super::objects::{Objects, chunk_format, in_memory};
+use super::read::is_intact;
+use super::{connection_of, is_live};
 use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
 use crate::error::{Error, Result};
@@ -25,6 +30,9 @@ pub(super) const MEMORY_SIZE: usize = 50 << 20;
 
 /// The bytes that are read and encrypted in one step. The value is a multiple of the chunk size.
 const STEP_SIZE: u64 = 4 << 20;
+
+/// A function that reads a range of the bytes that a layout holds.
+type Source<'a> = dyn Fn(Range<u64>) -> BoxFuture<'a, Result<Vec<Bytes>>> + Sync + 'a;
 
 /// The ciphertext of one object, and its digest.
 struct Ciphertext {
@@ -45,11 +53,11 @@ pub(crate) async fn upload(store: &BodyStore, write: &ActiveWrite, pool: PoolId,
     let wrapped_key = key.create_layout_key(objects.layout.0);
     let cipher = Arc::new(key.layout_cipher(&wrapped_key, objects.layout.0)?);
     let mut sent_count = 0;
+    let source = |range| read_range(store, old, range, CacheUse::Bypass).boxed();
     let sent = async {
         for number in 0..objects.count() {
-            let size = u32::try_from(objects.stored_size(number)).expect("an object is smaller than 4 GiB");
-            let _memory = store.tiers.upload_memory.acquire_many(size).await.map_err(|_| Error::SlowDown)?;
-            let Ciphertext { bytes, md5, .. } = encrypt(store, old, cipher.clone(), objects, number).await?;
+            let _memory = reserve(store, objects, number).await?;
+            let Ciphertext { bytes, md5, .. } = encrypt(store, &source, cipher.clone(), objects, number).await?;
             sent_count += 1;
             connection.put(objects.name(number), bytes.into(), md5.finalize().into()).await?;
         }
@@ -73,6 +81,33 @@ pub(crate) async fn upload(store: &BodyStore, write: &ActiveWrite, pool: PoolId,
     })
 }
 
+/// Uploads the missing and the corrupt objects of a layout again, with the bytes of a good copy. Encryption is
+/// deterministic, so each object gets its former contents. Intact objects are not written, and nothing is deleted.
+///
+/// # Errors
+///
+/// `TierUnavailable`, and the errors of `source`. `Key` if the layout's key was wrapped under a lost master key.
+pub(crate) async fn repair(store: &BodyStore, layout: &Segment, source: &Source<'_>) -> Result<()> {
+    let (objects, tier) = Objects::of(layout)?;
+    let connection = connection_of(store, tier.pool).await?;
+    let cipher = Arc::new(store.tiers.keys.tier_key()?.layout_cipher(&tier.wrapped_key, objects.layout.0)?);
+    for number in 0..objects.count() {
+        if is_intact(store, layout, objects.range(number)).await? {
+            continue;
+        }
+        // The rewriter may have replaced the layout and deleted its objects while the good copy was being received.
+        if !is_live(store, objects.layout).await? {
+            return Ok(());
+        }
+        let _memory = reserve(store, objects, number).await?;
+        let Ciphertext { bytes, md5, .. } = encrypt(store, source, cipher.clone(), objects, number).await?;
+        connection.put(objects.name(number), bytes.into(), md5.finalize().into()).await?;
+    }
+    connection.findings.lock().note_repaired(objects.layout);
+    store.tiers.changes.notify_one();
+    Ok(())
+}
+
 /// Deletes all objects of a layout at a tier. It can be repeated.
 ///
 /// # Errors
@@ -91,10 +126,16 @@ async fn delete_first(connection: &Connection, objects: Objects, count: u64) -> 
     Ok(())
 }
 
-/// Reads the bytes of the object `number` from `old`, and encrypts them.
+/// Reserves the memory for the upload of the object `number`.
+async fn reserve(store: &BodyStore, objects: Objects, number: u64) -> Result<SemaphorePermit<'_>> {
+    let size = u32::try_from(objects.stored_size(number)).expect("an object is smaller than 4 GiB");
+    store.tiers.upload_memory.acquire_many(size).await.map_err(|_| Error::SlowDown)
+}
+
+/// Reads the bytes of the object `number` from `source`, and encrypts them.
 async fn encrypt(
     store: &BodyStore,
-    old: &Segment,
+    source: &Source<'_>,
     cipher: Arc<SegmentCipher>,
     objects: Objects,
     number: u64,
@@ -104,7 +145,7 @@ async fn encrypt(
     let mut ciphertext = Ciphertext { cipher, bytes, md5: Md5::new() };
     for start in range.clone().step_by(in_memory(STEP_SIZE)) {
         let end = range.end.min(start + STEP_SIZE);
-        let pieces = read_range(store, old, start..end, CacheUse::Bypass).await?;
+        let pieces = source(start..end).await?;
         let size: usize = pieces.iter().map(Bytes::len).sum();
         if size as u64 != end - start {
             return Err(Error::Unavailable { reason: format!("a read of {} bytes returned {size}", end - start) });

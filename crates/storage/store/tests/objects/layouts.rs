@@ -54,10 +54,24 @@ async fn put_parts(node: &Node, body: &[u8], protection: Option<&Protection>) {
     node.store.uploads().complete(&bucket, &upload.id, request).await.unwrap();
 }
 
-async fn unreadable_versions(node: &Node, depth: Depth) -> Vec<(String, Cause)> {
+pub async fn unreadable_versions(node: &Node, depth: Depth) -> Vec<(String, Cause)> {
     let inspection = node.store.records().inspect(&node.bucket().await, &Position::default(), depth).await.unwrap();
     assert_eq!(inspection.next, None);
     inspection.unreadable.into_iter().map(|(name, cause)| (name.key, cause)).collect()
+}
+
+pub async fn lost_versions(node: &Node) -> Vec<String> {
+    let page = node.maintenance.lost_versions(VersionCursor::default()).await.unwrap();
+    page.versions.iter().map(ToString::to_string).collect()
+}
+
+/// Repairs the first version of the bucket with the bytes `body`.
+pub async fn repair_first(node: &Node, body: &[u8]) -> store::Result<()> {
+    let (bucket, records) = (node.bucket().await, node.store.records());
+    let record = records.changes(&bucket, Span::default()).await.unwrap().changes.remove(0).after.unwrap();
+    let repair = Write::Repair(Box::new(record.clone()), record.pieces_beyond(None));
+    let payload = Payload::new(Box::new(Bytes::copy_from_slice(body)));
+    records.receive((&bucket, FencingToken { source: 1, round: 1 }), &repair, None, payload).await
 }
 
 /// Deletes the shards with an index below `count` of every stripe.
@@ -173,16 +187,11 @@ async fn a_rewritten_object_that_is_lost_is_named_and_repaired_from_a_good_copy(
 
         node.maintenance.shard_auditor().run().await.unwrap();
         assert_eq!(node.maintenance.unreadable_objects().await.unwrap().names, ["bucket/parts"]);
-        let (lost, _) = node.maintenance.lost_versions(VersionCursor::default()).await.unwrap();
-        assert_eq!(Vec::from_iter(lost.iter().map(ToString::to_string)), ["bucket/parts"]);
+        assert_eq!(lost_versions(&node).await, ["bucket/parts"]);
         assert_eq!(node.maintenance.fsck().await.unwrap().lost_objects, ["bucket/parts"]);
         assert_eq!(unreadable_versions(&node, Depth::Index).await, [("parts".to_owned(), Cause::ShardsLost)]);
 
-        let (bucket, records) = (node.bucket().await, node.store.records());
-        let record = records.changes(&bucket, Span::default()).await.unwrap().changes.remove(0).after.unwrap();
-        let repair = Write::Repair(Box::new(record.clone()), record.pieces_beyond(None));
-        let payload = Payload::new(Box::new(Bytes::from(body.clone())));
-        records.receive((&bucket, FencingToken { source: 1, round: 1 }), &repair, None, payload).await.unwrap();
+        repair_first(&node, &body).await.unwrap();
         assert!(node.get("parts").await.unwrap() == body, "{protection:?}");
         assert!(node.maintenance.fsck().await.unwrap().is_clean());
     }

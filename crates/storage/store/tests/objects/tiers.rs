@@ -5,10 +5,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use encryption::Protection;
 use env::{Entropy, SeededEntropy};
+use replication_wire::readability::{Cause, Depth, Readability};
 use store::class::{ClassRequest, Consent, StorageClass};
 use store::tier::{MemoryTier, SweepMode, SweepReport, TierFault, TierRequest};
-use store::{ByteRange, Error, Freshness, GetRequest, PutRequest, Result};
+use store::{ByteRange, Error, Freshness, GetRequest, PutRequest, Result, VersionCursor};
 
+use crate::layouts::{lost_versions, repair_first, unreadable_versions};
 use crate::node::{Node, bytes};
 
 const MIB: usize = 1 << 20;
@@ -59,6 +61,11 @@ impl Tiered {
 
     async fn sweep(&self, mode: SweepMode) -> SweepReport {
         self.node.store.tiers().sweep(&request(), mode).await.unwrap()
+    }
+
+    async fn is_readable(&self) -> bool {
+        let readability = self.node.store.records().readability(&self.node.bucket().await).await.unwrap();
+        matches!(readability, Readability::Readable)
     }
 
     async fn end_intent_epoch(&self) {
@@ -112,7 +119,7 @@ async fn a_tier_sees_no_plaintext_and_cannot_substitute_bytes() {
     tiered.tier.insert(first_url, second.clone());
     tiered.tier.insert(second_url, second.slice(..70_000));
     for key in ["one", "other"] {
-        assert!(matches!(tiered.node.get(key).await, Err(Error::Unavailable { .. })), "{key}");
+        assert!(matches!(tiered.node.get(key).await, Err(Error::LostAtTier { .. })), "{key}");
     }
 }
 
@@ -163,6 +170,11 @@ async fn a_sweep_deletes_only_unknown_objects_whose_intent_epoch_is_over() {
     tiered.end_intent_epoch().await;
     let expected = SweepReport { objects: 1, bytes: orphan.len() as u64, kept: 5, recent: 0 };
     assert_eq!(tiered.sweep(SweepMode::DryRun).await, expected);
+    let (rewriter, before) = (tiered.node.maintenance.rewriter(), tiered.node.maintenance.health_status());
+    rewriter.audit_tiers().await.unwrap();
+    let status = rewriter.report(Freshness::LastPass).await.unwrap().add_to(before.clone());
+    assert!(status.sentence().contains("has unused objects (1;"), "{status:?}");
+    assert_eq!((status.state, status.warnings), (before.state, Vec::new()));
     assert_eq!(tiered.sweep(SweepMode::Delete).await, expected);
     assert_eq!(tiered.tier.objects(), kept);
 }
@@ -217,4 +229,76 @@ async fn key_usage_shows_that_a_tier_needs_the_master_key() {
         rows.extend(page.into_iter().map(|row| (row.key, row.bucket, row.versions, row.unreadable)));
     }
     assert_eq!(rows, [("(master)".to_owned(), request().url, 1, 0)]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_missing_object_is_named_and_gets_its_former_bytes_from_a_good_copy() {
+    let body = bytes(1, 17 * MIB + 5);
+    for (protection, number) in [(None, 0), (Some(Protection::S3), 0), (Some(Protection::S3), 1)] {
+        let (tiered, lost) = (Tiered::start().await, [("key".to_owned(), Cause::ShardsLost)]);
+        tiered.put("key", &body, protection).await;
+        tiered.settle().await;
+        assert!(tiered.is_readable().await);
+        let objects = tiered.tier.objects();
+        tiered.tier.remove(objects.keys().nth(number).unwrap());
+        assert!(!tiered.is_readable().await);
+        assert_eq!(unreadable_versions(&tiered.node, Depth::Index).await, lost);
+        assert_eq!(lost_versions(&tiered.node).await, ["bucket/key"]);
+        assert_eq!(tiered.tier.read_count(), 1, "only the test of the tier has read an object");
+        assert_eq!(unreadable_versions(&tiered.node, Depth::Bytes).await, lost);
+
+        repair_first(&tiered.node, &body).await.unwrap();
+        assert!(tiered.tier.objects() == objects, "object {number}");
+        assert!(tiered.is_readable().await && lost_versions(&tiered.node).await.is_empty());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_corrupt_object_is_lost_once_a_read_has_found_it_and_only_the_right_bytes_repair_it() {
+    let (tiered, body) = (Tiered::start().await, bytes(1, 100_000));
+    tiered.put("key", &body, None).await;
+    tiered.settle().await;
+    let (url, object) = tiered.tier.objects().pop_first().unwrap();
+    tiered.tier.insert(&url, bytes(2, object.len()).into());
+    assert_eq!(unreadable_versions(&tiered.node, Depth::Bytes).await, [("key".to_owned(), Cause::ShardsLost)]);
+    let read_count = tiered.tier.read_count();
+    assert!(!tiered.is_readable().await);
+    assert_eq!(lost_versions(&tiered.node).await, ["bucket/key"]);
+    assert_eq!(tiered.tier.read_count(), read_count);
+
+    assert!(matches!(repair_first(&tiered.node, &bytes(3, body.len())).await, Err(Error::ChecksumMismatch { .. })));
+    repair_first(&tiered.node, &body).await.unwrap();
+    assert!(tiered.is_readable().await && tiered.node.get("key").await.unwrap() == body);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_data_at_a_tier_that_is_down_is_neither_readable_nor_lost() {
+    let (tiered, body) = (Tiered::start().await, bytes(1, 100_000));
+    tiered.put("cold", &body, None).await;
+    tiered.node.put("warm", body.clone()).await.unwrap();
+    tiered.settle().await;
+    assert!(tiered.is_readable().await);
+    tiered.tier.set_fault(Some(TierFault::Down));
+    assert!(!tiered.is_readable().await);
+    for depth in [Depth::Index, Depth::Bytes] {
+        assert_eq!(unreadable_versions(&tiered.node, depth).await, [("cold".to_owned(), Cause::Unavailable)]);
+    }
+    let page = tiered.node.maintenance.lost_versions(VersionCursor::default()).await.unwrap();
+    assert_eq!((page.versions, page.unavailable_tiers), (Vec::new(), [request().url].into()));
+    assert!(matches!(repair_first(&tiered.node, &body).await, Err(Error::TierUnavailable { .. })));
+    tiered.tier.set_fault(None);
+    assert_eq!(unreadable_versions(&tiered.node, Depth::Bytes).await, []);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_inspection_lists_each_object_once_and_reads_none() {
+    let tiered = Tiered::start().await;
+    for key in 0..12 {
+        tiered.put(&format!("key-{key}"), &bytes(1, 20_000), None).await;
+    }
+    tiered.settle().await;
+    let (list_count, read_count) = (tiered.tier.list_count(), tiered.tier.read_count());
+    assert!(tiered.is_readable().await);
+    // A page of this tier has three objects.
+    assert_eq!((tiered.tier.list_count(), tiered.tier.read_count()), (list_count + 4, read_count));
 }

@@ -1,5 +1,6 @@
-//! `stonecrop admin heal lost`: lists objects that have lost more shards than their parity, with recovery advice.
+//! `stonecrop admin heal lost`: lists objects whose data is lost, on disks or at a tier, with recovery advice.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::process::ExitCode;
 
@@ -15,25 +16,23 @@ use crate::terminal::{self, plain};
 
 const INCOMPLETE: &str = "The list is incomplete: repair has not examined all unreadable objects.\n\
                           Reconnect or replace the missing disks, and run `stonecrop admin heal start --wait`.";
+const RESTORE: &str = "Restore them from a backup (`stonecrop backup restore`) or a replica, or delete them.";
 
 /// Prints one line for each lost object version. The recovery advice goes to standard error.
 pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     // The cluster status is read first, so that the list of lost versions has everything that repair had found by then.
     let seen: Overview = read(&terminal::plain_response(&session.request(Request::get("cluster")).await?))?;
-    let (mut request, mut count) = (Some(Request::of(&arguments.command)), 0);
-    while let Some(asked) = request.take() {
-        let LostVersions { versions, next } = read(&session.request(asked).await?)?;
-        for version in &versions {
-            if arguments.json { terminal::print_json_line(version)? } else { terminal::print(&line(version)) }
-        }
-        count += versions.len();
-        request = next.map(|next| Request::of(&arguments.command).with_query(&format!("after={next}")));
-    }
+    let (count, unavailable_tiers) = print_versions(session, arguments).await?;
     let status: HealStatus = read(&terminal::plain_response(&session.request(Request::get("heal")).await?))?;
     if let Some(unreadable) = &status.unreadable {
         // If no version was listed, only snapshots or unfinished uploads have the unreadable data, so print their names
         // too.
         eprint!("{}", if 0 < count { advice(unreadable) } else { names(unreadable)? + &advice(unreadable) });
+    } else if 0 < count {
+        eprintln!("The data of these objects is missing or corrupt.\n{RESTORE}");
+    }
+    for url in &unavailable_tiers {
+        eprintln!("The list is incomplete: the tier {} is unavailable.", plain(url));
     }
     // The list may be incomplete: repair finds a lost stripe only when it rebuilds the stripe, which needs a disk for
     // the slot.
@@ -42,11 +41,26 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
     if let Some(verdict) = unexamined {
         eprintln!("{}\n{INCOMPLETE}", verdict.sentence);
     }
-    let is_clean = count == 0 && status.unreadable.is_none() && unexamined.is_none();
+    let is_clean = count == 0 && status.unreadable.is_none() && unexamined.is_none() && unavailable_tiers.is_empty();
     if is_clean {
         eprintln!("No lost objects were found.");
     }
     Ok(exit::of_check(is_clean))
+}
+
+/// Prints the lost versions of all pages. Returns their number, and the tiers that could not be checked.
+async fn print_versions(session: &Session, arguments: &AdminArguments) -> anyhow::Result<(usize, BTreeSet<String>)> {
+    let (mut request, mut count, mut tiers) = (Some(Request::of(&arguments.command)), 0, BTreeSet::new());
+    while let Some(asked) = request.take() {
+        let LostVersions { versions, unavailable_tiers, next } = read(&session.request(asked).await?)?;
+        for version in &versions {
+            if arguments.json { terminal::print_json_line(version)? } else { terminal::print(&line(version)) }
+        }
+        count += versions.len();
+        tiers.extend(unavailable_tiers);
+        request = next.map(|next| Request::of(&arguments.command).with_query(&format!("after={next}")));
+    }
+    Ok((count, tiers))
 }
 
 fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {
@@ -75,9 +89,7 @@ fn names(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
 
 fn advice(unreadable: &Unreadable) -> String {
     if unreadable.lost {
-        return "No disk has the shards to repair these objects.\n\
-                Restore them from a backup (`stonecrop backup restore`) or a replica, or delete them.\n"
-            .to_owned();
+        return format!("No disk has the shards to repair these objects.\n{RESTORE}\n");
     }
     format!(
         "The missing shards may be on: {}.\nReconnect these disks, or replace them if they have failed permanently.\n",

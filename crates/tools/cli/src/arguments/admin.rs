@@ -240,7 +240,7 @@ pub(crate) enum AccountAction {
 pub(crate) enum HealAction {
     /// Show the repair backlog, the rate, the remaining time and any lost data.
     Status(Watch),
-    /// List the object versions that cannot be repaired, because they have lost more shards than their parity.
+    /// List the object versions that have lost more shards than their parity, or their data at a tier.
     ///
     /// Snapshots are not listed. The exit code is 1 if any data is unreadable, or if the list is incomplete.
     Lost,

@@ -136,8 +136,8 @@ async fn check_readable(
     let snapshots = frontend.store.snapshots();
     if let Some((object, cause)) = snapshots.find_missing_shards(effects).await? {
         let message = format!(
-            "This operation would add unreadable objects, such as {object}: {cause}. Bring the disks back online, \
-             repair the objects from a backup or a replica, or pass --allow-unreadable"
+            "This operation would add unreadable objects, such as {object}: {cause}. Bring the disks or the tier \
+             back online, repair the objects from a backup or a replica, or pass --allow-unreadable"
         );
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
     }

@@ -162,6 +162,13 @@ impl HealthStatus {
         self
     }
 
+    /// Adds remarks that are not faults. The health state does not change.
+    #[must_use]
+    pub fn with_notes(mut self, notes: &[String]) -> Self {
+        self.notes.extend_from_slice(notes);
+        self
+    }
+
     /// Returns whether the node is ready for clients: the open pool of the class STANDARD can be read, and the cluster
     /// has enough disks for its write quorum, whether or not they are available.
     pub fn is_ready(&self) -> bool {

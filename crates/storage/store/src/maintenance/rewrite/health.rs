@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::HealthStatus;
+use env::size_text;
 use meta::query::Classes;
 
 use super::Rewriter;
@@ -13,24 +14,30 @@ use crate::error::Result;
 
 impl Rewriter {
     /// Describes the findings of the last audit of each tier.
-    pub(super) async fn tier_warnings(&self, classes: &Classes, nodes: &NodeReports) -> Result<Vec<String>> {
+    pub(super) async fn add_tier_findings(
+        &self,
+        report: &mut RewriteReport,
+        classes: &Classes,
+        nodes: &NodeReports,
+    ) -> Result<()> {
         // A former leader can still report its findings for a while, so each tier is taken only once.
         let findings: BTreeMap<_, _> = nodes.reports.values().flat_map(|node| &node.tier_findings).collect();
-        let mut warnings = Vec::new();
+        let RewriteReport { tier_warnings: warnings, tier_notes: notes, .. } = report;
         for (pool, found) in findings {
             let Some(url) = classes.tier(*pool).map(|tier| &tier.url) else { continue };
             if 0 < found.missing_count {
                 let names = name_list(&self.describe(found.missing.clone()).await?);
-                warnings.push(format!("data is missing at the tier {url} (objects: {}{names})", found.missing_count));
+                let count = found.missing_count;
+                warnings.push(format!("data is missing at the tier {url} (objects and parts: {count}{names})"));
             }
             if 0 < found.unknown_objects {
-                warnings.push(format!(
+                notes.push(format!(
                     "the tier {url} has unused objects ({}; `stonecrop admin class sweep` deletes them)",
                     found.unknown_objects
                 ));
             }
         }
-        Ok(warnings)
+        Ok(())
     }
 }
 
@@ -41,10 +48,10 @@ impl RewriteReport {
         let mut warnings = status.warnings.clone();
         if 0 < self.unreadable_count {
             let (count, names) = (self.unreadable_count, name_list(&self.unreadable));
-            warnings.push(format!("unreadable data cannot be rewritten (objects: {count}{names})"));
+            warnings.push(format!("unreadable data cannot be rewritten (objects and parts: {count}{names})"));
         }
         warnings.extend(self.tier_warnings.iter().cloned());
-        let status = status.with_warnings(warnings);
+        let status = status.with_warnings(warnings).with_notes(&self.tier_notes);
         match self.progress_phrase() {
             Some(phrase) => status.with_rewriting(phrase),
             None => status,
@@ -74,14 +81,6 @@ fn name_list(writes: &[UnreadableWrite]) -> String {
     const NAMED_MAX: usize = 3;
     let names: Vec<&str> = writes.iter().take(NAMED_MAX).map(|write| write.name.as_str()).collect();
     if names.is_empty() { String::new() } else { format!(", such as {}", names.join(", ")) }
-}
-
-/// Formats a size in the largest binary unit in which it is at least 1, such as `5.9 MiB`.
-pub(crate) fn size_text(bytes: u64) -> String {
-    const UNITS: [&str; 7] = ["bytes", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    let power = bytes.max(1).ilog2() / 10;
-    let (unit, tenths) = (UNITS[power as usize], ((u128::from(bytes) * 20) >> (10 * power)).div_ceil(2));
-    if power == 0 { format!("{bytes} {unit}") } else { format!("{}.{} {unit}", tenths / 10, tenths % 10) }
 }
 
 /// Formats an estimated time, such as `70 min`.
@@ -129,6 +128,5 @@ mod tests {
         assert!(report.progress_phrase().unwrap().ends_with("(62% rewritten, but repair comes first)"));
         report.closed_pools[0].bytes = 0;
         assert_eq!(report.progress_phrase(), None);
-        assert_eq!([0, 1024, 6043 << 10, u64::MAX].map(size_text), ["0 bytes", "1.0 KiB", "5.9 MiB", "16.0 EiB"]);
     }
 }

@@ -1,4 +1,7 @@
 //! Runs the audits that compare each tier with the write index, and keeps their findings. Only the leader does this.
+//! Every node uses the findings for its inspections, and requests an audit when it knows that they are outdated.
+
+use std::time::Duration;
 
 use meta::record::WriteId;
 use serde::{Deserialize, Serialize};
@@ -6,8 +9,12 @@ use serde::{Deserialize, Serialize};
 use super::Rewriter;
 use super::node_report::Question;
 use super::pass::UNREADABLE_MAX;
+use super::schedule::has_tier;
 use crate::error::Result;
 use crate::tier::{self, TierAudit};
+
+/// The pause after a node's first request for an audit. It doubles while the node keeps finding or repairing losses.
+const REQUEST_PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The differences that the last audit of a tier has found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +35,35 @@ impl Rewriter {
         }
     }
 
+    /// Requests an audit when this node has found or repaired a loss. Fetches the leader's findings at least once per
+    /// intent epoch.
+    pub(crate) async fn run_tier_findings(self) {
+        let (tiers, clock) = (&self.store().bodies().tiers, &self.store().env().clock);
+        let (period, mut pause) = (self.store().config().epoch_period, REQUEST_PAUSE_MIN);
+        loop {
+            self.wait_for_classes(has_tier).await;
+            tokio::select! {
+                biased;
+                () = tiers.changes.notified() => {
+                    self.request_tier_audit().await;
+                    clock.sleep(pause).await;
+                    pause = period.min(2 * pause);
+                }
+                () = clock.sleep(period) => pause = REQUEST_PAUSE_MIN,
+            }
+            self.fetch_tier_findings().await;
+        }
+    }
+
+    async fn fetch_tier_findings(&self) {
+        let Ok(nodes) = self.query_nodes(Question::Report).await else { return };
+        for pool in self.classes().pools.keys() {
+            let found = nodes.reports.values().find_map(|node| node.tier_findings.get(pool));
+            let TierFindings { missing_count, missing, .. } = found.cloned().unwrap_or_default();
+            self.store().bodies().tiers.note_audit(*pool, missing_count, &missing);
+        }
+    }
+
     /// Audits all tiers from this node. Returns whether they match the write index. The findings appear in reports.
     ///
     /// # Errors
@@ -42,6 +78,7 @@ impl Rewriter {
             match tier::audit(self.store(), pool).await {
                 Ok(TierAudit { mut missing, missing_count, unknown_objects, .. }) => {
                     missing.truncate(UNREADABLE_MAX);
+                    self.store().bodies().tiers.note_audit(pool, missing_count, &missing);
                     let findings = TierFindings { missing_count, missing, unknown_objects };
                     self.shared.state.lock().tier_findings.insert(pool, findings);
                 }
