@@ -8,6 +8,7 @@ from cluster import SDK_RETRIES, Cluster
 from stonecrop import wait_until
 from support.classes import BUCKET, Operator, check_objects, put_objects
 from test_identities import code
+from test_tiers import Tiered
 
 SIZE = 256 * 1024
 
@@ -33,6 +34,32 @@ def test_a_rewrite_resumes_after_each_kill(make_server):
     assert server.fsck().returncode == 0
     server.blank_disk(0)
     check_objects(server.start().client(), objects)
+
+
+def test_the_wait_for_a_rewrite_outlasts_a_restart(make_server):
+    server = make_server(disks=3, flags=["--erasure", "1+0"]).start()
+    operator = Operator(server)
+    objects = put_objects(server.client(), 2, SIZE)
+    operator("admin", "rebalance", "pause")
+    waiting = operator.start("admin", "class", "set", "STANDARD", "--erasure", "2+1", "--wait")
+    assert waiting.stderr.readline()
+    server.kill()
+    assert any(b"the progress is unknown" in line for line in waiting.stderr)
+    server.start()
+    operator("admin", "rebalance", "resume")
+    assert waiting.wait(240) == 0 and operator.codes() == ["2+1"]
+    check_objects(server.client(), objects)
+
+
+def test_the_wait_covers_data_that_arrived_after_the_last_count(make_server, tmp_path):
+    tiered = Tiered(make_server().start(), make_server().start(), tmp_path)
+    tiered.define()
+    tiered.remote.kill()
+    tiered.put("key", bytes(SIZE))
+    waiting = tiered.run.start("admin", "class", "set", "STANDARD", "--wait")
+    assert any(b"256.0 KiB left" in line for line in waiting.stderr)
+    tiered.remote.start()
+    assert waiting.wait(240) == 0 and len(tiered.remote_keys()) == 1
 
 
 def test_unreadable_objects_are_named_and_keep_their_old_shards(make_server):

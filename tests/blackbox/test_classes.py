@@ -36,9 +36,12 @@ def unchanged(tmp_path_factory):
         ("set STANDARD --erasure 8+4", 1, "the number of disks in service is 6, but must be at least 12"),
         ("set STANDARD_IA --disks nvme", 1, "the number of disks of kind nvme in service is 0, but must be at least 6"),
         ("set STANDARD --survive rack", 1, "a rack may hold at most 2 of the 6 shards"),
-        ("set STANDARD --erasure 0+2", 1, '"0+2" is not a valid erasure code'),
-        ("set STANDARD --erasure four", 1, '"four" is not a valid erasure code'),
-        ("set STANDARD --disks Fast!", 1, "Fast!"),
+        ("set STANDARD --erasure 0+2", 2, '"0+2" is not a valid erasure code'),
+        ("set STANDARD --erasure four", 2, '"four" is not a valid erasure code'),
+        ("set STANDARD --disks Fast!", 2, "Fast!"),
+        ("set GLACIER --tier https://cold --credentials-file absent", 2, "has no bucket"),
+        ("set GLACIER --tier https://cold/bucket --credentials-file absent", 2, "the file does not exist"),
+        ("set STANDARD --erasure 8+4 --rate 1MiB", 1, "must be at least 12"),
         ("set COLD", 2, "possible values: STANDARD, "),
         ("remove STANDARD", 1, "STANDARD cannot be removed"),
     ],
@@ -46,6 +49,7 @@ def unchanged(tmp_path_factory):
 def test_a_refused_change_gives_its_reason_and_changes_nothing(unchanged, words, exit_code, reason):
     unchanged("admin", "class", *words.split(), "--yes", code=exit_code, said=reason)
     assert unchanged.codes() == ["4+2"] and unchanged.pools()["STANDARD"]["id"] == 0
+    assert unchanged.listing()["rewrite"]["rate_max"] is None
 
 
 def test_a_dry_run_gives_the_sizes_and_changes_nothing(unchanged):

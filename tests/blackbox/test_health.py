@@ -8,6 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from stonecrop import admin, body, wait_until
+from support.classes import Operator
 from test_admin_api import ask
 from two_sites import add_site, commands
 
@@ -118,6 +119,22 @@ def test_objects_are_not_lost_while_an_absent_disk_may_have_their_shards(make_se
     away.rename(server.disks[0])
     server.start()
     assert not unreadable(s3)
+
+
+def test_the_wait_for_repair_names_the_absent_disk_that_it_needs(make_server):
+    server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
+    fill(server, count=2)
+    absent = server.disks[2]
+    away = absent.rename(server.root / "away")
+    wait_until(lambda: any(disk["state"] == "absent" for disk in info(server)["disks"]), what="the absent disk")
+    waiting = Operator(server).start("admin", "heal", "start", "--wait")
+    try:
+        said = waiting.stderr.readline().decode()
+        assert "waiting for missing disks to return or be replaced" in said and str(absent) in said, said
+        away.rename(absent)
+        assert waiting.wait(240) == 0
+    finally:
+        waiting.kill()
 
 
 def test_the_list_of_lost_objects_is_incomplete_until_repair_has_run(make_server):

@@ -2,7 +2,9 @@
 
 use cli::{Retention, ServerHooks};
 use s3_client::Keys;
+use store::class::Profile;
 use store::snapshot::Schedule;
+use store::tier::TierAddress;
 
 use crate::config::KeyPair;
 use crate::credentials::ROOT;
@@ -14,6 +16,9 @@ pub(crate) static HOOKS: ServerHooks = ServerHooks {
     generate_root_secret: |env| (ROOT.generate)(env).secret_key,
     rotation_proof: identity::rotation_proof,
     parse_retention,
+    check_erasure: |text| text.parse::<Profile>().map(drop).map_err(|error| error.to_string()),
+    check_disk_kind: |kind| cluster::check_disk_kind(kind).map_err(|error| error.to_string()),
+    check_tier_url: |url| TierAddress::parse(url).map(drop).map_err(|error| error.to_string()),
     no_parity_warning: cluster::NO_PARITY_WARNING,
 };
 

@@ -2,10 +2,9 @@
 
 use std::io::IsTerminal;
 
-use anyhow::anyhow;
 use tracing_subscriber::EnvFilter;
 
-use crate::config::LogFormat;
+use crate::config::{self, LogFormat};
 
 /// Installs the process-wide `tracing` subscriber, which writes the log.
 pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<()> {
@@ -13,7 +12,7 @@ pub(crate) fn start(format: Option<LogFormat>, filter: &str) -> anyhow::Result<(
     // warnings.
     let is_tls_wanted = filter.contains("rustls");
     let filter = EnvFilter::try_new(with_current_names(filter))
-        .map_err(|error| anyhow!("--log takes a filter such as `info` or `warn,s3=debug`; got {filter:?}: {error}"))?;
+        .map_err(|source| config::Error::LogFilter { filter: filter.to_owned(), source })?;
     let filter = if is_tls_wanted { filter } else { filter.add_directive("rustls=off".parse()?) };
     // Silence the client libraries of notification targets, which may log the data that they send, including passwords.
     // `notify` reports their failures.

@@ -97,7 +97,7 @@ impl ClassPlan {
         };
         match (self.removed, self.unchanged) {
             (true, true) => format!("{class} is not defined. Nothing changes."),
-            (true, false) => format!("{class} is removed. Its data moves to the pool of STANDARD."),
+            (true, false) => format!("{class} will be removed. Its data moves to the pool of STANDARD."),
             (false, true) => format!("{class} is already set to be stored {place}. Nothing changes."),
             (false, false) => format!("{class} will be stored {place}."),
         }
@@ -180,8 +180,8 @@ mod tests {
             ),
             (
                 ClassPlan { removed: true, rewrite_bytes: 0, ..lower },
-                "GLACIER is removed. Its data moves to the pool of STANDARD. No existing data has to be rewritten. \
-                 This lowers the fault tolerance from 4 disks or 1 node to 2 disks.",
+                "GLACIER will be removed. Its data moves to the pool of STANDARD. No existing data has to be \
+                 rewritten. This lowers the fault tolerance from 4 disks or 1 node to 2 disks.",
             ),
             (
                 ClassPlan { medium: tier, tolerance_after: None, ..wider.clone() },

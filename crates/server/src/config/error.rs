@@ -31,6 +31,8 @@ pub(crate) enum Error {
     /// A setting has an invalid value: see [`Error::value`].
     #[error("{takes}; got {value}")]
     Value { takes: &'static str, value: String },
+    #[error("--log takes a filter such as `info` or `warn,s3=debug`; got {filter:?}")]
+    LogFilter { filter: String, source: tracing_subscriber::filter::ParseError },
     #[error("the storage directory {path:?} is given twice: each disk needs a directory of its own")]
     RepeatedDisk { path: PathBuf },
     #[error(

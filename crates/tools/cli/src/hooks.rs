@@ -9,6 +9,9 @@ use s3_client::Keys;
 /// Takes the timestamps of restore points in order of creation, and returns for each whether it is retained.
 pub type Retention = Box<dyn Fn(&[UnixMillis]) -> Vec<bool>>;
 
+/// Checks the syntax of a value. The error describes the valid values.
+pub type SyntaxCheck = fn(&str) -> Result<(), String>;
+
 /// The formats and rules that the server's crates define. The binary passes them in, so that this crate does not depend
 /// on the storage crates.
 pub struct ServerHooks {
@@ -22,6 +25,12 @@ pub struct ServerHooks {
     pub rotation_proof: fn(&str, &SecretKey) -> String,
     /// Parses the rules of `backup prune`, which are those of a snapshot schedule without locks.
     pub parse_retention: fn(&str) -> Option<Retention>,
+    /// Checks an erasure code, such as `4+2`.
+    pub check_erasure: SyntaxCheck,
+    /// Checks the kind of a disk.
+    pub check_disk_kind: SyntaxCheck,
+    /// Checks the URL of a tier. The error does not quote the URL, which may contain a password.
+    pub check_tier_url: SyntaxCheck,
     /// The warning that is shown before a disk is added to a store without parity.
     pub no_parity_warning: &'static str,
 }

@@ -39,7 +39,7 @@ mod hooks;
 pub mod manual;
 pub mod terminal;
 
-pub use hooks::{Retention, ServerHooks};
+pub use hooks::{Retention, ServerHooks, SyntaxCheck};
 
 use error::{Error, Result};
 use shell::Shell;

@@ -75,8 +75,7 @@ pub(super) fn unreadable(Rewrite { unreadable_count, unreadable_objects, .. }: &
     let names: String = unreadable_objects.iter().map(|name| format!("  {name}\n")).collect();
     format!(
         "unreadable data stays in its old pool (objects and parts: {unreadable_count})\n{names}Reconnect the missing \
-         disks, or restore or delete these objects. `stonecrop admin heal lost` lists lost data on disks, but not at \
-         tiers.\n"
+         disks, or restore or delete these objects. `stonecrop admin heal lost` lists the lost objects.\n"
     )
 }
 

@@ -1,24 +1,32 @@
 //! The `stonecrop admin class` command, which lists and changes storage classes and sweeps tiers.
 
+use std::path::Path;
 use std::process::ExitCode;
 
-use admin_wire::class_change::{ClassPlan, NewClass, Sweep};
+use admin_wire::class_change::{ClassPlan, NewClass, Sweep, Tier};
 use admin_wire::classes::{Classes, RewriteRate};
 use admin_wire::cluster::Overview;
+use admin_wire::refusal::Code;
+use anyhow::Context;
 use http::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::request::Request;
-use super::session::Session;
+use super::session::{Rejected, Session};
 use super::text::read;
 use super::wait::{LOOKS_PER_LINE, PERIOD};
 use super::{class_text, report};
 use crate::arguments::{AdminArguments, ClassAction, ClassChange, ClassSettings, Survive, Watch};
 use crate::dispatch::shell::consent;
+use crate::exit::UsageError;
 use crate::services::read_tier;
 use crate::terminal::quantity::{bytes, span};
 use crate::terminal::{self, StatusLine};
+
+/// Number of consecutive failed status polls after which `--wait` gives up. They take at least ten minutes, so the wait
+/// outlasts a restart of the queried node.
+const FAILED_LOOKS_MAX: u64 = 600;
 
 pub(super) async fn run(
     session: &Session,
@@ -33,7 +41,7 @@ pub(super) async fn run(
         }
         ClassAction::Remove(change) => apply(session, arguments, change, class_request(Method::DELETE, change)).await?,
         ClassAction::Sweep { tier, credentials_file, dry_run } => {
-            let sweep = Sweep { tier: read_tier(tier, credentials_file)?, dry_run: *dry_run };
+            let sweep = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: *dry_run };
             report(arguments, &session.request_scan(Request::post("tiers/sweep").with(&sweep)).await?)?;
         }
     }
@@ -55,7 +63,7 @@ fn class_request(method: Method, change: &ClassChange) -> Request {
 
 fn new_class(settings: &ClassSettings) -> anyhow::Result<NewClass> {
     let ClassSettings { erasure, disks, compress, no_compress, survive, tier, credentials_file } = settings;
-    let tier = tier.as_ref().zip(credentials_file.as_ref()).map(|(url, file)| read_tier(url, file));
+    let tier = tier.as_ref().zip(credentials_file.as_ref()).map(|(url, file)| tier_at(url, file));
     Ok(NewClass {
         erasure: erasure.clone(),
         disk_kind: disks.clone(),
@@ -65,31 +73,103 @@ fn new_class(settings: &ClassSettings) -> anyhow::Result<NewClass> {
     })
 }
 
-/// Previews a change, asks for confirmation if it lowers the fault tolerance, and then makes it.
+fn tier_at(url: &str, credentials_file: &Path) -> anyhow::Result<Tier> {
+    read_tier(url, credentials_file).context(UsageError("invalid --credentials-file"))
+}
+
+/// Makes a change or its dry run, reports the effects, and waits for the rewrite if that was requested.
 async fn apply(
     session: &Session,
     arguments: &AdminArguments,
     change: &ClassChange,
     request: Request,
 ) -> anyhow::Result<()> {
-    let preview = session.request_scan(request.clone().with_query("dry_run=true")).await?;
     if change.dry_run {
-        return report(arguments, &preview);
+        return report(arguments, &preview(session, &request).await?);
     }
-    let plan: ClassPlan = read_plain(&preview)?;
+    let response = submit(session, change, &request).await?;
+    report(arguments, &response)?;
+    if !change.wait {
+        return Ok(());
+    }
+    // A change that moves data starts a count by itself.
+    let moves_data = 0 < read_plain::<ClassPlan>(&response)?.rewrite_bytes;
+    if !moves_data {
+        count_again(session).await?;
+    }
+    wait(session).await
+}
+
+/// Counts the data of all pools, and waits for the result. The last count can be a day old, and lack transitions and
+/// uploads whose data has not moved yet.
+async fn count_again(session: &Session) -> anyhow::Result<()> {
+    let fetch = async |request| poll::<Classes>(session, request).await;
+    let before = fetch(Request::get("classes")).await?;
+    if before.classes.len() + before.closed_pools.len() == 1 {
+        return Ok(());
+    }
+    let mut seen = fetch(Request::post("rewrite/count")).await?;
+    if seen.counted == before.counted {
+        eprintln!("checking for remaining data");
+    }
+    while seen.counted == before.counted {
+        session.env.clock.sleep(PERIOD).await;
+        seen = fetch(Request::get("classes")).await?;
+    }
+    Ok(())
+}
+
+async fn preview(session: &Session, request: &Request) -> anyhow::Result<Value> {
+    session.request_scan(request.clone().with_query("dry_run=true")).await
+}
+
+/// Makes a change, after a confirmation if it lowers the fault tolerance.
+///
+/// Each request scans the write index, so a preview is made only for a confirmation or a new rate limit.
+async fn submit(session: &Session, change: &ClassChange, request: &Request) -> anyhow::Result<Value> {
+    let send = |query: String| session.request_scan(request.clone().with_query(&query));
+    if change.rate.is_none() {
+        match send(format!("lower_tolerance={}", change.yes)).await {
+            Err(error) if needs_confirmation(&error) => {}
+            response => return response,
+        }
+    }
+    let plan: ClassPlan = read_plain(&preview(session, request).await?)?;
     if plan.lowers_tolerance && !change.yes {
         eprintln!("{}", plan.sentences(bytes).join("\n"));
     }
     if plan.lowers_tolerance {
         consent(change.yes).confirm("Lower the fault tolerance?")?;
     }
-    // The rate limit is set first, so that the rewrite never runs faster.
+    // The rate limit is set after the preview, so that a refused change leaves it as it is, and before the change, so
+    // that the rewrite never runs faster.
     if let Some(rate) = change.rate {
         session.request(Request::new(Method::PUT, "rewrite/rate").with(&RewriteRate { rate })).await?;
     }
-    let query = format!("lower_tolerance={}", change.yes || plan.lowers_tolerance);
-    report(arguments, &session.request_scan(request.with_query(&query)).await?)?;
-    if change.wait { wait(session).await } else { Ok(()) }
+    send(format!("lower_tolerance={}", change.yes || plan.lowers_tolerance)).await
+}
+
+fn needs_confirmation(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(Rejected { code: Some(Code::ConfirmationNeeded), .. }))
+}
+
+/// Sends a status request, and repeats it while the node is unreachable or has no quorum.
+async fn poll<T: DeserializeOwned>(session: &Session, request: Request) -> anyhow::Result<T> {
+    let may_pass =
+        |error: &anyhow::Error| error.downcast_ref::<Rejected>().is_none_or(|it| it.status.is_server_error());
+    let mut failed = 0_u64;
+    loop {
+        match session.request(request.clone()).await {
+            Err(error) if may_pass(&error) && failed < FAILED_LOOKS_MAX => {
+                if failed.is_multiple_of(LOOKS_PER_LINE) {
+                    eprintln!("the progress is unknown: {error}");
+                }
+            }
+            response => return read_plain(&response?),
+        }
+        failed += 1;
+        session.env.clock.sleep(PERIOD).await;
+    }
 }
 
 /// Waits until the rewrite has finished, and reports progress on standard error.
@@ -97,8 +177,7 @@ async fn wait(session: &Session) -> anyhow::Result<()> {
     let status = StatusLine::with_bar();
     let mut polls = 0_u64;
     loop {
-        // The overview is also served without a quorum, so an election does not end the wait.
-        let seen: Overview = read_plain(&session.request(Request::get("cluster")).await?)?;
+        let seen: Overview = poll(session, Request::get("cluster")).await?;
         let progress = match seen.rewrite {
             None => "the progress is unknown, because the metadata is unavailable".to_owned(),
             Some(rewrite) if rewrite.finished => return Ok(()),

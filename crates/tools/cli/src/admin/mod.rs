@@ -18,6 +18,7 @@ mod root_secret;
 mod session;
 mod shadow;
 mod speedtest;
+mod syntax;
 mod table;
 mod targets;
 mod text;
@@ -56,6 +57,7 @@ const CLEAR_BELOW: &str = "\x1b[J";
 ///
 /// Fails if credentials are missing, the node is unreachable, or it rejects the request.
 pub fn run(hooks: &'static ServerHooks, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
+    syntax::check(hooks, &arguments.command)?;
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
     runtime.block_on(async {

@@ -33,6 +33,16 @@ pub(super) struct S3Address {
     url: String,
 }
 
+/// The error for a request that the server has answered with an error status.
+#[derive(Debug, thiserror::Error)]
+#[error("{reason} ({status})")]
+pub(super) struct Rejected {
+    pub(super) status: StatusCode,
+    /// The error code. Release 0.1 and proxies send none.
+    pub(super) code: Option<Code>,
+    reason: String,
+}
+
 /// The endpoint and credentials for admin requests.
 pub(super) struct Session {
     pub(super) env: Env,
@@ -112,7 +122,10 @@ impl Session {
         match self.within(limit, pending).await? {
             Ok(response) => serde_json::from_slice(&response).context("cannot parse the response"),
             Err(Error::Refused { body, .. }) if is_s3(&body) => Err(S3Address { url: self.url.clone() }.into()),
-            Err(Error::Refused { status, body, .. }) => bail!("{} ({status})", plain(&reason(status, &body))),
+            Err(Error::Refused { status, body, .. }) => {
+                let code = serde_json::from_str::<Refusal>(&body).ok().map(|refusal| refusal.code);
+                Err(Rejected { status, code, reason: plain(&reason(status, &body)) }.into())
+            }
             Err(error) => Err(error.into()),
         }
     }

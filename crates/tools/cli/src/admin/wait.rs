@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin_wire::cluster::{DiskState, Overview};
+use admin_wire::cluster::{DiskState, NodeState, Overview};
 use admin_wire::disks::ChangedDisk;
 use admin_wire::work::{HealStatus, Progress};
 use serde_json::Value;
@@ -12,7 +12,7 @@ use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminCommand, DiskAction, HealAction, NodeAction, RebalanceAction, Wait};
 use crate::terminal::StatusLine;
-use crate::terminal::quantity::{pace, tally, time_left};
+use crate::terminal::quantity::{bytes, pace, span, tally, time_left};
 
 /// The polling interval.
 pub(super) const PERIOD: Duration = Duration::from_secs(1);
@@ -136,7 +136,27 @@ impl Goal {
             (true, false) => {
                 format!("rebalancing is PAUSED: resume it with `stonecrop admin rebalance resume`; {left}")
             }
-            (false, _) => format!("{left}, {}, time left: {}", pace(*rate), time_left(*seconds_left)),
+            (false, _) => match self.obstacle(seen) {
+                Some(obstacle) => format!("{left}; {obstacle}"),
+                None => format!("{left}, {}, time left: {}", pace(*rate), time_left(*seconds_left)),
+            },
         }
+    }
+
+    /// Describes the condition that the wait depends on, if repair and rebalancing alone cannot end it.
+    fn obstacle(&self, seen: &Overview) -> Option<String> {
+        let is_away = |state: &DiskState| matches!(state, DiskState::Absent | DiskState::Offline);
+        let is_incomplete = 0 < seen.slots_vacant
+            || seen.disks.iter().any(|disk| 0 < disk.slots && is_away(&disk.state))
+            || seen.nodes.iter().any(|node| node.state == NodeState::Down);
+        let missing = seen.verdict.as_ref().map(|verdict| verdict.missing.join(", ")).unwrap_or_default();
+        let is_idle = if *self == Self::Healed { seen.heal.rate } else { seen.rebalance.rate }.is_none_or(|it| it == 0);
+        if is_idle && is_incomplete && !missing.is_empty() {
+            return Some(format!("waiting for missing disks to return or be replaced ({missing})"));
+        }
+        // A draining disk keeps the slots of a closed pool that no other disk can take.
+        let is_drain = !matches!(self, Self::Settled | Self::Healed);
+        let rewrite = seen.rewrite.as_ref().filter(|rewrite| is_drain && is_idle && 0 < rewrite.pools_left)?;
+        Some(format!("waiting for the rewrite ({})", rewrite.summary(bytes, span)))
     }
 }
