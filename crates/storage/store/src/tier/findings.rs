@@ -72,8 +72,8 @@ impl Findings {
         missing.iter().for_each(|layout| self.note_missing(*layout));
     }
 
-    /// Records a listing that has failed after the time `took`. No other is sent for a quarter of that time, so that the
-    /// pages of a long inspection do not all wait for a tier that hangs.
+    /// Records a listing that has failed after the time `took`. No other is sent for a quarter of that time, so that
+    /// the pages of a long inspection do not all wait for a tier that hangs.
     pub(super) fn note_failure(&mut self, error: Error, took: Duration, now: Duration) {
         self.failure = Some((error, now + took / 4));
     }
