@@ -18,5 +18,5 @@ mod writer;
 
 pub use oracle::Violation;
 pub use power_cuts::{Counts, PowerCuts};
-pub use simulation::{Report, Simulation};
+pub use simulation::{ClassChanges, Report, Simulation};
 pub use writer::Writer;

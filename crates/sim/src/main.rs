@@ -159,12 +159,13 @@ fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
 fn print(arguments: &Arguments, report: &Report) -> bool {
     let seed = arguments.seed;
     report.trace.iter().for_each(|line| println!("{line}"));
-    let Report { trace_hash, operations, unanswered, elapsed, .. } = report;
+    let Report { trace_hash, operations, unanswered, class_changes, elapsed, .. } = report;
     #[cfg(feature = "probes")]
     println!("{REACHED}{}", names_of(env::CoveragePoint::ALL.into_iter().filter(|point| point.was_reached())));
     println!(
         "seed {seed}: {operations} operations, {unanswered} without a response, {elapsed:.0?}, trace {trace_hash}"
     );
+    println!("classes: {class_changes}");
     if let Err(violation) = &report.result {
         println!("VIOLATION with seed {seed}: {violation}");
         println!("reproduce with: cargo run --release -p sim -- {} --trace", flags(seed, arguments).join(" "));

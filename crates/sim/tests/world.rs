@@ -8,6 +8,12 @@ fn simulate(arguments: &[&str]) -> (Output, String) {
     (output, text)
 }
 
+/// Requires that the runs which printed `text` have rewritten data into another pool.
+fn check_rewrites(text: &str) {
+    let rewrites = |line: &str| line.strip_prefix("classes: ")?.split(' ').nth(2)?.parse::<u32>().ok();
+    assert!(text.lines().filter_map(rewrites).any(|count| 0 < count), "no run has rewritten anything:\n{text}");
+}
+
 #[test]
 fn worlds_are_linearizable_and_become_whole() {
     let (output, text) = simulate(&["--seed", "1000", "--runs", "3", "--seconds", "4"]);
@@ -15,6 +21,7 @@ fn worlds_are_linearizable_and_become_whole() {
     let operations = |line: &str| line.strip_prefix("seed ")?.split(' ').nth(1)?.parse::<u32>().ok();
     let idle = text.lines().filter(|line| operations(line).is_some_and(|count| count < 15)).count();
     assert!(idle < 2, "too many runs had almost no operations:\n{text}");
+    check_rewrites(&text);
 }
 
 #[test]
@@ -28,6 +35,7 @@ fn snapshots_stay_as_they_were_whatever_happens() {
 fn no_copy_loses_its_bytes_on_one_machine() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "4", "--nodes", "1", "--seconds", "2", "--past"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+    check_rewrites(&text);
 }
 
 fn check_same_trace(seed: &str, nodes: &str) {
@@ -52,12 +60,14 @@ fn nightly_a_seed_gives_the_same_trace_with_one_node_and_with_four() {
 fn a_shadow_loses_nothing_of_either_store_and_ends() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "1", "--seconds", "3", "--shadow"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+    check_rewrites(&text);
 }
 
 #[test]
 fn sites_end_the_same_and_their_status_is_true_at_each_step() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "12", "--sites"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+    check_rewrites(&text);
 }
 
 #[test]

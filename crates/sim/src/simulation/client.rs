@@ -210,13 +210,7 @@ impl Client {
         if self.rng.below(6) != 0 {
             return Box::new(content);
         }
-        let (delay, mut rest) = (self.rng.millis(200, 4000), content);
-        let begin = rest.split_to(rest.len() / 2);
-        let end = stream::once(async move {
-            sleep(delay).await;
-            Ok(rest)
-        });
-        Box::new(StreamBody(stream::iter([Ok(begin)]).chain(end).boxed()))
+        stalled_body(content, sleep(self.rng.millis(200, 4000)))
     }
 
     fn precondition(&self, key: &str, condition: Condition) -> Precondition {
@@ -346,6 +340,16 @@ impl Client {
         history.note(now(), &format!("client {} listed {found:?}", self.number));
         Ok(true)
     }
+}
+
+/// Returns a body that stalls halfway until `pause` has ended.
+pub(super) fn stalled_body(mut content: Bytes, pause: impl Future<Output = ()> + Send + 'static) -> Box<dyn Body> {
+    let begin = content.split_to(content.len() / 2);
+    let end = stream::once(async move {
+        pause.await;
+        Ok(content)
+    });
+    Box::new(StreamBody(stream::iter([Ok(begin)]).chain(end).boxed()))
 }
 
 pub(super) fn key_name(number: u64, generation: u32) -> String {

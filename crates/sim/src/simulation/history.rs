@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use store::Etag;
 
+use super::classes::ClassChanges;
 use super::linear::{Effect, OPERATIONS_MAX, Operation, Version, is_linearizable};
 use crate::oracle::{Violation, Written};
 
@@ -19,6 +20,7 @@ pub(super) struct History {
     keys: BTreeMap<String, KeyHistory>,
     /// Number of client operations that are counted, but not recorded in the history of any key.
     pub(super) others: usize,
+    pub(super) class_changes: ClassChanges,
     events: u64,
     trace: blake3::Hasher,
     lines: Option<Vec<String>>,
@@ -44,6 +46,7 @@ impl History {
         Self {
             keys: BTreeMap::new(),
             others: 0,
+            class_changes: ClassChanges::default(),
             events: 0,
             trace: blake3::Hasher::new(),
             lines: is_verbose.then(Vec::new),

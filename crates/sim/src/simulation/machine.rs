@@ -38,13 +38,15 @@ const ABSENCE_MAX: Duration = Duration::from_secs(4);
 /// Interval between scrubs of the metadata log. It is no longer than the interval between disk checks.
 const LOG_REREAD_PERIOD: Duration = Duration::from_secs(1);
 /// Timeout for committing a command.
-const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
+pub(super) const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
 /// The length of a day in lifecycle rules and restores.
 pub(super) const LIFECYCLE_DAY: Duration = Duration::from_secs(2);
 /// The master key of all machines.
 const MASTER_KEY: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 /// The name of the worker that flushes the metadata into trees.
 const FLUSHER: &str = "meta-worker";
+/// The prefix of the names of the workers that write the metadata log.
+const LOG_WRITER: &str = "meta-log";
 /// Interval at which a simulated machine checks whether the operator has assigned its role in the cluster.
 const ROLE_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -159,7 +161,12 @@ impl Machine {
         *self.delays.slow.lock() = Some((path.display().to_string(), span));
     }
 
-    /// Undoes [`Machine::slow_down`].
+    /// Makes every writer of the metadata log pause for `span` each time.
+    pub(super) fn slow_down_log(&self, span: Duration) {
+        *self.delays.slow.lock() = Some((LOG_WRITER.to_owned(), span));
+    }
+
+    /// Undoes [`Machine::slow_down`] and [`Machine::slow_down_log`].
     pub(super) fn speed_up(&self) {
         *self.delays.slow.lock() = None;
     }
@@ -374,13 +381,14 @@ fn disk_path(number: usize) -> PathBuf {
 /// flushes are sometimes delayed longer, so that many operations overlap them.
 struct Delays {
     rng: Arc<Rng>,
+    /// A part of the names of the slow workers, and their delay.
     slow: Mutex<Option<(String, Duration)>>,
 }
 
 impl Pace for Delays {
     fn delay(&self, name: &str) -> Option<Duration> {
-        if let Some((path, span)) = &*self.slow.lock()
-            && name.contains(path)
+        if let Some((part, span)) = &*self.slow.lock()
+            && name.contains(part)
         {
             return Some(*span);
         }

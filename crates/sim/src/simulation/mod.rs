@@ -45,6 +45,7 @@ use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use placement::Profile;
 
+pub use self::classes::ClassChanges;
 use self::classes::ClassWorkload;
 use self::client::Client;
 use self::history::History;
@@ -102,6 +103,8 @@ pub struct Report {
     pub operations: usize,
     /// Number of operations that had no response or certainly had no effect.
     pub unanswered: usize,
+    /// The effects of storage classes.
+    pub class_changes: ClassChanges,
     /// Virtual time from the first event to the last.
     pub elapsed: Duration,
     /// The first invariant violation that the run found, if any.
@@ -127,6 +130,7 @@ impl Simulation {
             trace: history.take_lines(),
             operations,
             unanswered,
+            class_changes: history.class_changes,
             elapsed: sim.elapsed(),
             result,
         }
@@ -233,8 +237,8 @@ impl Simulation {
         });
         run_steps(sim, &machines, 2 * CONVALESCENCE, |_| ())?;
         wait_for_recovery(sim, &machines, &nemesis, relented)?;
-        if let Some(classes) = classes.filter(|_| rng.below(2) == 0) {
-            sim.client("paused-download", async move { Ok(classes.pause_download(TIMEOUT).await?) });
+        if let Some(classes) = classes {
+            sim.client("class-scenario", async move { Ok(classes.play_scenario().await?) });
             run_steps(sim, &machines, 2 * TIMEOUT, |_| ())?;
         }
         unknown_outcomes::play(sim, &machines, &rng)?;

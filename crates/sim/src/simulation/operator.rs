@@ -6,6 +6,7 @@ use std::time::Duration;
 use cluster::{DiskCommand, Entry};
 use parking_lot::Mutex;
 
+use super::client::sleep;
 use super::history::History;
 use super::machine::{Machine, Role};
 use super::release::Upgrading;
@@ -56,16 +57,25 @@ impl Operator {
     pub(super) async fn work(self, until: Duration) -> Result<(), Violation> {
         while turmoil::elapsed() < until {
             tokio::time::sleep(self.rng.millis(1000, 6000)).await;
-            let Ok(disk) = self.order(None, DiskCommand::Drain).await else { continue };
+            let Some(disk) = self.drain().await else { continue };
             tokio::time::sleep(self.rng.millis(500, 8000)).await;
-            // Retry the undrain unless the disk no longer exists: it may have been replaced in the meantime.
-            while let Err(refused) = self.order(Some(disk.clone()), DiskCommand::Undrain).await
-                && !matches!(refused, Some(cluster::Error::NoSuchDisk { .. }))
-            {
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
+            self.undrain(disk).await;
         }
         Ok(())
+    }
+
+    /// Drains a random disk. Returns its id, or `None` if the command has failed.
+    pub(super) async fn drain(&self) -> Option<String> {
+        self.order(None, DiskCommand::Drain).await.ok()
+    }
+
+    /// Cancels the drain of `disk`. Retries unless the disk no longer exists: it may have been replaced meanwhile.
+    pub(super) async fn undrain(&self, disk: String) {
+        while let Err(refused) = self.order(Some(disk.clone()), DiskCommand::Undrain).await
+            && !matches!(refused, Some(cluster::Error::NoSuchDisk { .. }))
+        {
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Runs `command` on a random machine, for `disk` or a random disk. Returns the disk's id, or the error.

@@ -19,11 +19,11 @@ use store::write::copy::{CopyRequest, CopySource};
 use store::write::put::{ExpectedBody, PutRequest};
 use store::{Deletion, Error, GetRequest, ObjectReader, ReadConditions, Store};
 
-use super::ClassWorkload;
-use super::operator::{COLD, WARM};
+use super::operator::{COLD, WARM, any_class};
+use super::{ClassWorkload, scenarios};
 use crate::oracle::{Violation, Written};
 use crate::rng::Rng;
-use crate::simulation::client::sleep;
+use crate::simulation::client::{BUCKET, sleep};
 use crate::simulation::machine::LIFECYCLE_DAY;
 
 /// The buckets that are not forks. In them, each object's data has the class that the object shows.
@@ -38,6 +38,8 @@ enum Step {
     Put,
     Upload,
     Copy,
+    /// A copy that shares the write of its source, and whose bucket then gets a transition rule.
+    CopyAndAge,
     Delete,
     Read,
     SetRules,
@@ -50,8 +52,8 @@ impl ClassWorkload {
     pub(super) async fn archive(&self) -> Violation {
         use Step::*;
         loop {
-            let step =
-                self.rng.pick(&[Put, Put, Put, Upload, Copy, Copy, Delete, Read, Read, SetRules, Restore, Remove]);
+            let steps = [Put, Put, Put, Upload, Copy, Copy, CopyAndAge, Delete, Read, Read, SetRules, Restore, Remove];
+            let step = self.rng.pick(&steps);
             let rng = Rng::new(self.rng.below(u64::MAX));
             let outcome = self.visit(move |node| async move { take(&node.store, step, &rng).await }).await;
             self.note(&format!("archivist: {step:?} {outcome:?}"));
@@ -73,7 +75,7 @@ async fn take(store: &Store, step: Step, rng: &Rng) -> Result<Result<(), Violati
         Err(Error::NoSuchBucket) => return create(store, name, rng).await.map(Ok),
         found => found?,
     };
-    let storage_class = rng.pick(&[None, Some(WARM), Some(COLD)]).map(|class| class.name().to_owned());
+    let storage_class = any_class(rng);
     let protection = (rng.below(3) == 0).then_some(Protection::S3);
     let (user_metadata, body) = content(rng.below(1 << 32), rng.pick(&[17_000, 17_000, 300_000]));
     match step {
@@ -85,11 +87,14 @@ async fn take(store: &Store, step: Step, rng: &Rng) -> Result<Result<(), Violati
             let request = CreateUploadRequest { storage_class, protection, user_metadata, ..Default::default() };
             upload(store, (&bucket, key), request, body).await?;
         }
-        Step::Copy => {
-            let (from, conditions) = (store.buckets().find(any_name()).await?, ReadConditions::default());
-            let source_key = rng.pick(&KEYS).to_owned();
-            let source = CopySource { bucket: from, key: source_key, version: None, conditions, customer_key: None };
-            store.copy_object(&source, &bucket, key, CopyRequest { storage_class, ..CopyRequest::default() }).await?;
+        Step::Copy => copy(store, (any_name(), rng.pick(&KEYS)), (&bucket, key), storage_class).await?,
+        Step::CopyAndAge if name != FORK => {
+            let aging = store.buckets().find(ORIGINS[1]).await?;
+            store.buckets().set_lifecycle(&aging, None).await?;
+            let request = PutRequest { user_metadata, ..PutRequest::default() };
+            store.put_object(&bucket, key, request, Box::new(body)).await?;
+            copy(store, (name, key), (&aging, rng.pick(&KEYS)), None).await?;
+            store.buckets().set_lifecycle(&aging, Some(transition_to(rng.pick(&[WARM, COLD])))).await?;
         }
         Step::Delete => drop(store.delete_object(&bucket, Deletion::of(key)).await?),
         Step::Read => return verify(store.get_object(&bucket, key, GetRequest::default()).await?).await,
@@ -99,7 +104,7 @@ async fn take(store: &Store, step: Step, rng: &Rng) -> Result<Result<(), Violati
         }
         Step::Restore => drop(store.object_settings().restore(&bucket, key, None, 1).await?),
         Step::Remove if name == FORK => store.buckets().remove(&bucket).await?,
-        Step::SetRules | Step::Remove => {}
+        Step::CopyAndAge | Step::SetRules | Step::Remove => {}
     }
     Ok(Ok(()))
 }
@@ -122,6 +127,17 @@ fn transition_to(class: StorageClass) -> Lifecycle {
     let transitions = vec![TransitionRule { time: TransitionTime::Date(UnixMillis(0)), class, size_min: 0 }];
     let rule = LifecycleRule { transitions, ..LifecycleRule::default() };
     Lifecycle { document: Vec::new(), rules: rules(LIFECYCLE_DAY, vec![rule]) }
+}
+
+async fn copy(
+    store: &Store,
+    (source_name, source_key): (&str, &str),
+    (bucket, key): (&Bucket, &str),
+    storage_class: Option<String>,
+) -> Result<(), Error> {
+    let (from, conditions) = (store.buckets().find(source_name).await?, ReadConditions::default());
+    let source = CopySource { bucket: from, key: source_key.to_owned(), version: None, conditions, customer_key: None };
+    store.copy_object(&source, bucket, key, CopyRequest { storage_class, ..CopyRequest::default() }).await.map(drop)
 }
 
 async fn upload(
@@ -149,9 +165,10 @@ pub(super) async fn verify(reader: ObjectReader) -> Result<Result<(), Violation>
     Ok(if is_right { Ok(()) } else { Err(Violation(format!("an object of {} bytes has wrong bytes", expected.len()))) })
 }
 
-/// Verifies every object of the workload.
+/// Verifies every object of the workload and of the scenarios.
 pub(super) async fn verify_all(store: &Store) -> Result<Result<(), Violation>, Error> {
-    for (name, key) in ORIGINS.into_iter().chain([FORK]).flat_map(|name| KEYS.map(|key| (name, key))) {
+    let archived = [ORIGINS[0], ORIGINS[1], FORK].map(|name| KEYS.map(|key| (name, key))).concat();
+    for (name, key) in archived.into_iter().chain(scenarios::KEYS.map(|key| (BUCKET, key))) {
         let read = async { store.get_object(&store.buckets().find(name).await?, key, GetRequest::default()).await };
         let verified = match read.await {
             Err(Error::NoSuchBucket | Error::NoSuchKey) => continue,

@@ -3,27 +3,20 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use encryption::Protection;
-use futures_util::{StreamExt, stream};
 use meta::record::{PoolState, WriteId};
 use meta::{level, query};
-use store::class::{ClassRequest, Consent, StorageClass};
 use store::tier::{MemoryTier, SweepMode};
-use store::write::put::PutRequest;
-use store::{Error, Freshness, GetRequest};
+use store::{Error, Freshness};
 
 use super::ClassWorkload;
-use super::archivist::{content, verify, verify_all};
+use super::archivist::verify_all;
 use super::operator::tier_request;
 use super::watch::layouts_at;
 use crate::oracle::Violation;
 use crate::simulation::LOOK_PERIOD;
-use crate::simulation::client::{BUCKET, sleep};
+use crate::simulation::client::sleep;
 use crate::simulation::door::Node;
 use crate::simulation::references::ALL;
-
-/// The size of the object whose download is paused. It has many more stripes than a download reads ahead.
-const PAUSED_SIZE: usize = 1_500_000;
 
 impl ClassWorkload {
     /// Checks that the rewriter finishes, that all objects are intact, and that nothing else is stored.
@@ -33,31 +26,16 @@ impl ClassWorkload {
     /// Returns [`Violation`] if a check fails, or still cannot be made at `deadline`.
     pub(in crate::simulation) async fn look(&self, deadline: Duration) -> Result<(), Violation> {
         self.tier.set_fault(None);
-        let checks = async {
-            self.retry(deadline, "the rewriter does not finish", is_finished).await?;
-            let intact = |node: Node| async move { verify_all(&node.store).await.map(Some) };
-            self.retry(deadline, "an object of a storage class is unreadable", intact).await??;
-            let tier = self.tier.clone();
-            self.retry(deadline, "unused data stays at the tier", move |node| is_swept(node, tier.clone())).await
-        };
-        tokio::select! {
-            biased;
-            violation = self.keep_watch() => Err(violation),
-            checked = checks => checked,
-        }
+        self.watch_during(self.check_end(deadline)).await
     }
 
-    /// Pauses a download, rewrites its object, and requires the download to end with the right bytes (I23). The cluster
-    /// must be healthy.
-    pub(in crate::simulation) async fn pause_download(&self, deadline: Duration) -> Result<(), Violation> {
-        let (change, protection) = (self.disk_request(), (self.rng.below(2) == 0).then_some(Protection::S3));
-        let download = self.machines[0].door.visit(move |node| download_across(node, change, protection));
-        match tokio::time::timeout(deadline, download).await {
-            Ok(Ok(Ok(verified))) => verified,
-            // The upgrade was never finished, or a disk is still being drained.
-            Ok(Ok(Err(Error::UpgradeUnfinished | Error::ClassRefused { .. }))) => Ok(()),
-            failed => Err(Violation(format!("a download did not survive the rewrite of its object: {failed:?}"))),
-        }
+    /// Performs the checks of [`ClassWorkload::look`].
+    pub(super) async fn check_end(&self, deadline: Duration) -> Result<(), Violation> {
+        self.retry(deadline, "the rewriter does not finish", is_finished).await?;
+        let intact = |node: Node| async move { verify_all(&node.store).await.map(Some) };
+        self.retry(deadline, "an object of a storage class is unreadable", intact).await??;
+        let tier = self.tier.clone();
+        self.retry(deadline, "unused data stays at the tier", move |node| is_swept(node, tier.clone())).await
     }
 
     /// Repeats `check` on random machines until it has a result.
@@ -85,7 +63,7 @@ impl ClassWorkload {
 }
 
 /// Returns `Some` once the rewriter reports that it has finished, and the metadata shows the same.
-async fn is_finished(node: Node) -> Result<Option<()>, Error> {
+pub(super) async fn is_finished(node: Node) -> Result<Option<()>, Error> {
     if !node.maintenance.rewriter().report(Freshness::Now).await?.is_finished {
         return Ok(None);
     }
@@ -109,25 +87,4 @@ async fn is_swept(node: Node, tier: MemoryTier) -> Result<Option<()>, Error> {
     let (writes, _) = query::live_writes(node.cluster.consensus().read().await?.view.as_ref(), None, ALL)?;
     let layouts = writes.into_iter().map(|write| write.layout).filter(|layout| layout.is_at_tier());
     Ok((layouts.map(|layout| layout.write_id).collect::<BTreeSet<WriteId>>() == layouts_at(&tier)).then_some(()))
-}
-
-async fn download_across(
-    node: Node,
-    change: ClassRequest,
-    protection: Option<Protection>,
-) -> Result<Result<(), Violation>, Error> {
-    let (store, (user_metadata, body)) = (&node.store, content(1, PAUSED_SIZE));
-    let bucket = store.buckets().find(BUCKET).await?;
-    let request = PutRequest { protection, user_metadata, ..PutRequest::default() };
-    store.put_object(&bucket, "paused", request, Box::new(body)).await?;
-    // A read includes only the writes that precede the lookup of its bucket.
-    let bucket = store.buckets().find(BUCKET).await?;
-    let mut reader = store.get_object(&bucket, "paused", GetRequest::default()).await?;
-    let first = reader.body.next().await;
-    store.classes().set(StorageClass::Standard, &change, Consent::LowerTolerance).await?;
-    while is_finished(node.clone()).await?.is_none() {
-        sleep(LOOK_PERIOD).await;
-    }
-    reader.body = Box::pin(stream::iter(first).chain(reader.body));
-    verify(reader).await
 }

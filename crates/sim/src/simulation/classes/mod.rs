@@ -1,13 +1,17 @@
 //! Simulation of storage classes: changes of pools, the rewriter, transitions and a tier.
 //!
 //! The `operator` changes classes and makes the tier fail, while the `archivist` stores objects in all classes. `watch`
-//! checks the invariants of the metadata during the run. `ending` checks the state after all faults have ended.
+//! checks the invariants of the metadata during the run. `ending` checks the state after all faults have ended, and
+//! `scenarios` then plays rare histories. `changes` counts the effects.
 
 mod archivist;
+mod changes;
 mod ending;
 mod operator;
+mod scenarios;
 mod watch;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +19,9 @@ use parking_lot::Mutex;
 use store::Error;
 use store::tier::MemoryTier;
 
+pub use self::changes::ClassChanges;
+use self::changes::Counted;
+pub(super) use self::operator::any_class;
 use self::watch::Watch;
 use super::door::Node;
 use super::history::History;
@@ -32,6 +39,7 @@ pub(super) struct ClassWorkload {
     rng: Rng,
     tier: MemoryTier,
     watch: Arc<Mutex<Watch>>,
+    counted: Mutex<Counted>,
 }
 
 impl ClassWorkload {
@@ -41,25 +49,40 @@ impl ClassWorkload {
         for machine in machines.iter() {
             machine.tier.get_or_init(|| tier.clone());
         }
-        Self { machines, history, rng: Rng::new(seed), tier, watch: Arc::default() }
+        Self { machines, history, rng: Rng::new(seed), tier, watch: Arc::default(), counted: Mutex::default() }
     }
 
     /// Changes classes, stores objects and checks the invariants until virtual time `until`.
     pub(super) async fn work(&self, until: Duration) -> Result<(), Violation> {
         let end = super::client::sleep(until.saturating_sub(turmoil::elapsed()));
-        let tasks = async {
+        self.watch_during(async {
             tokio::select! {
                 biased;
-                violation = self.keep_watch() => violation,
-                violation = self.archive() => violation,
+                () = end => Ok(()),
+                violation = self.archive() => Err(violation),
                 never = self.change_classes() => match never {},
                 never = self.disturb_tier() => match never {},
             }
-        };
+        })
+        .await
+    }
+
+    /// Changes classes without any check. The checks assume that no disk returns to an earlier state.
+    pub(super) async fn change_unchecked(&self) -> Infallible {
         tokio::select! {
             biased;
-            () = end => Ok(()),
-            violation = tasks => Err(violation),
+            never = self.change_classes() => never,
+            never = self.count_changes() => never,
+        }
+    }
+
+    /// Runs `work`, and meanwhile checks the invariants and counts the changes.
+    async fn watch_during(&self, work: impl Future<Output = Result<(), Violation>>) -> Result<(), Violation> {
+        tokio::select! {
+            biased;
+            violation = self.keep_watch() => Err(violation),
+            never = self.count_changes() => match never {},
+            worked = work => worked,
         }
     }
 
@@ -74,6 +97,10 @@ impl ClassWorkload {
 
     fn any_machine(&self) -> &Machine {
         self.rng.pick(&self.machines.iter().map(Arc::as_ref).collect::<Vec<_>>())
+    }
+
+    fn disk_count(&self) -> usize {
+        self.machines.iter().map(|machine| machine.disk_count).sum()
     }
 
     fn note(&self, what: &str) {

@@ -7,12 +7,18 @@ use store::class::{ClassRequest, Consent, DiskRequest, StorageClass, TierRequest
 use store::tier::{SweepMode, TierFault};
 
 use super::ClassWorkload;
+use crate::rng::Rng;
 use crate::simulation::client::sleep;
 
 /// The class that the operator defines on disks, besides `STANDARD`.
 pub(super) const WARM: StorageClass = StorageClass::StandardIa;
 /// The class that the operator defines as a tier.
 pub(super) const COLD: StorageClass = StorageClass::GlacierIr;
+
+/// Returns a random value of `x-amz-storage-class`.
+pub(in crate::simulation) fn any_class(rng: &Rng) -> Option<String> {
+    rng.pick(&[None, Some(WARM), Some(COLD)]).map(|class| class.name().to_owned())
+}
 
 pub(super) fn tier_request() -> TierRequest {
     let [url, access_key, secret_key] = ["https://tier.example.com/cold", "access", "secret"].map(str::to_owned);
@@ -21,7 +27,7 @@ pub(super) fn tier_request() -> TierRequest {
 
 impl ClassWorkload {
     /// Defines, changes and removes classes at random, also while an earlier change is still being rewritten.
-    pub(in crate::simulation) async fn change_classes(&self) -> Infallible {
+    pub(super) async fn change_classes(&self) -> Infallible {
         loop {
             let (class, request) = match self.rng.below(10) {
                 0..4 => (StorageClass::Standard, self.disk_request()),
@@ -39,14 +45,18 @@ impl ClassWorkload {
         }
     }
 
+    fn disk_request(&self) -> ClassRequest {
+        let (profile, is_compressed) = (Some(self.any_profile()), Some(self.rng.below(2) == 0));
+        ClassRequest::Disks(DiskRequest { profile, is_compressed, ..DiskRequest::default() })
+    }
+
     /// Returns a random profile that fits the disks. It has at least the initial parity, on which the nemesis relies.
-    pub(super) fn disk_request(&self) -> ClassRequest {
-        let (initial, disks) = (self.machines[0].profile, self.machines.len() * self.machines[0].disk_count);
+    pub(super) fn any_profile(&self) -> Profile {
+        let (initial, disks) = (self.machines[0].profile, self.disk_count());
         let parities = [initial.parity(), initial.parity() + 1].into_iter();
         let profiles = parities.flat_map(|parity| (1..=4).filter_map(move |data| Profile::new(data, parity)));
         let fitting: Vec<Profile> = profiles.filter(|profile| profile.shards() <= disks).collect();
-        let (profile, is_compressed) = (Some(self.rng.pick(&fitting)), Some(self.rng.below(2) == 0));
-        ClassRequest::Disks(DiskRequest { profile, is_compressed, ..DiskRequest::default() })
+        self.rng.pick(&fitting)
     }
 
     /// Makes the tier fail from time to time, and sweeps it often, so that sweeps overlap uploads.

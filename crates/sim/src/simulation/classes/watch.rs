@@ -31,6 +31,8 @@ pub(super) struct Watch {
     layouts: BTreeSet<WriteId>,
     /// The oldest epoch that each placement group accepted in the last observed state.
     fences: BTreeMap<GroupId, Epoch>,
+    /// The versions of the placement tables from which `fences` was read.
+    table_versions: BTreeMap<PoolId, u64>,
     /// The layouts in the deletion lists, and whether each is at the tier.
     deletions: BTreeMap<DeletionId, bool>,
     /// The objects of the archivist's buckets, as they were first observed.
@@ -106,6 +108,7 @@ impl Watch {
         references::check(node).map_err(|Violation(violation)| Stop::Violated(violation))?;
         self.check_pools(&now)?;
         self.check_layouts(&now)?;
+        self.note_fences(node, &now)?;
         self.check_deletions(&now)?;
         self.check_objects(&now)?;
         check_health(node, &now)?;
@@ -129,7 +132,7 @@ impl Watch {
 
     /// Checks that each write has one layout, which was complete and fenced when it was adopted.
     fn check_layouts(&mut self, now: &Observation<'_>) -> Result<(), Stop> {
-        let (mut writes, mut fences) = (BTreeSet::new(), BTreeMap::new());
+        let mut writes = BTreeSet::new();
         for LiveWrite { write_id, layout, .. } in &now.writes {
             require(writes.insert(write_id), || "a write has two live layouts".to_owned())?;
             // The time is set when shards are reported missing, which puts them into the repair index.
@@ -141,14 +144,21 @@ impl Watch {
                 || layout.slots.iter().all(|slot| self.fences.get(&slot.group).is_none_or(|from| *from <= slot.epoch));
             require(is_fenced, || "a layout was adopted at an epoch that its group had fenced".to_owned())?;
         }
-        // Fences change rarely, so those of a few groups per pool are read, and those of the groups in use.
-        let used = now.writes.iter().flat_map(|write| &write.layout.slots).map(|slot| slot.group);
-        let sampled =
-            now.classes.disk_pools().flat_map(|(pool, ..)| (0..64).map(move |index| GroupId::new(pool, index)));
-        for group in used.chain(sampled).collect::<BTreeSet<_>>() {
-            fences.extend(query::group_fence(now.view, group)?.map(|fence| (group, fence.accepted_from)));
+        self.layouts = now.writes.iter().map(|write| write.layout.write_id).collect();
+        Ok(())
+    }
+
+    /// Reads the fences of the pools whose placement table has changed.
+    fn note_fences(&mut self, node: &Node, now: &Observation<'_>) -> Result<(), Stop> {
+        for table in node.cluster.topology().tables() {
+            let Some(stored) = query::pool_table(now.view, table.pool())? else { continue };
+            if self.table_versions.get(&table.pool()) != Some(&stored.version) {
+                for (group, _) in table.groups() {
+                    self.fences.extend(query::group_fence(now.view, group)?.map(|fence| (group, fence.accepted_from)));
+                }
+                self.table_versions.insert(table.pool(), stored.version);
+            }
         }
-        (self.layouts, self.fences) = (now.writes.iter().map(|write| write.layout.write_id).collect(), fences);
         Ok(())
     }
 

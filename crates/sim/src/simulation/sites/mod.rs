@@ -45,6 +45,8 @@ enum Mode {
 /// The two simulated clusters, with the state that the workload and the fault injector share.
 struct Sides {
     mode: Mode,
+    /// Whether this run restores old disk images. In runs that do not, no deleted version may reappear.
+    restores: bool,
     machines: Vec<Arc<Machine>>,
     history: Arc<Mutex<History>>,
     watch: Mutex<Watch>,
@@ -86,20 +88,26 @@ pub(super) fn run(
         sim.host(machine.name.clone(), move || machine.clone().serve());
     }
     let (history, watch, has_lost_base) = (history.clone(), Mutex::default(), AtomicBool::new(false));
-    let sides = Arc::new(Sides { mode, machines, history, watch, has_lost_base });
+    let sides = Arc::new(Sides { mode, restores: rng.below(3) == 0, machines, history, watch, has_lost_base });
     let users = Arc::new(Users::new(sides.clone(), rng.below(u64::MAX)));
     let (first, second) = (users.clone(), users.clone());
     sim.client("operator", async move { Ok(first.begin().await?) });
     run_steps(sim, &sides.machines, TIMEOUT, |_| ())?;
 
     let mut nemesis = Nemesis::new(sides.clone(), rng.below(u64::MAX));
+    let (classes, restores) = (Arc::new(classes), sides.restores);
+    let changing = classes.clone();
     sim.client("users", async move {
-        // Only the operator of classes runs. The other checks assume that no disk returns to an earlier state.
+        let span = simulation.span;
+        if !restores {
+            tokio::try_join!(second.work(span), changing[HOME].work(span), changing[SITE].work(span))?;
+            return Ok(());
+        }
         tokio::select! {
             biased;
-            worked = second.work(simulation.span) => Ok(worked?),
-            never = classes[HOME].change_classes() => match never {},
-            never = classes[SITE].change_classes() => match never {},
+            worked = second.work(span) => Ok(worked?),
+            never = changing[HOME].change_unchecked() => match never {},
+            never = changing[SITE].change_unchecked() => match never {},
         }
     });
     run_steps(sim, &sides.machines, simulation.span + TIMEOUT, |sim| {
@@ -108,6 +116,11 @@ pub(super) fn run(
     })?;
 
     nemesis.relent(sim);
-    sim.client("last-look", async move { Ok(users.look(CONVALESCENCE).await?) });
+    sim.client("last-look", async move {
+        if !restores {
+            tokio::try_join!(classes[HOME].look(CONVALESCENCE), classes[SITE].look(CONVALESCENCE))?;
+        }
+        Ok(users.look(CONVALESCENCE).await?)
+    });
     run_steps(sim, &sides.machines, 2 * CONVALESCENCE, |_| sides.watch.lock().look(&sides.machines))
 }

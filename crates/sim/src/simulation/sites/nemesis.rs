@@ -14,8 +14,6 @@ use crate::rng::Rng;
 pub(super) struct Nemesis {
     sides: Arc<Sides>,
     rng: Rng,
-    /// Whether this run restores old disk images. In runs that do not, no deleted version may reappear.
-    restores: bool,
     images: [Vec<SimFiles>; 2],
     down: Option<usize>,
     next: Duration,
@@ -25,7 +23,7 @@ impl Nemesis {
     pub(super) fn new(sides: Arc<Sides>, seed: u64) -> Self {
         let rng = Rng::new(seed);
         sides.front(HOME).has_rival.store(rng.below(4) == 0, Ordering::Relaxed);
-        Self { sides, restores: rng.below(3) == 0, rng, images: Default::default(), down: None, next: Duration::ZERO }
+        Self { sides, rng, images: Default::default(), down: None, next: Duration::ZERO }
     }
 
     pub(super) fn act(&mut self, sim: &mut turmoil::Sim<'_>) {
@@ -39,7 +37,7 @@ impl Nemesis {
         let side = self.rng.pick(&[HOME, SITE]);
         let what = match self.rng.below(8) {
             0 | 1 => self.stop(sim, side),
-            2 | 5 if self.restores => {
+            2 | 5 if self.sides.restores => {
                 self.images[side].push(self.sides.machines[side].files().image(self.rng.below(u64::MAX)));
                 format!("the disks of side {side} are copied")
             }

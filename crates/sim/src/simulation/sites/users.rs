@@ -23,6 +23,7 @@ use super::{HOME, Mode, NAME, SITE, Sides};
 use crate::oracle::Violation;
 use crate::rng::Rng;
 use crate::simulation::LOOK_PERIOD;
+use crate::simulation::classes::any_class;
 use crate::simulation::client::{read, sleep};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -216,7 +217,9 @@ impl Users {
             None => Precondition::default(),
         };
         let body = Bytes::from(format!("{:016x}", self.rng.below(u64::MAX)).repeat(self.rng.pick(&[1, 1, 1100])));
-        let request = PutRequest { condition, ..PutRequest::default() };
+        // A tier does not return to the state of an old disk image, so the image would reference deleted objects.
+        let storage_class = any_class(&self.rng).filter(|_| !self.sides.restores);
+        let request = PutRequest { condition, storage_class, ..PutRequest::default() };
         let put =
             self.at(side, async move |store, bucket| store.put_object(&bucket, key, request, Box::new(body)).await);
         let etag = self.end(replaced.as_ref(), put).await?.etag;
