@@ -126,10 +126,14 @@ impl ConsensusHandler {
         receiver.await.ok()?.ok()
     }
 
-    async fn respond(&self, call: Call) -> Option<Response> {
+    async fn respond(&self, from: NodeId, call: Call) -> Option<Response> {
         match call.method {
             Method::RaftAppend => {
                 let request: AppendEntriesRequest<Types> = call.parse()?;
+                // A deposed leader of release 0.6 can send its successor's vote, or a candidate's, to confirm a read.
+                if request.vote.leader_id.node_id != from.0 || !request.vote.is_committed() {
+                    return Some(Response::refusal());
+                }
                 let highest = self.engine.highest_level();
                 if !request.entries.iter().all(|entry| entry::is_reached(entry, highest)) {
                     return None;
@@ -150,7 +154,7 @@ impl ConsensusHandler {
 }
 
 impl Handler for ConsensusHandler {
-    fn handle(&self, _from: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(self.respond(call))
+    fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_> {
+        Box::pin(self.respond(from, call))
     }
 }

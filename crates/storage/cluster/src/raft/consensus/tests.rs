@@ -224,6 +224,24 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
 }
 
 #[tokio::test]
+async fn a_node_confirms_no_vote_but_that_of_a_sender_that_was_elected() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    let elected = leader.consensus.raft.metrics().borrow().vote;
+    let candidate = Vote::new(elected.leader_id.term + 1, SECOND.0);
+    for vote in [elected, candidate] {
+        let request = AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: vec![], leader_commit: None };
+        let call = Call::new(Method::RaftAppend, &request, Duration::from_secs(60));
+        assert!(leader.consensus.handler().handle(SECOND, call).await.unwrap().is_refusal, "{vote}");
+    }
+    leader.set(0, 2).await;
+    assert_eq!(leader.consensus.raft.metrics().borrow().vote, elected);
+    for node in [leader, follower] {
+        node.kill().await;
+    }
+}
+
+#[tokio::test]
 async fn the_address_of_a_node_that_follows_already_is_set() {
     let Two { leader, follower, .. } = Two::start().await;
     leader.consensus.set_address(SECOND, "elsewhere:1").await.unwrap();
