@@ -159,8 +159,8 @@ fn the_health_status_says_what_is_missing_and_what_may_fail_next() {
         ),
         (
             Scene::new((1, 0), 1, 1),
-            "AT RISK: objects have no parity (to add parity, add disks and run `stonecrop admin class set STANDARD \
-             --erasure K+M`). Does not tolerate the loss of a disk.",
+            "AT RISK: objects have no parity (with K+M disks, `stonecrop admin class set STANDARD --erasure K+M` adds \
+             parity). Does not tolerate the loss of a disk.",
         ),
     ];
     for (scene, expected) in cases {

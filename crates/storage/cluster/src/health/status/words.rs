@@ -12,7 +12,7 @@ pub(super) const BEING_REBUILT: &str = "missing data is being rebuilt";
 
 /// The remark in the health status for a class STANDARD without parity.
 pub(super) const NO_PARITY: &str =
-    "objects have no parity (to add parity, add disks and run `stonecrop admin class set STANDARD --erasure K+M`)";
+    "objects have no parity (with K+M disks, `stonecrop admin class set STANDARD --erasure K+M` adds parity)";
 
 /// Formats a count: `1 disk`, `2 disks`.
 pub(super) fn count(number: usize, what: &str) -> String {
