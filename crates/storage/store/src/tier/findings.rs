@@ -61,6 +61,12 @@ impl Findings {
         self.failure.as_ref().filter(|(_, until)| now < *until).map(|(error, _)| error.clone())
     }
 
+    /// Takes over the corruptions that a connection with former credentials has found. No listing would show them.
+    pub(super) fn inherit(&mut self, former: &Self) {
+        self.corrupt.clone_from(&former.corrupt);
+        self.revision = former.revision;
+    }
+
     /// Records that of the live layouts in `range`, exactly `missing` are incomplete.
     pub(super) fn note_listing(&mut self, range: RangeInclusive<WriteId>, missing: &BTreeSet<WriteId>, now: Duration) {
         self.listed.extract_if(range.clone(), |_, (last, _)| *last <= *range.end()).for_each(drop);

@@ -59,7 +59,8 @@ impl TierRange {
 
 /// Returns the reason for each layout among `ranges` that cannot be read, by the id of the layout.
 ///
-/// [`Depth::Bytes`] reads the ranges. [`Depth::Index`] checks their whole layouts, by listings and by earlier reads.
+/// [`Depth::Index`] checks their whole layouts, by listings and by earlier reads. [`Depth::Bytes`] also reads the
+/// ranges. Reads alone would overlook an object that is too long.
 ///
 /// # Errors
 ///
@@ -79,11 +80,15 @@ pub(crate) async fn inspect(
         }
     }
     for (pool, ranges) in pools {
-        let lost = match depth {
-            Depth::Index => look_up(store, pool, &ranges).await,
-            Depth::Bytes => read_all(store, &ranges).await,
+        let lost = async {
+            let mut lost = match depth {
+                Depth::Index => BTreeSet::new(),
+                Depth::Bytes => read_all(store, &ranges).await?,
+            };
+            lost.extend(look_up(store, pool, &ranges).await?);
+            Ok(lost)
         };
-        match lost {
+        match lost.await {
             Ok(lost) => causes.extend(lost.into_iter().map(|layout| (layout, Cause::ShardsLost))),
             Err(error @ Error::TierUnavailable { .. }) => {
                 tracing::debug!(%error, "cannot inspect the data at a tier");

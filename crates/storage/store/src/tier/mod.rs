@@ -168,7 +168,9 @@ async fn connection_of(store: &BodyStore, pool: PoolId) -> Result<Arc<Connection
     let connection = Arc::new(tiers.connect_sealed(settings).await?);
     let mut connections = tiers.connections.lock();
     connections.retain(|pool, _| classes.tier(*pool).is_some());
-    connections.insert(pool, (settings.clone(), connection.clone()));
+    if let Some((_, former)) = connections.insert(pool, (settings.clone(), connection.clone())) {
+        connection.findings.lock().inherit(&former.findings.lock());
+    }
     Ok(connection)
 }
 

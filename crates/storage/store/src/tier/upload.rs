@@ -3,7 +3,7 @@
 //! An upload is not read back, because providers charge for reads. Instead, the ciphertext is hashed, decrypted again
 //! and compared with its source, and the tier verifies the hash.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -81,8 +81,8 @@ pub(crate) async fn upload(store: &BodyStore, write: &ActiveWrite, pool: PoolId,
     })
 }
 
-/// Uploads the missing and the corrupt objects of a layout again, with the bytes of a good copy. Encryption is
-/// deterministic, so each object gets its former contents. Intact objects are not written, and nothing is deleted.
+/// Uploads the objects of a layout again that are missing, corrupt or of the wrong size, with the bytes of a good copy.
+/// Encryption is deterministic, so each gets its former contents. Intact objects are not written, and none is deleted.
 ///
 /// # Errors
 ///
@@ -91,8 +91,9 @@ pub(crate) async fn repair(store: &BodyStore, layout: &Segment, source: &Source<
     let (objects, tier) = Objects::of(layout)?;
     let connection = connection_of(store, tier.pool).await?;
     let cipher = Arc::new(store.tiers.keys.tier_key()?.layout_cipher(&tier.wrapped_key, objects.layout.0)?);
+    let listed = list_objects(&connection, objects).await?;
     for number in 0..objects.count() {
-        if is_intact(store, layout, objects.range(number)).await? {
+        if listed.contains(&number) && is_intact(store, layout, objects.range(number)).await? {
             continue;
         }
         // The rewriter may have replaced the layout and deleted its objects while the good copy was being received.
@@ -106,6 +107,21 @@ pub(crate) async fn repair(store: &BodyStore, layout: &Segment, source: &Source<
     connection.findings.lock().note_repaired(objects.layout);
     store.tiers.changes.notify_one();
     Ok(())
+}
+
+/// Returns the numbers of those `objects` that the tier lists with the right size.
+async fn list_objects(connection: &Connection, objects: Objects) -> Result<BTreeSet<u64>> {
+    let (mut listing, mut numbers, mut reached) =
+        (connection.list_from(objects.layout), BTreeSet::new(), objects.layout);
+    while reached == objects.layout
+        && let Some(page) = listing.next().await?
+    {
+        for (name, size) in page.iter().filter_map(|listed| Some((listed.name?, listed.size))) {
+            reached = name.layout;
+            numbers.extend(objects.includes(name, size).then_some(name.number));
+        }
+    }
+    Ok(numbers)
 }
 
 /// Deletes all objects of a layout at a tier. It can be repeated.

@@ -261,6 +261,8 @@ async fn a_corrupt_object_is_lost_once_a_read_has_found_it_and_only_the_right_by
     let (url, object) = tiered.tier.objects().pop_first().unwrap();
     tiered.tier.insert(&url, bytes(2, object.len()).into());
     assert_eq!(unreadable_versions(&tiered.node, Depth::Bytes).await, [("key".to_owned(), Cause::ShardsLost)]);
+    let renewed = TierRequest { secret_key: "renewed".to_owned(), ..request() };
+    tiered.set(CLASS, ClassRequest::Tier(renewed)).await.unwrap();
     let read_count = tiered.tier.read_count();
     assert!(!tiered.is_readable().await);
     assert_eq!(lost_versions(&tiered.node).await, ["bucket/key"]);
@@ -269,6 +271,21 @@ async fn a_corrupt_object_is_lost_once_a_read_has_found_it_and_only_the_right_by
     assert!(matches!(repair_first(&tiered.node, &bytes(3, body.len())).await, Err(Error::ChecksumMismatch { .. })));
     repair_first(&tiered.node, &body).await.unwrap();
     assert!(tiered.is_readable().await && tiered.node.get("key").await.unwrap() == body);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_object_that_is_too_long_is_found_at_each_depth_and_repaired() {
+    let (tiered, body) = (Tiered::start().await, bytes(1, 100_000));
+    tiered.put("key", &body, None).await;
+    tiered.settle().await;
+    let objects = tiered.tier.objects();
+    let (url, object) = objects.first_key_value().unwrap();
+    tiered.tier.insert(url, [&object[..], b"x"].concat().into());
+    for depth in [Depth::Bytes, Depth::Index] {
+        assert_eq!(unreadable_versions(&tiered.node, depth).await, [("key".to_owned(), Cause::ShardsLost)]);
+    }
+    repair_first(&tiered.node, &body).await.unwrap();
+    assert!(tiered.tier.objects() == objects && tiered.is_readable().await);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
