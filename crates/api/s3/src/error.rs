@@ -224,7 +224,9 @@ impl From<store::Error> for Error {
                     "Please try again later: a request to the migration source failed.",
                 )
             }
-            Store::Unavailable { .. } | Store::Superseded => ErrorCode::ServiceUnavailable.into(),
+            Store::Unavailable { .. } | Store::Undecodable { .. } | Store::Superseded => {
+                ErrorCode::ServiceUnavailable.into()
+            }
         }
     }
 }

@@ -216,6 +216,13 @@ pub enum Error {
         /// The remote object and its defect.
         reason: String,
     },
+    /// The shards of a stripe have valid checksums, but do not match their manifest: `ServiceUnavailable`. A retry does
+    /// not help.
+    #[error("{reason}")]
+    Undecodable {
+        /// The stripe and its defect.
+        reason: String,
+    },
     /// Too few disks respond, or the metadata is unavailable: `ServiceUnavailable`. The client can retry later.
     #[error("unavailable: {reason}")]
     Unavailable {

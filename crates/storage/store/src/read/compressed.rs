@@ -24,7 +24,7 @@ pub(crate) fn is_compressed(layout: &Segment, number: u32) -> bool {
 ///
 /// # Errors
 ///
-/// `Unavailable` when the stripe cannot be read, or does not match its manifest.
+/// `Unavailable` when the stripe cannot be read. `Undecodable` when it does not match its manifest.
 pub(crate) async fn read(
     store: &BodyStore,
     layout: &Segment,
@@ -84,7 +84,7 @@ fn decompress(
 fn invalid(stripe: &Stripe, error: &erasure::Error) -> Error {
     let reason = format!("cannot decompress stripe {:032x}/{}: {error}", stripe.write_id.0, stripe.number);
     tracing::error!(%reason, "a stripe has valid checksums but does not match its manifest");
-    Error::Unavailable { reason }
+    Error::Undecodable { reason }
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub(crate) enum CacheUse {
 ///
 /// # Errors
 ///
-/// `Unavailable` when too few shards are readable. `TierUnavailable` or `LostAtTier` for a layout at a tier.
+/// `Unavailable` when too few shards are readable; `Undecodable`. `TierUnavailable` or `LostAtTier` at a tier.
 pub(crate) async fn read_range(
     store: &BodyStore,
     layout: &Segment,

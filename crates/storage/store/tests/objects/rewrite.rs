@@ -5,12 +5,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::{FileSystemSpace, NodeCommand, Work};
+use disk::{InventoryEntry, Shard};
 use env::{Env, SimFiles};
-use erasure::ShardIdentity;
+use erasure::{FramedShard, ShardIdentity};
 use store::bucket::NewBucket;
+use store::class::{DiskRequest, StorageClass};
 use store::write::append::Append;
 use store::{Background, Deletion, Error, Freshness, Maintenance, PutRequest, RewriteReport, StoreConfig};
 
+use crate::class_writes::set_class;
+use crate::compression::text;
 use crate::members::{Settings, World, get, put};
 use crate::node::{Node, bytes, disk_path, finish_rewriting, held_by, set_profile};
 
@@ -156,6 +160,21 @@ async fn an_unreadable_object_is_named_and_keeps_its_shards_and_its_pool() {
     assert!(!before_the_next_pass.is_stuck && before_the_next_pass.unreadable.is_empty(), "{before_the_next_pass:?}");
     node.finish_rewriting().await;
     assert_readable(&node, &objects, "at the end").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_object_that_cannot_be_decompressed_is_unreadable_although_its_shards_exist() {
+    let node = Node::start(6, "1+0").await;
+    set_class(&node, StorageClass::Standard, DiskRequest { is_compressed: Some(true), ..DiskRequest::default() }).await;
+    node.put("damaged", text(60_000)).await.unwrap();
+    let disk = node.cluster.topology().local_disks().find(|disk| !held_by(disk).is_empty()).unwrap().clone();
+    let InventoryEntry { identity, entry } = held_by(&disk).remove(0);
+    let framed = FramedShard::new(identity, vec![0xff; entry.size as usize].into());
+    disk.append(Shard { framed, group: entry.group, epoch: 0, intent_epoch: entry.intent_epoch }).await.unwrap();
+    node.set_profile("4+2").await;
+
+    let stuck = run_passes(&node.maintenance).await;
+    assert!(stuck.is_stuck && stuck.unreadable[0].name == "bucket/damaged", "{stuck:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

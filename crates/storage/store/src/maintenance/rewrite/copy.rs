@@ -71,7 +71,7 @@ impl Failure {
     /// Classifies an error of reading the old layout. A tier that is down does not make its writes unreadable.
     fn of_source(error: Error) -> Self {
         match error {
-            Error::Unavailable { .. } | Error::LostAtTier { .. } => Self::Unreadable(error),
+            Error::Unavailable { .. } | Error::LostAtTier { .. } | Error::Undecodable { .. } => Self::Unreadable(error),
             _ => Self::Failed(error),
         }
     }

@@ -45,8 +45,8 @@ impl Rewriter {
             return Ok(Diagnosis::Deleted);
         };
         let topology = self.store().cluster().topology();
-        // A tier itself reports that data is missing.
-        if !matches!(error, Error::LostAtTier { .. })
+        // These errors are permanent, whatever shards a search would find.
+        if !matches!(error, Error::LostAtTier { .. } | Error::Undecodable { .. })
             && let Some(reason) = reason_to_wait(&topology, &write.layout, error).await
         {
             return Ok(Diagnosis::Passing(reason));
