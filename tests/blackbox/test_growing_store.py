@@ -136,3 +136,23 @@ def test_a_shrunk_store_keeps_its_metadata_without_the_removed_disks(make_server
         shutil.rmtree(disk)
     assert all((disk / "meta/mirror").exists() for disk in server.disks)
     check_objects(server.start().client(), objects)
+
+
+def test_a_drain_names_the_mirror_that_no_other_disk_takes(make_server):
+    server = make_server(disks=4, flags=["--erasure", "2+1"]).start()
+    [spare] = [disk for disk in server.disks if not (disk / "meta/mirror").exists()]
+    leaving, obstacle = next(disk for disk in server.disks if disk != spare), spare / "meta"
+    shutil.rmtree(obstacle, ignore_errors=True)
+    obstacle.touch()
+    operator = Operator(server)
+    disk = operator.disk_id(leaving)
+    operator("admin", "disk", "drain", disk)
+    wait_until(lambda: [0] == [it["slots"] for it in operator.overview()["disks"] if it["id"] == disk], what="the drain")
+    waiting = operator.start("admin", "disk", "drain", disk, "--wait")
+    try:
+        said = waiting.stderr.readline().decode()
+        assert f"to take the metadata mirror of {leaving}" in said, said
+        obstacle.unlink()
+        assert waiting.wait(240) == 0 and (spare / "meta/mirror").exists()
+    finally:
+        waiting.kill()

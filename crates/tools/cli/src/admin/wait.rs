@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin_wire::cluster::{DiskState, NodeState, Overview};
+use admin_wire::cluster::{Disk, DiskState, NodeState, Overview};
 use admin_wire::disks::ChangedDisk;
 use admin_wire::work::{HealStatus, Progress};
 use serde_json::Value;
@@ -103,23 +103,25 @@ impl Goal {
     /// Returns whether all possible work is done and lost objects keep the cluster from reaching the awaited state.
     fn is_blocked(&self, seen: &Overview) -> bool {
         let is_moved = seen.rebalance.left.is_some_and(|left| left.shards == 0);
-        let holders = || seen.disks.iter().filter(|disk| 0 < disk.slots);
-        let depends_on_repair = match self {
-            Self::EmptyDisk(id) => holders().any(|disk| disk.id == *id),
-            Self::EmptyNode(node) | Self::Gone(node) => holders().any(|disk| disk.node == *node),
-            Self::Settled | Self::Healed => true,
-        };
+        let depends_on_repair =
+            matches!(self, Self::Settled | Self::Healed) || self.drained(seen).any(|disk| 0 < disk.slots);
         depends_on_repair && is_moved && seen.is_repair_blocked_by_loss()
+    }
+
+    /// Returns the disks that have to become empty.
+    fn drained<'a>(&'a self, seen: &'a Overview) -> impl Iterator<Item = &'a Disk> {
+        seen.disks.iter().filter(move |disk| match self {
+            Self::EmptyDisk(id) => disk.id == *id,
+            Self::EmptyNode(node) | Self::Gone(node) => disk.node == *node,
+            Self::Settled | Self::Healed => false,
+        })
     }
 
     fn is_seen(&self, seen: &Overview) -> bool {
         // A disk that was declared lost counts as empty, because it has no data to move.
         let is_empty = |state: &DiskState| matches!(state, DiskState::Empty | DiskState::Out | DiskState::Removed);
         match self {
-            Self::EmptyDisk(id) => seen.disks.iter().filter(|disk| disk.id == *id).all(|disk| is_empty(&disk.state)),
-            Self::EmptyNode(node) => {
-                seen.disks.iter().filter(|disk| disk.node == *node).all(|disk| is_empty(&disk.state))
-            }
+            Self::EmptyDisk(_) | Self::EmptyNode(_) => self.drained(seen).all(|disk| is_empty(&disk.state)),
             Self::Gone(node) => seen.nodes.iter().all(|member| member.id != *node),
             Self::Settled | Self::Healed => seen.slots_moving + seen.slots_rebuilding == 0,
         }
@@ -153,6 +155,13 @@ impl Goal {
         let is_idle = if *self == Self::Healed { seen.heal.rate } else { seen.rebalance.rate }.is_none_or(|it| it == 0);
         if is_idle && is_incomplete && !missing.is_empty() {
             return Some(format!("waiting for missing disks to return or be replaced ({missing})"));
+        }
+        // Only a mirror keeps a draining disk without slots from being empty.
+        if let Some(disk) = self.drained(seen).find(|disk| disk.state == DiskState::Draining && disk.slots == 0) {
+            return Some(format!(
+                "waiting for another disk of node {} to take the metadata mirror of {} (that node logs any failure)",
+                disk.node, disk.path
+            ));
         }
         // A draining disk keeps the slots of a closed pool that no other disk can take.
         let is_drain = !matches!(self, Self::Settled | Self::Healed);
