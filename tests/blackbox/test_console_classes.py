@@ -99,6 +99,15 @@ def test_a_class_uses_labelled_disks_then_a_tier_and_is_removed(make_server, ope
     tab.go("classes")
     tab.audit("classes-tier")
 
+    tab.go("object", bucket="kept", key="0")
+    tab.sees("Storage class GLACIER_IR.")
+    tab.dialog("Restore from the tier", "Start the restore", {"Days": "3"})
+    wait_until(lambda: "expiry-date" in server.client().head_object(Bucket="kept", Key="0")["Restore"], what="the restore")
+    tab.go("object", bucket="kept", key="0")
+    tab.sees("Restored to the local disks until")
+    tab.audit("object-restored")
+
+    tab.go("classes")
     tab.follow("GLACIER_IR")
     assert SECRET_KEY not in tab.page.content()
     tab.submit("Remove", confirm=True)

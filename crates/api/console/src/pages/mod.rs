@@ -20,7 +20,7 @@ use bucket::{access, browse, changes, document, list, selection, settings, time}
 use cluster::{accounts, certificates, class, classes, disk, nodes, trace, work};
 use identity::{grants, groups, keys, policies, users};
 pub(crate) use object::upload;
-use object::{download, lock, metadata, share, versions};
+use object::{download, lock, metadata, share, storage, versions};
 
 /// Declares each page with its render function and the handlers of its form actions.
 macro_rules! pages {
@@ -57,6 +57,7 @@ pages! {
         "share" => share::create, "tags" => tags::save_of_object, "metadata" => metadata::save,
         "retention" => lock::retain, "hold" => lock::hold, "delete" => versions::delete_object,
         "undelete" => versions::undelete_object, "revert" => versions::revert, "delete-version" => versions::delete,
+        "restore" => storage::restore,
     }
     "time" => time::show { "take" => time::take, "schedule" => time::schedule }
     "changes" => changes::show {

@@ -57,7 +57,7 @@ const RARE: [Choice; 4] = [
     },
     Choice {
         title: "Storage class",
-        label: "Storage class reported for new objects",
+        label: "Default storage class of new objects",
         subresource: "default-storage-class",
         path: &["DefaultStorageClassConfiguration", "DefaultStorageClass"],
         options: &[("STANDARD", "Standard"), ("INTELLIGENT_TIERING", "Intelligent tiering")],

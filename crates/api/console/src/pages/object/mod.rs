@@ -5,6 +5,7 @@ pub(super) mod lock;
 pub(super) mod metadata;
 mod preview;
 pub(super) mod share;
+pub(super) mod storage;
 pub(crate) mod upload;
 pub(super) mod versions;
 
@@ -21,13 +22,12 @@ use crate::view::text::{date, short};
 use crate::view::{card, form, hint, snippet, url};
 
 /// The headers that the page of an object displays, if the object has them.
-const DETAILS: [(&str, &str); 6] = [
+const DETAILS: [(&str, &str); 5] = [
     ("Type", "content-type"),
     ("Encoding", "content-encoding"),
     ("ETag", "etag"),
     ("Version", "x-amz-version-id"),
     ("Encryption", "x-amz-server-side-encryption"),
-    ("Storage class", "x-amz-storage-class"),
 ];
 
 /// The headers of a HeadObject response.
@@ -100,6 +100,7 @@ async fn content(request: &PageRequest, head: &Head) -> Result<Markup> {
             (tags::editor(request, request.object(Method::GET)?.flag("tagging")).await)
             (card("Metadata", metadata::editor(request, head)))
         }
+        (storage::card(request, head))
         (lock::card(request, head).await?)
     })
 }
