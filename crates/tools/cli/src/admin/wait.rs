@@ -147,6 +147,13 @@ impl Goal {
 
     /// Describes the condition that the wait depends on, if repair and rebalancing alone cannot end it.
     fn obstacle(&self, seen: &Overview) -> Option<String> {
+        // Only a mirror keeps a draining disk without slots from being empty.
+        if let Some(disk) = self.drained(seen).find(|disk| disk.state == DiskState::Draining && disk.slots == 0) {
+            return Some(format!(
+                "waiting for another disk of node {} to take the metadata mirror of {} (that node logs any failure)",
+                disk.node, disk.path
+            ));
+        }
         let is_away = |state: &DiskState| matches!(state, DiskState::Absent | DiskState::Offline);
         let is_incomplete = 0 < seen.slots_vacant
             || seen.disks.iter().any(|disk| 0 < disk.slots && is_away(&disk.state))
@@ -155,13 +162,6 @@ impl Goal {
         let is_idle = if *self == Self::Healed { seen.heal.rate } else { seen.rebalance.rate }.is_none_or(|it| it == 0);
         if is_idle && is_incomplete && !missing.is_empty() {
             return Some(format!("waiting for missing disks to return or be replaced ({missing})"));
-        }
-        // Only a mirror keeps a draining disk without slots from being empty.
-        if let Some(disk) = self.drained(seen).find(|disk| disk.state == DiskState::Draining && disk.slots == 0) {
-            return Some(format!(
-                "waiting for another disk of node {} to take the metadata mirror of {} (that node logs any failure)",
-                disk.node, disk.path
-            ));
         }
         // A draining disk keeps the slots of a closed pool that no other disk can take.
         let is_drain = !matches!(self, Self::Settled | Self::Healed);
