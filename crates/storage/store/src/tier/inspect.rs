@@ -59,8 +59,8 @@ impl TierRange {
 
 /// Returns the reason for each layout among `ranges` that cannot be read, by the id of the layout.
 ///
-/// [`Depth::Index`] checks their whole layouts, by listings and by earlier reads. [`Depth::Bytes`] also reads the
-/// ranges. Reads alone would overlook an object that is too long.
+/// [`Depth::Index`] checks their whole layouts, by listings and by earlier reads. [`Depth::Bytes`] reads the ranges. It
+/// uses listings too, because reads would overlook an object that is too long.
 ///
 /// # Errors
 ///
@@ -85,7 +85,7 @@ pub(crate) async fn inspect(
                 Depth::Index => BTreeSet::new(),
                 Depth::Bytes => read_all(store, &ranges).await?,
             };
-            lost.extend(look_up(store, pool, &ranges).await?);
+            lost.extend(look_up(store, pool, &ranges, depth).await?);
             Ok(lost)
         };
         match lost.await {
@@ -111,8 +111,8 @@ async fn read_all(store: &BodyStore, ranges: &[&TierRange]) -> Result<BTreeSet<W
     Ok(lost.map(|(range, _)| range.layout.write_id).collect())
 }
 
-/// Returns the layouts among `ranges` that lack an object, or that a read has found corrupt.
-async fn look_up(store: &BodyStore, pool: PoolId, ranges: &[&TierRange]) -> Result<BTreeSet<WriteId>> {
+/// Returns the layouts among `ranges` that lack an object. [`Depth::Index`] adds those that a read has found corrupt.
+async fn look_up(store: &BodyStore, pool: PoolId, ranges: &[&TierRange], depth: Depth) -> Result<BTreeSet<WriteId>> {
     let (connection, clock) = (connection_of(store, pool).await?, &store.env().clock);
     let layouts: BTreeMap<WriteId, &Segment> = ranges.iter().map(|it| (it.layout.write_id, &it.layout)).collect();
     let started = clock.monotonic();
@@ -121,7 +121,10 @@ async fn look_up(store: &BodyStore, pool: PoolId, ranges: &[&TierRange]) -> Resu
     }
     let found = async {
         let mut lost = list(store, &connection, pool, layouts.keys().copied().collect()).await?;
-        lost.extend(find_corrupt(store, &connection, &layouts).await?);
+        // The reads of a deeper inspection are newer than any finding.
+        if depth == Depth::Index {
+            lost.extend(find_corrupt(store, &connection, &layouts).await?);
+        }
         Ok(lost)
     };
     found.await.inspect_err(|error| {
