@@ -2,7 +2,7 @@
 
 import concurrent.futures
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 import measure
 from measure import GIB, KIB, MIB
@@ -12,6 +12,8 @@ from .harness import Bench, Figure, Store, alternate, median_ratio, ratio
 Report = dict[str, float]
 # Object size, operations in a round, and concurrent clients.
 LOADS = {"4 KiB": (4 * KIB, 8000, 32), "64 KiB": (64 * KIB, 3000, 16), "1 MiB": (MIB, 400, 8)}
+# The parts of one load. The speed of a shared machine drifts within seconds, so short turns give both stores the same conditions.
+TURNS = 8
 
 
 def compare_requests(name: str, rounds: list[tuple[Report, Report]], bound: float) -> Iterator[Figure]:
@@ -23,15 +25,29 @@ def compare_requests(name: str, rounds: list[tuple[Report, Report]], bound: floa
     yield median_ratio(f"{name}: CPU time", costs, "µs a request", "<=", 1 / bound)
 
 
+def total(reports: Sequence[Report]) -> Report:
+    sums = {field: sum(report[field] for report in reports) for field in ("operations", "seconds", "cpu_seconds")}
+    return sums | {"rate": sums["operations"] / sums["seconds"]}
+
+
+def load_in_turns(stores: tuple[Store, Store], operation: str, size: int, count: int, clients: int) -> tuple[Report, Report]:
+    """Sends `count` requests to each of two stores, which take turns."""
+
+    def load(store: Store, turn: int) -> Callable[[], Report]:
+        return lambda: store.load(operation, size, count // TURNS, "--concurrency", clients, prefix=f"{size}-{turn}")
+
+    first, second = zip(*(alternate(turn, load(stores[0], turn), load(stores[1], turn)) for turn in range(TURNS)), strict=True)
+    return total(first), total(second)
+
+
 def requests(bench: Bench) -> Iterator[Figure]:
     """PUT and GET against an older release, and GET of rewritten objects against others"""
     results: dict[str, list[tuple[Report, Report]]] = {}
-    for number in range(bench.rounds):
+    for _ in range(bench.rounds):
         with bench.store("4+2") as new, bench.store("4+2", binary=bench.older) as old:
             for name, (size, count, clients) in LOADS.items():
                 for operation in ("put", "get"):
-                    load = (operation, size, bench.scaled(count, count // 50), "--concurrency", clients)
-                    reports = alternate(number, lambda: new.load(*load, prefix=str(size)), lambda: old.load(*load, prefix=str(size)))
+                    reports = load_in_turns((new, old), operation, size, bench.scaled(count, count // 50), clients)
                     results.setdefault(f"{operation.upper()} {name} / older release", []).append(reports)
     for name, rounds in results.items():
         yield from compare_requests(name, rounds, 0.97)
