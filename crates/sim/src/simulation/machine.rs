@@ -47,6 +47,8 @@ const MASTER_KEY: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 const FLUSHER: &str = "meta-worker";
 /// The prefix of the names of the workers that write the metadata log.
 const LOG_WRITER: &str = "meta-log";
+/// The prefix of the names of the workers that write shards.
+const SHARD_WRITER: &str = "disk-writer";
 /// Interval at which a simulated machine checks whether the operator has assigned its role in the cluster.
 const ROLE_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -60,6 +62,8 @@ pub(super) struct Machine {
     pub(super) front: OnceLock<Arc<Front>>,
     /// The remote buckets of tiers, in runs with storage classes.
     pub(super) tier: OnceLock<MemoryTier>,
+    /// The name of the machine's rack, in runs with racks.
+    pub(super) rack: OnceLock<String>,
     pub(super) clock: Arc<SimClock>,
     /// The newest log index that the machine has ever applied.
     applied_max: AtomicU64,
@@ -101,6 +105,7 @@ impl Machine {
             migration_source: OnceLock::new(),
             front: OnceLock::new(),
             tier: OnceLock::new(),
+            rack: OnceLock::new(),
             applied_max: AtomicU64::new(0),
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
@@ -166,7 +171,12 @@ impl Machine {
         *self.delays.slow.lock() = Some((LOG_WRITER.to_owned(), span));
     }
 
-    /// Undoes [`Machine::slow_down`] and [`Machine::slow_down_log`].
+    /// Makes the worker that writes shards to the disk at `path` pause for `span` each time.
+    pub(super) fn slow_down_shards(&self, path: &Path, span: Duration) {
+        *self.delays.slow.lock() = Some((format!("{SHARD_WRITER} {}", path.display()), span));
+    }
+
+    /// Ends the pauses of slow workers.
     pub(super) fn speed_up(&self) {
         *self.delays.slow.lock() = None;
     }
@@ -334,7 +344,8 @@ impl Machine {
         config.log_reread_period = LOG_REREAD_PERIOD;
         config.meta = MetaConfig { highest_level: self.release().highest, ..meta_config() };
         if let Role::Member(entry) = role {
-            config.node = Some(NodeConfig { address: self.address(), rack: String::new(), entry, discovery: None });
+            let rack = self.rack.get().cloned().unwrap_or_default();
+            config.node = Some(NodeConfig { address: self.address(), rack, entry, discovery: None });
         }
         config
     }
@@ -362,6 +373,8 @@ fn store_config() -> StoreConfig {
         scrub_period: Duration::from_secs(6),
         lifecycle_day: LIFECYCLE_DAY,
         rewrite_pause_min: Duration::from_millis(300),
+        // The delay is shorter than the stalls of bodies, so that some commits meet a sealed pool.
+        seal_delay_max: Duration::from_secs(2),
         // Small shards, so that an object has many stripes.
         shard_unit: 64 << 10,
         // The cache holds only a few shards, so that reads come from both the cache and the disks.

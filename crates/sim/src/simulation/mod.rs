@@ -61,6 +61,8 @@ use crate::oracle::Violation;
 use crate::rng::Rng;
 
 const CLIENTS: usize = 5;
+/// The number of racks in the half of the runs that have racks.
+const RACKS: usize = 3;
 /// How far a node's confirmed time may be ahead of the true time before that counts as a violation.
 const ERROR_MILLIS: u64 = 60_000;
 /// Delay before a failed node is restarted.
@@ -154,9 +156,14 @@ impl Simulation {
         let nodes = self.nodes.unwrap_or(drawn);
         let disks = if nodes == 1 { rng.pick(&[1, 3, 4, 6]) } else { some };
         let profile = Profile::default_for(nodes * disks, nodes);
+        let has_racks = rng.below(2) == 0;
         let machine = |number| {
             let release = upgrading.first_of(number);
-            Arc::new(Machine::new(number, disks, profile, release, rng.below(u64::MAX)))
+            let machine = Machine::new(number, disks, profile, release, rng.below(u64::MAX));
+            if has_racks {
+                machine.rack.get_or_init(|| format!("rack-{}", number % RACKS));
+            }
+            Arc::new(machine)
         };
         Arc::new((1..=nodes).map(machine).collect())
     }

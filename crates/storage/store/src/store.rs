@@ -66,6 +66,8 @@ pub struct StoreConfig {
     pub repair_rate: Option<u64>,
     /// The shortest pause between two passes of the rewriter that find nothing to move.
     pub rewrite_pause_min: Duration,
+    /// The time after which a closed pool is sealed although requests may still write to it. Their commits then fail.
+    pub seal_delay_max: Duration,
     /// The default snapshot schedule, for buckets that have none of their own. It does not apply to forks.
     pub snapshots: Option<Schedule>,
     /// The age at which a backup is overdue, if the operator has set one.
@@ -94,6 +96,7 @@ impl Default for StoreConfig {
             version_id_lead_max: Duration::from_secs(3600),
             repair_rate: None,
             rewrite_pause_min: Duration::from_secs(5),
+            seal_delay_max: Duration::from_secs(3600),
             snapshots: None,
             backup_age_max: None,
             scan_step_size: 4096,

@@ -153,7 +153,7 @@ pub enum Bug {
     TransitionIgnoresCopies,
     /// Injected bug: a fork accepts lifecycle rules with transitions.
     TransitionInFork,
-    /// Injected bug: a copy shares writes regardless of storage classes and transition rules.
+    /// Injected bug: a copy shares the writes of another storage class.
     CopySharesAnyClass,
     /// Injected bug: a write loses its storage class when its reference moves to another record.
     MoveNameForgetsClass,

@@ -8,10 +8,10 @@ use meta::{level, query};
 use store::tier::{MemoryTier, SweepMode};
 use store::{Error, Freshness};
 
-use super::ClassWorkload;
 use super::archivist::verify_all;
 use super::operator::tier_request;
 use super::watch::layouts_at;
+use super::{ClassWorkload, shards};
 use crate::oracle::Violation;
 use crate::simulation::LOOK_PERIOD;
 use crate::simulation::client::sleep;
@@ -34,6 +34,12 @@ impl ClassWorkload {
         self.retry(deadline, "the rewriter does not finish", is_finished).await?;
         let intact = |node: Node| async move { verify_all(&node.store).await.map(Some) };
         self.retry(deadline, "an object of a storage class is unreadable", intact).await??;
+        while let Err(difference) = shards::compare(&self.machines).await {
+            if deadline < turmoil::elapsed() {
+                return Err(Violation(difference));
+            }
+            sleep(LOOK_PERIOD).await;
+        }
         let tier = self.tier.clone();
         self.retry(deadline, "unused data stays at the tier", move |node| is_swept(node, tier.clone())).await
     }

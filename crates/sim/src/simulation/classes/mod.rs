@@ -1,14 +1,15 @@
 //! Simulation of storage classes: changes of pools, the rewriter, transitions and a tier.
 //!
 //! The `operator` changes classes and makes the tier fail, while the `archivist` stores objects in all classes. `watch`
-//! checks the invariants of the metadata during the run. `ending` checks the state after all faults have ended, and
-//! `scenarios` then plays rare histories. `changes` counts the effects.
+//! checks the invariants of the metadata during the run. `ending` and `shards` check the state after all faults have
+//! ended, and `scenarios` then plays rare histories. `changes` counts the effects.
 
 mod archivist;
 mod changes;
 mod ending;
 mod operator;
 mod scenarios;
+mod shards;
 mod watch;
 
 use std::convert::Infallible;

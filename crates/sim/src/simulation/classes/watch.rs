@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meta::query::{self, Classes, ListObjects, LiveWrite};
-use meta::record::{DeletionId, Hlc, ObjectRecord, PoolState, WriteId};
+use meta::record::{DeletionId, Hlc, ObjectRecord, PoolState, VersionName, WriteId};
 use meta::{BucketId, View};
 use placement::{Epoch, GroupId, PoolId};
 use store::tier::MemoryTier;
@@ -29,14 +29,19 @@ pub(super) struct Watch {
     /// The pools and their states; `None` for a dropped pool.
     pools: BTreeMap<PoolId, Option<PoolState>>,
     layouts: BTreeSet<WriteId>,
+    /// The pools that were sealed in the state from which `layouts` was read.
+    sealed: BTreeSet<PoolId>,
+    /// Whether no shard can get lost at present. A layout of the rewriter then has only the exceptions that it was
+    /// adopted with.
+    pub(super) is_lossless: bool,
     /// The oldest epoch that each placement group accepted in the last observed state.
     fences: BTreeMap<GroupId, Epoch>,
     /// The versions of the placement tables from which `fences` was read.
     table_versions: BTreeMap<PoolId, u64>,
     /// The layouts in the deletion lists, and whether each is at the tier.
     deletions: BTreeMap<DeletionId, bool>,
-    /// The objects of the archivist's buckets, as they were first observed.
-    objects: BTreeMap<(BucketId, String, Hlc), ObjectRecord>,
+    /// The objects of the archivist's buckets, as they were first observed, with the fingerprints that sites compare.
+    objects: BTreeMap<(BucketId, String, Hlc), (ObjectRecord, Option<u128>)>,
 }
 
 /// One state of the metadata, and the world around it.
@@ -130,21 +135,30 @@ impl Watch {
         Ok(())
     }
 
-    /// Checks that each write has one layout, which was complete and fenced when it was adopted.
+    /// Checks that each write has one layout, which was complete, fenced and in an unsealed pool when it was adopted.
     fn check_layouts(&mut self, now: &Observation<'_>) -> Result<(), Stop> {
         let mut writes = BTreeSet::new();
         for LiveWrite { write_id, layout, .. } in &now.writes {
             require(writes.insert(write_id), || "a write has two live layouts".to_owned())?;
             // The time is set when shards are reported missing, which puts them into the repair index.
             let is_unreported = layout.exceptions.values().any(|it| !it.missing.is_empty() && it.since == Hlc::ZERO);
-            require(!is_unreported, || "a layout was adopted with missing shards".to_owned())?;
+            require(!is_unreported, || "missing shards of a layout are not in the repair index".to_owned())?;
             let is_there = !layout.is_at_tier() || now.at_tier.contains(&layout.write_id);
             require(is_there, || "the tier lacks a live layout".to_owned())?;
-            let is_fenced = self.layouts.contains(&layout.write_id)
-                || layout.slots.iter().all(|slot| self.fences.get(&slot.group).is_none_or(|from| *from <= slot.epoch));
+            if self.layouts.contains(&layout.write_id) {
+                continue;
+            }
+            let is_fenced =
+                layout.slots.iter().all(|slot| self.fences.get(&slot.group).is_none_or(|from| *from <= slot.epoch));
             require(is_fenced, || "a layout was adopted at an epoch that its group had fenced".to_owned())?;
+            let is_late = layout.pool().is_some_and(|pool| self.sealed.contains(&pool));
+            require(!is_late, || "a layout was committed to a sealed pool".to_owned())?;
+            let is_partial = self.is_lossless && layout.write_id != *write_id && !layout.exceptions.is_empty();
+            require(!is_partial, || "a layout was adopted without every shard in its slot".to_owned())?;
         }
         self.layouts = now.writes.iter().map(|write| write.layout.write_id).collect();
+        let sealed = now.classes.pools.iter().filter(|(_, pool)| pool.state == PoolState::Sealed);
+        self.sealed = sealed.map(|(pool, _)| *pool).collect();
         Ok(())
     }
 
@@ -192,9 +206,12 @@ impl Watch {
                     let found = query::live_write(now.view, segment.write_id)?.map(|write| write.class);
                     require(found == Some(class), || format!("{name}/{key} is {class}, but its data is {found:?}"))?;
                 }
-                let object = ObjectRecord { transitioned_to: None, ..object };
-                let first = self.objects.entry((bucket.id, key.to_owned(), object.modified)).or_insert(object.clone());
-                require(*first == object, || format!("the record of {name}/{key} has changed"))?;
+                let fingerprint = query::version_fingerprint(now.view, bucket.id, key, VersionName::Null)?;
+                let id = (bucket.id, key.to_owned(), object.modified);
+                let found = (ObjectRecord { transitioned_to: None, ..object }, fingerprint);
+                let first = self.objects.entry(id).or_insert(found.clone());
+                require(first.1 == found.1, || format!("the fingerprint of {name}/{key} has changed"))?;
+                require(first.0 == found.0, || format!("the record of {name}/{key} has changed"))?;
             }
         }
         Ok(())

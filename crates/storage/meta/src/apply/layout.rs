@@ -38,7 +38,8 @@ pub(super) fn switch(draft: &mut Draft<'_>, command: &SwitchLayout) -> Decision<
 
     manifest::enter_deletion(draft, &old);
     let entry = WriteRecord::referenced_by(TreeId::Internal, keys::forward(write_id));
-    draft.put(TreeId::Internal, keys::write(new.write_id), &WriteRecord { manifest: Some(new.clone()), ..entry });
+    let adopted = if Bug::SwitchAtQuorum.is_injected() { manifest::stamped(new, draft.now()) } else { new.clone() };
+    draft.put(TreeId::Internal, keys::write(new.write_id), &WriteRecord { manifest: Some(adopted), ..entry });
     manifest::unpin(draft, new.write_id)?;
     if Bug::SwitchEditsRecords.is_injected() {
         edit_record(draft, &write.record, write_id, new)?;

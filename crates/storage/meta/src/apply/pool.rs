@@ -92,11 +92,7 @@ fn open(
 
 /// Replaces the placement table of a pool. The pool's state is not changed, so a sealed pool stays sealed.
 pub(super) fn set_table(draft: &mut Draft<'_>, pool: PoolId, command: &SetTable) -> Decision<Reply> {
-    let record = find(draft, pool)?.filter(|record| matches!(record.medium, Medium::Disks(_)));
-    let record = record.ok_or(Refusal::NoSuchPool)?;
-    if Bug::TableChangeUnseals.is_injected() && record.state == PoolState::Sealed {
-        draft.put(TreeId::Internal, keys::pool(pool), &PoolRecord { state: PoolState::Closed, ..record });
-    }
+    find(draft, pool)?.filter(|record| matches!(record.medium, Medium::Disks(_))).ok_or(Refusal::NoSuchPool)?;
     Ok(Reply::Version(store_table(draft, pool, command.based_on, command)?))
 }
 
@@ -158,7 +154,9 @@ pub(super) fn check_unsealed(draft: &Draft<'_>, pool: PoolId) -> Decision<()> {
     if !draft.state.has_pools() {
         return Ok(());
     }
-    let accepts = find(draft, pool)?.is_some_and(|record| record.state != PoolState::Sealed);
+    let is_unsealed = Bug::TableChangeUnseals.is_injected()
+        && query::pool_table(draft.view(), pool)?.is_some_and(|table| 1 < table.version);
+    let accepts = is_unsealed || find(draft, pool)?.is_some_and(|record| record.state != PoolState::Sealed);
     if accepts { Ok(()) } else { Err(Refusal::PoolSealed.into()) }
 }
 

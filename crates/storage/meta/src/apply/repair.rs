@@ -80,7 +80,7 @@ fn change_exceptions<S: Shards>(
     let write_key = keys::write(write_id);
     let write: Option<WriteRecord> = draft.read(TreeId::Internal, &write_key)?;
     // The shards of a retired write are about to be deleted, so they are not repaired.
-    let mut write = write.filter(|write| !write.is_retired()).ok_or(Refusal::NoSuchWrite)?;
+    let mut write = write.filter(WriteRecord::is_maintained).ok_or(Refusal::NoSuchWrite)?;
     if let Some(manifest) = write.manifest.as_mut().filter(|_| !Bug::RepairInRecord.is_injected()) {
         if change_segment(draft, manifest, stripes, change)? {
             draft.put(TreeId::Internal, write_key, &write);

@@ -198,7 +198,7 @@ pub fn segments(view: &dyn View, after: Option<WriteId>, limit: usize) -> Result
     {
         let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
         let owner: WriteRecord = decode(TreeId::Internal, &key, &value)?;
-        if owner.is_retired() || owner.manifest.as_ref().is_some_and(Segment::is_at_tier) {
+        if !owner.is_maintained() || owner.manifest.as_ref().is_some_and(Segment::is_at_tier) {
             continue;
         }
         found.push(manifests.find_by(owner, write_id)?.clone());

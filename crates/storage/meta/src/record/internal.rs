@@ -163,7 +163,12 @@ impl WriteRecord {
 
     /// Returns whether the entry is on the retire list or on a deletion list, so that its shards are to be deleted.
     pub fn is_retired(&self) -> bool {
-        self.tree == TreeId::Internal && (self.rewritten_write().is_none() || Bug::LayoutsLookRetired.is_injected())
+        self.tree == TreeId::Internal && self.rewritten_write().is_none()
+    }
+
+    /// Returns whether repair, rebuilding and the shard audit maintain the shards of the entry.
+    pub fn is_maintained(&self) -> bool {
+        if Bug::LayoutsLookRetired.is_injected() { self.is_referenced() } else { !self.is_retired() }
     }
 
     /// Returns whether the entry is that of a write that objects or parts may reference. That is false for a retired

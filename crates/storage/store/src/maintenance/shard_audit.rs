@@ -187,7 +187,7 @@ impl ShardAuditor {
             .query(move |view| {
                 let mut live = BTreeSet::new();
                 for write_id in writes {
-                    if query::write_record(view, write_id)?.is_some_and(|owner| !owner.is_retired()) {
+                    if query::write_record(view, write_id)?.is_some_and(|owner| owner.is_maintained()) {
                         live.insert(write_id);
                     }
                 }

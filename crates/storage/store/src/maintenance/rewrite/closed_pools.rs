@@ -13,9 +13,6 @@ use super::Rewriter;
 use super::node_report::{NodeReports, Question};
 use crate::error::{ProposeError, Result};
 
-/// The time after which a closed pool is sealed although requests may still write to it. Their commits then fail.
-const SEAL_DELAY_MAX: Duration = Duration::from_secs(3600);
-
 impl NodeReports {
     /// Returns whether a request may still commit to `pool`.
     pub(super) fn may_write_to(&self, pool: PoolId) -> bool {
@@ -39,8 +36,9 @@ impl Rewriter {
                 self.free_on_disks(pool, up_to).await?;
             }
         }
+        let seal_delay_max = self.store().config().seal_delay_max;
         for (pool, state, age) in closed {
-            if state == PoolState::Closed && (!nodes.may_write_to(pool) || SEAL_DELAY_MAX <= age) {
+            if state == PoolState::Closed && (!nodes.may_write_to(pool) || seal_delay_max <= age) {
                 self.propose_for_pool(Command::SealPool(SealPool { pool })).await?;
             } else if state == PoolState::Sealed && nodes.surveys().any(|survey| survey.proves_empty(pool)) {
                 self.drop_pool(pool).await?;
