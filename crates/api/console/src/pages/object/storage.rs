@@ -15,14 +15,14 @@ use crate::view::{self, form, hint};
 /// The number of days that the form proposes.
 const DAYS_DEFAULT: &str = "7";
 
-/// Renders the storage class and the state of a restore. Renders nothing for the class STANDARD, which is never a tier.
+/// Renders the storage class and the state of a restore. Renders nothing if the object has neither header.
 pub(super) fn card(request: &PageRequest, head: &Head) -> Markup {
     let (class, restore) = (head.get("x-amz-storage-class"), head.get("x-amz-restore"));
     if class.is_empty() && restore.is_empty() {
         return html! {};
     }
     let fields = html! {
-        (hint("An object in a remote tier is readable at all times. A restore keeps its data on the local disks."))
+        (hint("A restore copies data from a remote tier to the local disks. Classes on disks need none."))
         (form::number("Days", "days", DAYS_DEFAULT))
     };
     // The header has the form `ongoing-request="false", expiry-date="DATE"`.
