@@ -274,6 +274,19 @@ async fn a_corrupt_object_is_lost_once_a_read_has_found_it_and_only_the_right_by
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deep_inspection_trusts_its_reads_over_an_earlier_corruption() {
+    let tiered = Tiered::start().await;
+    tiered.put("key", &bytes(1, 9 * MIB), None).await;
+    tiered.settle().await;
+    let (url, object) = tiered.tier.objects().pop_first().unwrap();
+    tiered.tier.insert(&url, bytes(2, object.len()).into());
+    // No single read of an inspection covers this range.
+    assert!(matches!(tiered.get_range("key", 8 * MIB - 10, 8 * MIB + 10).await, Err(Error::LostAtTier { .. })));
+    tiered.tier.insert(&url, object);
+    assert_eq!(unreadable_versions(&tiered.node, Depth::Bytes).await, []);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_object_that_is_too_long_is_found_at_each_depth_and_repaired() {
     let (tiered, body) = (Tiered::start().await, bytes(1, 100_000));
     tiered.put("key", &body, None).await;
