@@ -145,7 +145,7 @@ pub enum Bug {
     HealthByNewProfile,
     /// Injected bug: a pool is dropped after a pass that began before it was sealed.
     PassBeforeSeal,
-    /// Injected bug: a change of its placement table lets a sealed pool accept commits again.
+    /// Injected bug: a sealed pool accepts commits if its placement table has ever changed.
     TableChangeUnseals,
     /// Injected bug: replaced layouts are deleted without waiting for nodes that do not respond.
     SilentNodeIgnored,

@@ -15,7 +15,7 @@ use crate::simulation::references::ALL;
 /// The disks that hold each intact shard, by layout, stripe and index.
 type Holders = BTreeMap<(WriteId, u32, usize), BTreeSet<DiskId>>;
 
-/// Checks that the disks hold every shard of each live layout in its place, and no shard of another layout (I22, I24,
+/// Checks that the disks hold every shard of each live layout in its place, and no other intact shard (I22, I24,
 /// I26). Returns the first difference, which background work may still correct.
 pub(super) async fn compare(machines: &[Arc<Machine>]) -> Result<(), String> {
     let mut holders = Holders::new();
@@ -69,8 +69,8 @@ fn locate(topology: &Topology, layout: &Segment, stripe: u32, holders: &Holders)
     for (index, slot) in (0..=u8::MAX).zip(slots) {
         let handoff = layout.exceptions.get(&stripe).and_then(|exception| exception.overrides.get(&index).copied());
         let found = holders.get(&(layout.write_id, stripe, index.into()));
-        let disk = handoff.or(slot.write_target()).filter(|disk| found.is_some_and(|found| found.contains(disk)));
-        disks.push(disk.ok_or_else(|| format!("a shard is not in its slot {slot:?}, but on {found:?}"))?);
+        let disk = handoff.or(slot.write_target()).filter(|disk| found.is_some_and(|found| found.iter().eq([disk])));
+        disks.push(disk.ok_or_else(|| format!("a shard belongs in the slot {slot:?}, but is on {found:?}"))?);
     }
     Ok(disks)
 }

@@ -142,7 +142,7 @@ impl Watch {
             require(writes.insert(write_id), || "a write has two live layouts".to_owned())?;
             // The time is set when shards are reported missing, which puts them into the repair index.
             let is_unreported = layout.exceptions.values().any(|it| !it.missing.is_empty() && it.since == Hlc::ZERO);
-            require(!is_unreported, || "missing shards of a layout are not in the repair index".to_owned())?;
+            require(!is_unreported, || "missing shards of a layout were never reported".to_owned())?;
             let is_there = !layout.is_at_tier() || now.at_tier.contains(&layout.write_id);
             require(is_there, || "the tier lacks a live layout".to_owned())?;
             if self.layouts.contains(&layout.write_id) {
