@@ -71,6 +71,8 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(240);
 /// Timeout for complete recovery after all faults have ended.
 const CONVALESCENCE: Duration = Duration::from_secs(240);
+/// The time after the last fault during which a circuit breaker can still refuse calls to a node that has returned.
+const BREAKER_DELAY: Duration = Duration::from_secs(8);
 /// Interval between checks of whether the cluster has recovered. One check costs as much as many simulation steps.
 const LOOK_PERIOD: Duration = Duration::from_millis(100);
 
@@ -245,7 +247,11 @@ impl Simulation {
         run_steps(sim, &machines, 2 * CONVALESCENCE, |_| ())?;
         wait_for_recovery(sim, &machines, &nemesis, relented)?;
         if let Some(classes) = classes {
-            sim.client("class-scenario", async move { Ok(classes.play_scenario().await?) });
+            let pause = (relented + BREAKER_DELAY).saturating_sub(sim.elapsed());
+            sim.client("class-scenario", async move {
+                client::sleep(pause).await;
+                Ok(classes.play_scenario().await?)
+            });
             run_steps(sim, &machines, 2 * TIMEOUT, |_| ())?;
         }
         unknown_outcomes::play(sim, &machines, &rng)?;
