@@ -20,6 +20,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(1);
 /// The backoff between the probe calls that an open circuit breaker lets through.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
 
+/// A breaker forgets its failures after this time without a call. A node that gets requests is probed sooner.
+const IDLE_MAX: Duration = BACKOFF.max.saturating_add(SILENCE_MAX);
+
 /// The circuit breaker of one node. Times are on the monotonic clock.
 #[derive(Debug, Default)]
 pub(crate) struct Breaker {
@@ -32,6 +35,8 @@ pub(crate) struct Breaker {
     silent_since: Option<Duration>,
     /// The time that earlier calls waited without a response. Idle time between calls does not count.
     silence: Duration,
+    /// When the last call ended.
+    ended_at: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -49,6 +54,10 @@ impl Breaker {
     /// Returns whether the circuit breaker lets a call start. If so, the caller must report its end with
     /// [`Breaker::end`].
     pub(crate) fn begin(&mut self, now: Duration) -> bool {
+        // Old failures would otherwise fail the first request after the node's return, however late it comes.
+        if self.pending == 0 && self.ended_at + IDLE_MAX <= now {
+            *self = Self::default();
+        }
         let silence = self.silent_since.map_or(self.silence, |since| now.saturating_sub(since));
         match self.state {
             State::Closed if SILENCE_MAX <= silence => {
@@ -78,6 +87,7 @@ impl Breaker {
     /// Records the end of a call. `responded` is whether the node responded, or `None` if the call was cancelled.
     pub(crate) fn end(&mut self, now: Duration, responded: Option<bool>) {
         self.pending = self.pending.checked_sub(1).expect("the call was counted when it started");
+        self.ended_at = now;
         match responded {
             Some(true) => {
                 self.state = State::Closed;
@@ -163,6 +173,17 @@ mod tests {
         assert!(breaker.begin(at(10_001)));
         breaker.end(at(10_002), Some(true));
         assert!(!breaker.has_failure());
+    }
+
+    #[test]
+    fn failures_and_silence_are_forgotten_while_no_call_is_made() {
+        for failures in [1, 3] {
+            let mut breaker = Breaker::default();
+            (0..failures).for_each(|_| assert!(breaker.begin(at(0))));
+            (0..failures).for_each(|_| breaker.end(at(2000), Some(false)));
+            assert!(breaker.begin(at(8000)) && breaker.begin(at(8000)), "after {failures} failures");
+            assert!(!breaker.has_failure());
+        }
     }
 
     #[test]
