@@ -68,6 +68,8 @@ pub(super) struct PassSummary {
     pub(super) switched: u64,
     /// The time that counting the writes took.
     pub(super) counting: Duration,
+    /// The total time of the attempts that failed on the disks. The next pass repeats them.
+    pub(super) failing: Duration,
 }
 
 /// The rewriting of a series of writes under one assignment of classes to pools.
@@ -81,6 +83,7 @@ struct Batch<'a> {
 #[derive(Default)]
 struct BatchProgress {
     switched: u64,
+    failing: Duration,
     failures: Failures,
     /// The objects of the writes that `failures` lists.
     listed_objects: BTreeSet<Option<(BucketId, String)>>,
@@ -110,9 +113,9 @@ impl Rewriter {
             rewritten = batch.rewrite_share(&survey, share, classes, index) => rewritten?,
             never = self.keep_limits_fresh() => match never {},
         }
-        let BatchProgress { switched, failures, .. } = batch.progress.into_inner();
+        let BatchProgress { switched, failing, failures, .. } = batch.progress.into_inner();
         self.shared.state.lock().failures = failures;
-        Ok(PassSummary { misplaced: survey.misplaced_writes(), switched, counting })
+        Ok(PassSummary { misplaced: survey.misplaced_writes(), switched, counting, failing })
     }
 
     /// Rewrites the writes that requests have queued, until the queue is empty. The next pass retries any that fail.
@@ -218,7 +221,7 @@ impl<'a> Batch<'a> {
             return self.note_obstacle(obstacle);
         }
         let Some(_claim) = Claim::new(self.rewriter, entry.write_id) else { return };
-        let outcome = match self.rewriter.rewrite(entry).await {
+        let outcome = match self.attempt(entry).await {
             Ok(()) => {
                 self.note_switched(&entry);
                 "switched"
@@ -245,6 +248,16 @@ impl<'a> Batch<'a> {
             }
         };
         metrics::counter!("stonecrop_rewrites_total", "outcome" => outcome).increment(1);
+    }
+
+    /// Rewrites one write, and records the time of a failure. A tier that hangs loads no disk, so its time is left out.
+    async fn attempt(&self, entry: Entry) -> Result<(), Failure> {
+        let started = self.rewriter.monotonic();
+        let outcome = self.rewriter.rewrite(entry).await;
+        if !matches!(outcome, Ok(()) | Err(Failure::Obsolete | Failure::Failed(Error::TierUnavailable { .. }))) {
+            self.progress.lock().failing += self.rewriter.monotonic().saturating_sub(started);
+        }
+        outcome
     }
 
     /// Returns the reason why the disks of the write's home pool cannot take it now.

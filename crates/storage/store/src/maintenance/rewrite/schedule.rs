@@ -35,7 +35,9 @@ impl Pause {
     /// Returns the pause after a pass that took the time `took`.
     fn after(pass: PassSummary, took: Duration, pause_min: Duration) -> Self {
         let bounded = |pause: Duration| pause.min(PAUSE_MAX).max(pause_min);
-        let longest = bounded(pass.counting * PAUSE_FACTOR + took.saturating_sub(pass.counting) * RETRY_FACTOR);
+        // Attempts run concurrently, so their total can exceed the duration of the pass.
+        let wasted = pass.failing.min(took.saturating_sub(pass.counting));
+        let longest = bounded(pass.counting * PAUSE_FACTOR + wasted * RETRY_FACTOR);
         match pass {
             PassSummary { switched: 1.., .. } => Self { shortest: Duration::ZERO, longest: Duration::ZERO },
             PassSummary { misplaced: 1.., .. } => Self { shortest: bounded(pass.counting * RETRY_FACTOR), longest },
@@ -205,8 +207,10 @@ mod tests {
     use super::*;
 
     /// Returns the shortest and the longest pause in seconds, after a pass that counted for `counting` milliseconds.
+    /// Failed attempts fill the rest of the pass.
     fn pause(misplaced: u64, switched: u64, counting: u64, took: u64) -> (u64, u64) {
-        let pass = PassSummary { misplaced, switched, counting: Duration::from_millis(counting) };
+        let pass =
+            PassSummary { misplaced, switched, counting: Duration::from_millis(counting), failing: Duration::MAX };
         let pause = Pause::after(pass, Duration::from_millis(took), Duration::from_secs(5));
         (pause.shortest.as_secs(), pause.longest.as_secs())
     }
@@ -218,5 +222,11 @@ mod tests {
         assert_eq!(pause(0, 0, 60_000, 60_000), (6000, 6000));
         assert_eq!(pause(0, 0, 3_600_000, 3_600_000), (86_400, 86_400));
         assert_eq!(pause(9, 0, 1000, 31_000), (10, 400));
+    }
+
+    #[test]
+    fn only_failed_attempts_lengthen_the_pause() {
+        let pass = PassSummary { misplaced: 9, failing: Duration::from_secs(2), ..PassSummary::default() };
+        assert_eq!(Pause::after(pass, Duration::from_secs(270), Duration::from_secs(5)).longest.as_secs(), 20);
     }
 }
