@@ -43,12 +43,15 @@ def load_in_turns(stores: tuple[Store, Store], operation: str, size: int, count:
 def requests(bench: Bench) -> Iterator[Figure]:
     """PUT and GET against an older release, and GET of rewritten objects against others"""
     results: dict[str, list[tuple[Report, Report]]] = {}
-    for _ in range(bench.rounds):
-        with bench.store("4+2") as new, bench.store("4+2", binary=bench.older) as old:
+    for number in range(bench.rounds):
+        # The order of starts and turns favours one store by up to 5%, so the releases swap places in each round.
+        order = 1 if number % 2 else -1
+        binaries = [None, bench.older][::order]
+        with bench.store("4+2", binary=binaries[0]) as first, bench.store("4+2", binary=binaries[1]) as second:
             for name, (size, count, clients) in LOADS.items():
                 for operation in ("put", "get"):
-                    reports = load_in_turns((new, old), operation, size, bench.scaled(count, count // 50), clients)
-                    results.setdefault(f"{operation.upper()} {name} / older release", []).append(reports)
+                    new, old = load_in_turns((first, second), operation, size, bench.scaled(count, count // 50), clients)[::order]
+                    results.setdefault(f"{operation.upper()} {name} / older release", []).append((new, old))
     for name, rounds in results.items():
         yield from compare_requests(name, rounds, 0.97)
     yield from compare_requests("GET 64 KiB, rewritten / not rewritten", rewritten_reads(bench), 0.9)
