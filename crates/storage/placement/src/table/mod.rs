@@ -198,18 +198,6 @@ impl Table {
         u16::try_from(row).map_or(group, |row| GroupId::new(self.pool, row))
     }
 
-    /// Returns the groups that may hold stripes once written to `group`: the group itself and its descendants from
-    /// splits. A group of another pool has no heirs in this table.
-    pub fn heirs(&self, group: GroupId) -> impl Iterator<Item = GroupId> {
-        let first = self.row_of(group).unwrap_or(self.groups.len());
-        // Finds the number of groups that the table had when this group was created.
-        let mut group_count = self.groups.len() >> self.splits.len();
-        while group_count <= first {
-            group_count *= 2;
-        }
-        (first..self.groups.len()).step_by(group_count).map(|row| group_id(self.pool, row))
-    }
-
     /// Applies `plan`, and raises the table version and the epoch of every affected group.
     ///
     /// # Errors

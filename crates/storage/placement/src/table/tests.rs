@@ -91,7 +91,7 @@ fn vacant_slot_never_becomes_stable_once_stripes_may_exist() {
 }
 
 #[test]
-fn heirs_are_the_groups_that_stripes_resolve_to() {
+fn stripes_resolve_to_the_descendants_of_their_group() {
     let mut table = table(6);
     for version in [1, 2] {
         table.apply(&Plan { based_on: Epoch(version), splits: 1, moves: Vec::new() }).unwrap();
@@ -105,15 +105,13 @@ fn heirs_are_the_groups_that_stripes_resolve_to() {
         } else {
             &[3]
         };
-        let heirs: Vec<GroupId> = table.heirs(group).collect();
-        assert_eq!(heirs.len(), expected, "group {group}");
+        let heirs: Vec<GroupId> = (0..expected).map(|number| GroupId(group.0 + number * 1024 / expected)).collect();
         let mut found = std::collections::BTreeSet::new();
         for (number, &epoch) in (0..500).flat_map(|number| epochs.iter().map(move |epoch| (number, epoch))) {
             found.insert(table.resolve(StripeId { write_id: 9, number }, group, Epoch(epoch)));
         }
         assert_eq!(found.into_iter().collect::<Vec<_>>(), heirs, "group {group}");
     }
-    assert_eq!(table.heirs(GroupId(1024)).count(), 0);
 }
 
 #[test]
@@ -208,7 +206,6 @@ fn a_table_knows_only_the_groups_of_its_pool() {
     table.apply(&Plan { based_on: written_at, splits: 1, moves: Vec::new() }).unwrap();
     let heir = GroupId::new(PoolId(3), 261);
     assert_eq!((table.resolve(stripe, own, written_at), table.resolve(stripe, foreign, written_at)), (heir, foreign));
-    assert_eq!((table.heirs(own).collect::<Vec<_>>(), table.heirs(foreign).count()), (vec![own, heir], 0));
     assert_eq!(table.group(foreign), None);
 
     let before = table.group(own).unwrap().slots[0];

@@ -13,15 +13,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cluster::Topology;
 use disk::{Disk, InventoryEntry};
 use env::{Bug, CoveragePoint};
 use erasure::ShardIdentity;
 use futures_util::future::join_all;
 use meta::command::{DrainUploads, FreeRetired, UnpinWrite};
-use meta::query;
+use meta::query::{self, Manifests};
 use meta::record::{IntentEpoch, RetiredId, WriteId};
-use meta::{Command, Reply};
-use placement::{DiskId, GroupId};
+use meta::{Command, Reply, View};
+use placement::DiskId;
 use tokio::sync::{Mutex, MutexGuard};
 
 use crate::error::Result;
@@ -45,7 +46,7 @@ pub struct Collected {
 }
 
 /// The lock that is held from the final check of the placement table until the stray shards are deleted. A stray is a
-/// copy that a move left on the old disk. Clones share the lock.
+/// copy that a move, a hedged write or a retried write left on another disk. Clones share the lock.
 #[derive(Clone, Default)]
 pub(crate) struct StrayDeletion {
     lock: Arc<Mutex<()>>,
@@ -187,34 +188,11 @@ impl GarbageCollector {
             .await
     }
 
-    /// Deletes the copies that moves left on `disk`: shards that belong on another disk and are present there. Returns
-    /// the number of deleted shards.
+    /// Deletes the strays on `disk`: shards that belong on another disk and are present there. Returns their number.
     async fn delete_strays(&self, disk: &Arc<Disk>, page: &[InventoryEntry]) -> Result<u64> {
-        let topology = self.store.cluster().topology();
-        let id = DiskId(disk.identity().disk_id);
-        let holds = |group: GroupId, index: u8| {
-            let slot = topology.group(group).and_then(|group| group.slots.get(usize::from(index)));
-            slot.is_some_and(|slot| slot.read_sources().any(|source| source == id))
-        };
-        // Most shards need no manifest lookup, because this disk holds their slot in every group that can have
-        // inherited the stripe.
-        let expected = |shard: &InventoryEntry| {
-            let group = GroupId(shard.entry.group);
-            // Without the table of its pool, a shard's location is unknown. Only the orphan rule can delete it.
-            let Some(table) = topology.table_of(group.pool()) else { return true };
-            let mut heirs = table.heirs(group).peekable();
-            heirs.peek().is_some() && heirs.all(|group| holds(group, shard.identity.index))
-        };
-        let mut astray = Vec::new();
-        for shard in page.iter().filter(|shard| !expected(shard)).map(|shard| shard.identity) {
-            let write_id = WriteId(shard.write_id);
-            let segment = self.store.metadata().query(move |view| query::segment_of(view, write_id)).await?;
-            let Some(segment) = segment.filter(|segment| shard.stripe < segment.stripe_count()) else { continue };
-            let stripe = Stripe::of(&segment, shard.stripe);
-            if !stripe.locations(&topology, shard.index).contains(&id) {
-                astray.push((stripe, shard.index));
-            }
-        }
+        let (topology, id) = (self.store.cluster().topology(), DiskId(disk.identity().disk_id));
+        let (tables, shards) = (topology.clone(), page.iter().map(|shard| shard.identity).collect::<Vec<_>>());
+        let astray = self.store.metadata().query(move |view| misplaced(view, &tables, id, &shards)).await?;
         let there = self.store.shards().are_at_slots(&topology, &astray).await;
         // A slot may have moved back to this disk in the meantime, and the other disk may then delete its copy. So the
         // table is checked again under the lock, and rebuild and repair wait for the lock before they rely on a local
@@ -246,6 +224,29 @@ impl GarbageCollector {
         });
         join_all(deletions).await;
     }
+}
+
+/// Returns those `shards` of `disk` that their manifests place on other disks, each as its stripe and index.
+///
+/// The placement group in a shard's header is not consulted. A stripe write that is retried can choose another group,
+/// and the shards of the earlier attempt then name a group that the manifest does not.
+fn misplaced(
+    view: &dyn View,
+    topology: &Topology,
+    disk: DiskId,
+    shards: &[ShardIdentity],
+) -> meta::Result<Vec<(Stripe, u8)>> {
+    let (mut manifests, mut misplaced) = (Manifests::of(view), Vec::new());
+    for shards in shards.chunk_by(|left, right| left.write_id == right.write_id) {
+        let Some(segment) = manifests.find(WriteId(shards[0].write_id))? else { continue };
+        for shard in shards.iter().filter(|shard| shard.stripe < segment.stripe_count()) {
+            let stripe = Stripe::of(segment, shard.stripe);
+            if !stripe.locations(topology, shard.index).contains(&disk) {
+                misplaced.push((stripe, shard.index));
+            }
+        }
+    }
+    Ok(misplaced)
 }
 
 /// Deletes `shards` and returns how many were deleted. After a failure, a later run finds them again.

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::{DiskCommand, Topology};
+use disk::Shard;
+use erasure::FramedShard;
 use futures_util::{Stream, StreamExt, stream};
-use placement::DiskId;
+use placement::{DiskId, PoolId};
 use store::{BodyError, Deletion, GetRequest, PutRequest, StreamBody};
 
 use crate::node::{Node, bucket, bytes, held_by, shard_count};
@@ -179,4 +181,28 @@ fn broken_off(node: &Node) -> StreamBody<impl Stream<Item = Result<Bytes, BodyEr
         Err(BodyError::Incomplete)
     };
     StreamBody(stream::iter([Ok(Bytes::from(bytes(2, 1_000_000)))]).chain(stream::once(breaks_off).boxed()))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_shard_of_an_attempt_in_another_group_is_deleted_unless_it_is_the_only_copy() {
+    let body = bytes(1, 100_000);
+    let (node, holders, others) = Node::with_one_stripe("key", &body).await;
+    let (home, other, held) = (&holders[0], &others[0], held_by(&holders[0])[0]);
+    let framed = FramedShard::new(held.identity, home.read_all(&held.identity).await.unwrap());
+    // The earlier attempt chose a group in which the shard's slot is on the other disk.
+    let (topology, slot) = (node.cluster.topology(), usize::from(held.identity.index));
+    let mut groups = topology.table_of(PoolId::FIRST).unwrap().groups();
+    let target = Some(DiskId(other.identity().disk_id));
+    let (group, row) = groups.find(|(_, row)| row.slots[slot].write_target() == target).unwrap();
+    let copy = Shard { framed, group: group.0, epoch: row.epoch.0, intent_epoch: held.entry.intent_epoch };
+    other.append(copy.clone()).await.unwrap();
+
+    home.delete(vec![held.identity]).await.unwrap();
+    assert_eq!(node.maintenance.garbage_collector().run().await.unwrap().orphaned_shards, 0);
+    assert_eq!(held_by(other).len(), 1);
+
+    home.append(copy).await.unwrap();
+    assert_eq!(node.maintenance.garbage_collector().run().await.unwrap().orphaned_shards, 1);
+    assert_eq!((held_by(home).len(), held_by(other).len(), node.shard_count()), (1, 0, 6));
+    assert!(node.get("key").await.unwrap() == body);
 }
