@@ -5,6 +5,7 @@ import dataclasses
 import json
 import os
 import pathlib
+import statistics
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -163,10 +164,11 @@ def ratio(name: str, values: tuple[float, float], unit: str, relation: str, boun
 
 
 def median_ratio(name: str, rounds: list[tuple[float, float]], unit: str, relation: str, bound: float) -> Figure:
-    """Returns the figure of the round with the median ratio, with the range of all rounds."""
-    figures = sorted((ratio(name, values, unit, relation, bound) for values in rounds), key=lambda figure: figure.value)
-    median = figures[len(figures) // 2]
-    return dataclasses.replace(median, detail=f"{median.detail}; rounds {figures[0].value:.2f} to {figures[-1].value:.2f}")
+    """Returns the figure for the median of the rounds' ratios. Its details are the medians of both values, and the range."""
+    ratios = [measured / reference for measured, reference in rounds]
+    measured, reference = map(statistics.median, zip(*rounds, strict=True))
+    detail = f"{measured:.5g} and {reference:.5g} {unit}; rounds {min(ratios):.2f} to {max(ratios):.2f}"
+    return Figure(name, statistics.median(ratios), relation, bound, detail)
 
 
 def alternate(number: int, measured: Callable[[], T], reference: Callable[[], T]) -> tuple[T, T]:
