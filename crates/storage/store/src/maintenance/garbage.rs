@@ -161,7 +161,11 @@ impl GarbageCollector {
                     CoveragePoint::OrphanDeleted.note();
                 }
                 deleted += delete_shards(&disk, orphans).await;
-                deleted += self.delete_strays(&disk, &page).await?;
+                // A manifest that cannot be decoded must not keep the orphans of the later pages.
+                deleted += self.delete_strays(&disk, &page).await.unwrap_or_else(|error| {
+                    tracing::warn!(disk = %disk.path().display(), %error, "cannot search a disk for stray shards");
+                    0
+                });
             }
         }
         Ok(deleted)
