@@ -42,11 +42,18 @@ struct Ciphertext {
 }
 
 /// Copies the bytes of `old` to the tier of `pool`, and returns the new layout. It has the id of `write`.
+/// `note_sent` receives the number of the layout's bytes in each object that the tier has stored.
 ///
 /// # Errors
 ///
 /// `TierUnavailable`, and the errors of reading `old`. The objects that were sent are then deleted if possible.
-pub(crate) async fn upload(store: &BodyStore, write: &ActiveWrite, pool: PoolId, old: &Segment) -> Result<Segment> {
+pub(crate) async fn upload(
+    store: &BodyStore,
+    write: &ActiveWrite,
+    pool: PoolId,
+    old: &Segment,
+    note_sent: impl Fn(u64) + Sync,
+) -> Result<Segment> {
     let connection = connection_of(store, pool).await?;
     let objects = Objects { layout: write.write_id(), intent_epoch: write.intent_epoch(), size: old.size };
     let key = store.tiers.keys.tier_key()?;
@@ -60,6 +67,8 @@ pub(crate) async fn upload(store: &BodyStore, write: &ActiveWrite, pool: PoolId,
             let Ciphertext { bytes, md5, .. } = encrypt(store, &source, cipher.clone(), objects, number).await?;
             sent_count += 1;
             connection.put(objects.name(number), bytes.into(), md5.finalize().into()).await?;
+            let Range { start, end } = objects.range(number);
+            note_sent(end - start);
         }
         Ok::<_, Error>(())
     };

@@ -1,6 +1,7 @@
 //! Tiers: data moves to a remote bucket and back, is read through, and leaves nothing behind.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use encryption::Protection;
@@ -148,6 +149,26 @@ async fn a_tier_that_fails_affects_only_its_own_objects() {
     assert!(matches!(tiered.node.get("cold").await, Err(Error::TierUnavailable { .. })));
     tiered.tier.set_fault(None);
     assert!(tiered.node.get("cold").await.unwrap() == body);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upload_to_a_tier_that_hangs_does_not_delay_a_change_of_the_erasure_code() {
+    let tiered = Tiered::start().await;
+    // A write of this size is rewritten alone, and its upload times out only after several minutes.
+    tiered.put("cold", &bytes(1, 16 * MIB), None).await;
+    tiered.node.put("warm", bytes(2, 100_000)).await.unwrap();
+    tiered.tier.set_fault(Some(TierFault::Hanging));
+    tiered.node.set_profile("2+2").await;
+    let before = tiered.node.shard_count();
+    let copied = async {
+        while tiered.node.shard_count() < before + 4 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        _ = tiered.node.maintenance.rewriter().run_pass() => panic!("the pass ended although the tier hangs"),
+        copied = tokio::time::timeout(Duration::from_secs(120), copied) => copied.expect("the copy waits for the tier"),
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,6 +3,7 @@
 //! Ciphertext is copied as it is, so no key of an object is needed.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Bug, Mishap};
@@ -11,6 +12,7 @@ use meta::command::SwitchLayout;
 use meta::query::{self, LiveWrite};
 use meta::record::{DiskPool, Medium, PoolState, Segment, WriteId};
 use meta::{Command, Refusal};
+use parking_lot::Mutex;
 use placement::PoolId;
 use twox_hash::XxHash3_128;
 
@@ -49,6 +51,9 @@ pub(super) enum Failure {
     Failed(Error),
 }
 
+/// The monotonic time at which a rewrite last stored a stripe or an object, or else the time of its start.
+pub(super) type LastStep = Mutex<Duration>;
+
 /// A stripe of the new layout, and the hash of the bytes that were read for it.
 type HashedStripe = (CompleteStripe, u128);
 
@@ -59,6 +64,7 @@ struct DiskCopy<'a> {
     ticket: WriteTicket,
     disks: &'a DiskPool,
     shard_size: u32,
+    last_step: &'a LastStep,
 }
 
 impl From<Error> for Failure {
@@ -75,17 +81,29 @@ impl Failure {
             _ => Self::Failed(error),
         }
     }
+
+    /// Returns the duration of the work that the next pass will repeat, for a rewrite that ran during `attempt`.
+    ///
+    /// The wait for a tier that fails is left out, because it loads neither the disks nor the network.
+    pub(super) fn wasted_time(&self, attempt: Range<Duration>, last_step: Duration) -> Duration {
+        let end = match self {
+            Self::Obsolete => attempt.start,
+            Self::Failed(Error::TierUnavailable { .. }) => last_step,
+            Self::Failed(_) | Self::Unreadable(_) => attempt.end,
+        };
+        end.saturating_sub(attempt.start)
+    }
 }
 
 impl Rewriter {
     /// Rewrites the write of `entry` into its home pool. Safe to cancel: orphan collection finds the shards.
-    pub(super) async fn rewrite(&self, entry: Entry) -> Result<(), Failure> {
+    pub(super) async fn rewrite(&self, entry: Entry, last_step: &LastStep) -> Result<(), Failure> {
         let mut attempts = 0;
         loop {
             attempts += 1;
             let old = self.layout_to_replace(entry).await?;
             let write = self.store().bodies().begin_write();
-            let new = match self.copy(&write, &old, entry.position.home).await {
+            let new = match self.copy(&write, &old, entry.position.home, last_step).await {
                 Ok(new) => new,
                 Err(failure) => {
                     self.discard_shards(write).await;
@@ -120,21 +138,26 @@ impl Rewriter {
     }
 
     /// Stores the bytes of `old` in the pool `home`, and returns the verified manifest.
-    async fn copy(&self, write: &ActiveWrite, old: &Segment, home: PoolId) -> Result<Segment, Failure> {
+    async fn copy(
+        &self,
+        write: &ActiveWrite,
+        old: &Segment,
+        home: PoolId,
+        last_step: &LastStep,
+    ) -> Result<Segment, Failure> {
         let classes = self.classes();
         let pool = classes.pool(home).ok_or(Failure::Obsolete)?;
         write.set_pool(home);
         let Medium::Disks(disks) = &pool.medium else {
             self.shared.pacer.wait_for_turn(old.size).await;
-            let new = tier::upload(self.store().bodies(), write, home, old).await.map_err(Failure::of_source)?;
-            self.note_copied(old.size);
-            return Ok(new);
+            let note_sent = |bytes| self.note_copied(bytes, last_step);
+            return tier::upload(self.store().bodies(), write, home, old, note_sent).await.map_err(Failure::of_source);
         };
         let shards = self.store().shards();
         // Each stripe is charged when it is copied. The surcharge for seeks on hard disks is charged here.
         self.shared.pacer.wait_for_turn(shards.read_charge(old).saturating_sub(old.size)).await;
         let shard_size = new_shard_size(old.shard_size, shard_unit(self.store().config().shard_unit, disks));
-        DiskCopy { rewriter: self, old, ticket: shards.ticket(write, home)?, disks, shard_size }.run().await
+        DiskCopy { rewriter: self, old, ticket: shards.ticket(write, home)?, disks, shard_size, last_step }.run().await
     }
 
     /// Proposes the switch to `new`, and deletes `new` if the switch is refused. After an unknown outcome, the switch
@@ -181,8 +204,10 @@ impl Rewriter {
         }
     }
 
-    fn note_copied(&self, bytes: u64) {
-        self.shared.state.lock().meter.add(self.monotonic(), Tally { shards: 0, bytes });
+    fn note_copied(&self, bytes: u64, last_step: &LastStep) {
+        let now = self.monotonic();
+        *last_step.lock() = now;
+        self.shared.state.lock().meter.add(now, Tally { shards: 0, bytes });
     }
 }
 
@@ -232,7 +257,7 @@ impl DiskCopy<'_> {
             let Range { start, end } = self.range(number..number + 1);
             let data = slice(&pieces, in_memory(start - range.start)..in_memory(end - range.start));
             stripes.push(self.write_stripe(number, data).await?);
-            self.rewriter.note_copied(end - start);
+            self.rewriter.note_copied(end - start, self.last_step);
         }
         shared.pacer.note_step_end();
         Ok(stripes)
@@ -305,6 +330,16 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn the_work_before_a_tier_fails_is_wasted_and_the_wait_for_it_is_not() {
+        let seconds = Duration::from_secs;
+        let wasted = |failure: Failure| failure.wasted_time(seconds(100)..seconds(160), seconds(140)).as_secs();
+        assert_eq!(wasted(Failure::of_source(Error::TierUnavailable { reason: String::new() })), 40);
+        assert_eq!(wasted(Failure::of_source(Error::LostAtTier { reason: String::new() })), 60);
+        assert_eq!(wasted(Failure::Failed(Error::DiskFull)), 60);
+        assert_eq!(wasted(Failure::Obsolete), 0);
+    }
 
     proptest! {
         #[test]

@@ -15,8 +15,8 @@ use placement::{DiskId, PoolId, StripeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
-use super::copy::Failure;
-use super::survey::{Entry, Homes, Scan, Share, Survey};
+use super::copy::{Failure, LastStep};
+use super::survey::{Entry, Homes, Position, Scan, Share, Survey};
 use super::unreadable::{Diagnosis, Finding, responsive_disks};
 use super::{Rewriter, current_classes};
 use crate::class::FILL_PERCENT_MAX;
@@ -68,7 +68,7 @@ pub(super) struct PassSummary {
     pub(super) switched: u64,
     /// The time that counting the writes took.
     pub(super) counting: Duration,
-    /// The total time of the attempts that failed on the disks. The next pass repeats them.
+    /// The total time of the work that was in vain. The next pass repeats it.
     pub(super) failing: Duration,
 }
 
@@ -186,15 +186,18 @@ impl<'a> Batch<'a> {
     /// Scans the write index once for each degree of parity among the pools that `share` has to leave.
     async fn rewrite_share(&self, survey: &Survey, share: Share, classes: Arc<Classes>, index: u64) -> Result<()> {
         let topology = self.rewriter.store().cluster().topology();
-        // Tiers have no table, and come last.
-        let parity = |pool| topology.table_of(pool).map_or(u8::MAX, |table| table.profile().parity());
-        let parities: BTreeSet<u8> = survey.own_bytes_left.keys().map(|position| parity(position.pool)).collect();
+        // Tiers have no table. Moves from and to them come last, so that a tier that hangs delays no other move.
+        let parity = |position: &Position| match (topology.table_of(position.pool), topology.table_of(position.home)) {
+            (Some(table), Some(_)) => table.profile().parity(),
+            _ => u8::MAX,
+        };
+        let parities: BTreeSet<u8> = survey.own_bytes_left.keys().map(parity).collect();
         for wanted in parities {
             let mut scan = Scan::new(self.rewriter.store(), classes.clone(), index);
             while !self.is_over() {
                 let Some(mut page) = scan.next_page().await? else { break };
                 page.retain(|Entry { write_id, position, .. }| {
-                    position.is_misplaced() && share.contains(*write_id) && parity(position.pool) == wanted
+                    position.is_misplaced() && share.contains(*write_id) && parity(position) == wanted
                 });
                 self.rewrite_all(page).await;
             }
@@ -250,12 +253,14 @@ impl<'a> Batch<'a> {
         metrics::counter!("stonecrop_rewrites_total", "outcome" => outcome).increment(1);
     }
 
-    /// Rewrites one write, and records the time of a failure. A tier that hangs loads no disk, so its time is left out.
+    /// Rewrites one write, and records the time that a failure has wasted.
     async fn attempt(&self, entry: Entry) -> Result<(), Failure> {
         let started = self.rewriter.monotonic();
-        let outcome = self.rewriter.rewrite(entry).await;
-        if !matches!(outcome, Ok(()) | Err(Failure::Obsolete | Failure::Failed(Error::TierUnavailable { .. }))) {
-            self.progress.lock().failing += self.rewriter.monotonic().saturating_sub(started);
+        let last_step = LastStep::new(started);
+        let outcome = self.rewriter.rewrite(entry, &last_step).await;
+        if let Err(failure) = &outcome {
+            let wasted = failure.wasted_time(started..self.rewriter.monotonic(), last_step.into_inner());
+            self.progress.lock().failing += wasted;
         }
         outcome
     }

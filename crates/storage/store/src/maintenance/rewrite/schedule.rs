@@ -15,7 +15,7 @@ use crate::maintenance::background::log_failure;
 const PAUSE_FACTOR: u32 = 100;
 const PAUSE_MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// Ratio of the pause to the time that a pass has spent on writes that it could not rewrite. It also replaces
+/// Ratio of the pause to the time that a pass has spent on failed writes and on making room. It also replaces
 /// `PAUSE_FACTOR` if writes are left and the topology has changed, because a disk or a node may have returned.
 const RETRY_FACTOR: u32 = 10;
 
@@ -73,7 +73,7 @@ impl Rewriter {
     async fn timed_pass(&self) -> Pause {
         let (started, pause_min) = (self.monotonic(), self.store().config().rewrite_pause_min);
         let passed = self.pass().await;
-        let pass = *passed.as_ref().unwrap_or(&PassSummary::default());
+        let mut pass = *passed.as_ref().unwrap_or(&PassSummary::default());
         if passed.is_err() {
             log_failure("rewrite", passed);
             return Pause { shortest: pause_min, longest: pause_min };
@@ -83,7 +83,9 @@ impl Rewriter {
             // The garbage in extents whose compaction is deferred counts as used space.
             self.store().cluster().topology().local_disks().for_each(|disk| disk.resume_compaction());
             // Rebalancing leaves its old shards for garbage collection, which would otherwise run only minutes later.
+            let collecting = self.monotonic();
             log_failure("collect", self.shared.garbage_collector.run().await);
+            pass.failing += self.monotonic().saturating_sub(collecting);
         }
         Pause::after(pass, self.monotonic().saturating_sub(started), pause_min)
     }
