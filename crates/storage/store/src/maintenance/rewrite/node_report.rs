@@ -206,6 +206,7 @@ mod tests {
         let survey = Survey {
             index: 300,
             ended: 301,
+            took: Duration::ZERO,
             homes: Homes { next_pool: PoolId(3), open_pools: [(StorageClass::Standard, PoolId(2))].into() },
             sealed: [PoolId(1)].into(),
             amounts: [(position, Amount { writes: 302, bytes: 303, stored_bytes: 304 })].into(),

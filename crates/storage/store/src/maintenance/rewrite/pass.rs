@@ -104,9 +104,7 @@ impl Rewriter {
         let (classes, index) = current_classes(self.store()).await?;
         self.forget_failures_unless(&Homes::of(&classes));
         let share = self.refresh_limits().await?;
-        let started = self.monotonic();
         let survey = self.survey().await?;
-        let counting = self.monotonic().saturating_sub(started);
         let batch = Batch::new(self, &classes);
         tokio::select! {
             biased;
@@ -115,7 +113,7 @@ impl Rewriter {
         }
         let BatchProgress { switched, failing, failures, .. } = batch.progress.into_inner();
         self.shared.state.lock().failures = failures;
-        Ok(PassSummary { misplaced: survey.misplaced_writes(), switched, counting, failing })
+        Ok(PassSummary { misplaced: survey.misplaced_writes(), switched, counting: survey.took, failing })
     }
 
     /// Rewrites the writes that requests have queued, until the queue is empty. The next pass retries any that fail.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use env::{Bug, UnixMillis};
 use meta::View;
@@ -64,6 +65,9 @@ pub(super) struct Survey {
     pub(super) index: u64,
     /// The time at which the scan ended, in milliseconds since 1970.
     pub(super) ended: u64,
+    /// The duration of the scan, without the wait for a quorum before it. Other nodes do not receive this field.
+    #[serde(skip)]
+    pub(super) took: Duration,
     pub(super) homes: Homes,
     /// The pools that were sealed before the scan began.
     pub(super) sealed: BTreeSet<PoolId>,
@@ -145,7 +149,7 @@ impl Survey {
         let (classes, index) = current_classes(store).await?;
         let sealed = classes.pools.iter().filter(|(_, pool)| pool.state == PoolState::Sealed).map(|(id, _)| *id);
         let mut survey = Self { index, homes: Homes::of(&classes), sealed: sealed.collect(), ..Self::default() };
-        let mut scan = Scan::new(store, classes, index);
+        let (mut scan, started) = (Scan::new(store, classes, index), store.env().clock.monotonic());
         while let Some(page) = scan.next_page().await? {
             for Entry { write_id, position, amount } in page {
                 survey.amounts.entry(position).or_default().add(amount);
@@ -154,6 +158,7 @@ impl Survey {
                 }
             }
         }
+        survey.took = store.env().clock.monotonic().saturating_sub(started);
         survey.ended = store.env().clock.now().0;
         Ok(survey)
     }
