@@ -60,6 +60,8 @@ struct Pool {
     /// One permit per call in flight. This bulkhead limits the calls that a hung node can block.
     permits: Semaphore,
     idle: Mutex<Vec<Connection>>,
+    /// When the last successful call ended, on the monotonic clock.
+    responded_at: Mutex<Option<Duration>>,
 }
 
 /// An open connection, and the address that it leads to.
@@ -146,6 +148,11 @@ impl Peers {
     /// Returns the known peers.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.addresses.load().keys().copied().collect()
+    }
+
+    /// Returns whether a call of any class to `node` has succeeded after the monotonic `time`.
+    pub(crate) fn has_responded_since(&self, node: NodeId, time: Duration) -> bool {
+        self.pools.lock().iter().any(|((peer, _), pool)| *peer == node && Some(time) < *pool.responded_at.lock())
     }
 
     /// Returns whether any peer reports that this node was removed from the cluster. Removal is permanent.
@@ -240,7 +247,13 @@ impl Peers {
     }
 
     fn pool(&self, node: NodeId, class: Class) -> Arc<Pool> {
-        let new = || Arc::new(Pool { permits: Semaphore::new(class.width()), idle: Mutex::default() });
+        let new = || {
+            Arc::new(Pool {
+                permits: Semaphore::new(class.width()),
+                idle: Mutex::default(),
+                responded_at: Mutex::default(),
+            })
+        };
         self.pools.lock().entry((node, class)).or_insert_with(new).clone()
     }
 
@@ -400,6 +413,7 @@ impl Pool {
     }
 
     fn keep(&self, connection: Connection) {
+        *self.responded_at.lock() = Some(connection.used_at);
         self.idle.lock().push(connection);
     }
 }

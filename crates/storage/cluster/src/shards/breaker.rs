@@ -5,7 +5,7 @@
 //! backoff grows until a probe succeeds.
 //!
 //! A node that is only slow opens the breaker too. A request that would fail without the node therefore bypasses the
-//! breaker ([`Breaker::force`]), unless a call has failed since the node's last response.
+//! breaker ([`Breaker::force`]), unless a call has failed and the node has not responded since.
 
 use std::time::Duration;
 

@@ -38,7 +38,14 @@ impl RemoteDisks {
     pub(crate) fn handle(&self, node: NodeId, disk: DiskId) -> DiskHandle {
         let link = || {
             let (env, peers) = (self.env.clone(), self.peers.clone());
-            Arc::new(Link { env, peers, node, breaker: Mutex::default(), retries: Mutex::default() })
+            Arc::new(Link {
+                env,
+                peers,
+                node,
+                breaker: Mutex::default(),
+                failed_call_began: Mutex::default(),
+                retries: Mutex::default(),
+            })
         };
         let link = self.links.lock().entry(node).or_insert_with(link).clone();
         DiskHandle::Remote(RemoteDisk { disk, link, admission: Admission::ByBreaker })
@@ -68,6 +75,8 @@ struct Link {
     peers: Arc<Peers>,
     node: NodeId,
     breaker: Mutex<Breaker>,
+    /// The latest start among the failed calls, on the monotonic clock.
+    failed_call_began: Mutex<Duration>,
     retries: Mutex<RetryBudget>,
 }
 
@@ -75,9 +84,12 @@ impl RemoteDisk {
     /// Returns a handle of the same disk whose calls bypass the node's circuit breaker.
     ///
     /// Returns `None` after a call to the node has failed. Behind a broken link, every call would wait for its timeout.
+    /// A response to any other call since the failed one began, such as a heartbeat, shows that the link works again.
     pub(crate) fn without_breaker(&self) -> Option<Self> {
-        let has_failure = self.link.breaker.lock().has_failure();
-        (!has_failure).then(|| Self { admission: Admission::Always, ..self.clone() })
+        let Link { peers, node, breaker, failed_call_began, .. } = self.link.as_ref();
+        let (has_failure, began) = (breaker.lock().has_failure(), *failed_call_began.lock());
+        let is_broken = has_failure && !peers.has_responded_since(*node, began);
+        (!is_broken).then(|| Self { admission: Admission::Always, ..self.clone() })
     }
 
     /// See [`DiskHandle::append`].
@@ -187,6 +199,10 @@ impl Link {
         let response = self.peers.call(node, call).await;
         // An overloaded node is still alive, so the circuit breaker counts its refusal as a response.
         counted.responded = Some(matches!(response, Ok(_) | Err(CallError::Overloaded { .. })));
+        if counted.responded == Some(false) {
+            let mut began = self.failed_call_began.lock();
+            *began = now.max(*began);
+        }
         response
     }
 

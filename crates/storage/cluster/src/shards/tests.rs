@@ -179,3 +179,22 @@ async fn what_arrives_damaged_or_makes_no_sense_is_refused_and_stored_nowhere() 
     }
     pair.stop().await;
 }
+
+#[tokio::test]
+async fn a_response_to_any_call_lets_the_last_resort_pass_the_breaker_again() {
+    let pair = Pair::start().await;
+    let DiskHandle::Remote(remote) = &pair.handle else { unreachable!("the disk is on another node") };
+    pair.append(shard(1, 10)).await.unwrap();
+    pair.peers.set_addresses([(OWNER, String::new())].into());
+    for _ in 0..3 {
+        assert!(matches!(pair.append(shard(2, 10)).await, Err(ShardError::Unavailable { .. })));
+    }
+    pair.peers.set_addresses([(OWNER, pair.listening.address.clone())].into());
+    assert!(remote.without_breaker().is_none(), "the last response is older than the failures");
+
+    // This call does not pass through the breaker, like a heartbeat.
+    let lookup = Lookup { disk: DISK, shards: Vec::new() };
+    pair.peers.call(OWNER, Call::new(Method::ShardLookup, &lookup, DEADLINE)).await.unwrap();
+    remote.without_breaker().unwrap().append(shard(2, 10), Destination::Slot).await.unwrap();
+    pair.stop().await;
+}
