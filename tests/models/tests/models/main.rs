@@ -2,6 +2,8 @@
 //!
 //! [`commit`] covers PUT, overwrite and garbage collection by intent epochs. [`slot_move`] covers a slot that changes
 //! disks during writes, with fences and a shard audit (census). [`multipart`] covers completing and aborting an upload.
+//! [`packs`] covers the garbage collection of metadata packs.
+//!
 //! Each step names the function that it models. Each model has mutations that disable one rule. The checker must find a
 //! violation for each, which shows that the model can detect errors.
 //!
@@ -9,6 +11,7 @@
 
 mod commit;
 mod multipart;
+mod packs;
 mod slot_move;
 
 use std::fmt::Debug;
