@@ -14,7 +14,7 @@
 //! Formats: `docs/formats/`.
 //!
 //! Suggested reading order: `boundary`, `page`, `path` and `cursor`; then `edit`, from `build` to `apply`; then `diff`,
-//! `merge` and `sync`; finally `pack`, `mark` and `collect`.
+//! `merge` and `sync`; finally `pack`, `mark`, `sample` and `collect`.
 
 mod boundary;
 pub mod collect;
@@ -32,6 +32,7 @@ mod params;
 mod path;
 mod range;
 mod root;
+mod sample;
 mod store;
 mod summary;
 pub mod sync;

@@ -67,6 +67,8 @@ pub enum Bug {
     FlushDropsChanges,
     /// Injected bug: a metadata flush does not write deletions to the trees.
     FlushDropsDeletions,
+    /// Injected bug: garbage collection deletes a metadata pack whose estimated live size is zero.
+    PackDeletedByEstimate,
     /// Injected bug: metadata reads ignore the frozen overlay while a flush is folding it into the trees.
     FrozenUnread,
     /// Injected bug: the result of applying a log entry depends on the node's clock.
@@ -171,7 +173,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 80] = [
+    pub const ALL: [Self; 81] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -204,6 +206,7 @@ impl Bug {
         Self::PinsIgnored,
         Self::FlushDropsChanges,
         Self::FlushDropsDeletions,
+        Self::PackDeletedByEstimate,
         Self::FrozenUnread,
         Self::ClockInState,
         Self::ReadsWithoutRound,

@@ -43,6 +43,8 @@ pub enum CoveragePoint {
     RetiredFreed,
     /// Coverage point: compaction empties and removes an extent.
     ExtentCompacted,
+    /// Coverage point: a pass moves one key range out of sparse metadata packs.
+    PackRangeMoved,
     /// Coverage point: a disk is taken out of service.
     DiskTakenOut,
     /// Coverage point: the feature level is raised.
@@ -51,7 +53,7 @@ pub enum CoveragePoint {
 
 impl CoveragePoint {
     /// All coverage points.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::LeaderResumed,
         Self::StateTakenOver,
         Self::ProposedAgain,
@@ -72,6 +74,7 @@ impl CoveragePoint {
         Self::StrayDeleted,
         Self::RetiredFreed,
         Self::ExtentCompacted,
+        Self::PackRangeMoved,
         Self::DiskTakenOut,
         Self::LevelRaised,
     ];

@@ -1,6 +1,7 @@
 //! Tests creating and deleting snapshots during garbage collection and power failures.
 
 use std::collections::VecDeque;
+use std::path::Path;
 
 use env::{SimFiles, UnixMillis};
 use meta::command::{CreateBucket, DropReason, DropSnapshot, Precondition, PutObject, RaiseLevel, TakeSnapshot};
@@ -26,16 +27,21 @@ struct Replica {
     snapshots: VecDeque<BucketId>,
 }
 
-fn open(files: &SimFiles, seed: u64) -> Opened {
-    let config = MetaConfig { collect_step_pages: 20, ..config() };
+fn open(files: &SimFiles, seed: u64, collect_frames_max: usize) -> Opened {
+    let config = MetaConfig { collect_step_pages: 20, collect_frames_max, ..config() };
     block_on(MetaEngine::open(&env_of(files, seed), &directories(1), config)).unwrap()
 }
 
 impl Replica {
     fn new(level: FeatureLevel) -> Self {
         let files = new_files(1, 1);
-        let mut replica =
-            Self { opened: open(&files, 0), files, model: MemoryView::new(), index: 0, snapshots: [].into() };
+        let mut replica = Self {
+            opened: open(&files, 0, usize::MAX),
+            files,
+            model: MemoryView::new(),
+            index: 0,
+            snapshots: [].into(),
+        };
         replica.apply(Command::RaiseLevel(RaiseLevel { to: level }));
         let (name, owner) = ("bucket".to_owned(), "owner".to_owned());
         let bucket = CreateBucket { name, owner, region: None, has_lock: false, configurations: [].into() };
@@ -90,14 +96,15 @@ fn check(view: &dyn View, model: &MemoryView, snapshots: &VecDeque<BucketId>) {
 
 #[test]
 fn snapshots_stay_readable_and_packs_bounded_through_collections_and_power_cuts() {
-    for level in [LASTING_ADDRESSES - 1, LASTING_ADDRESSES] {
+    for (level, is_sampled) in [(LASTING_ADDRESSES - 1, false), (LASTING_ADDRESSES, false), (LASTING_ADDRESSES, true)] {
         let (mut replica, mut has_forwarded) = (Replica::new(level), false);
         for day in 1..12 {
             let old = (replica.opened.engine.view(), replica.model.clone(), replica.snapshots.clone());
             (0..24).for_each(|_| replica.pass_hour());
             check(old.0.as_ref(), &old.1, &old.2);
             replica.files = replica.files.power_cut(day);
-            replica.opened = open(&replica.files, day);
+            // The sampling begins after three days, so that it meets forwarded frames.
+            replica.opened = open(&replica.files, day, if is_sampled && 3 <= day { 16 } else { usize::MAX });
             check(replica.opened.engine.view().as_ref(), &replica.model, &replica.snapshots);
             has_forwarded |= replica.forwards();
         }
@@ -106,4 +113,20 @@ fn snapshots_stay_readable_and_packs_bounded_through_collections_and_power_cuts(
         assert!(stored < 3 << 20, "{stored} bytes of packs");
         block_on(replica.opened.engine.close());
     }
+}
+
+#[test]
+fn a_nearly_full_disk_forwards_shared_pages_although_they_are_too_many_to_list() {
+    let mut replica = Replica::new(LASTING_ADDRESSES);
+    block_on(replica.opened.engine.flush()).unwrap();
+    block_on(replica.opened.engine.close());
+    let config = MetaConfig { collect_frames_max: 16, pack_bytes_max: 8 << 20, ..config() };
+    // Flushes have room, but a pass needs four times a key range of 2 MiB.
+    let disk = Path::new("/disk0");
+    replica.files.set_capacity(disk, replica.files.used(disk) + (6 << 20));
+    replica.opened = block_on(MetaEngine::open(&env_of(&replica.files, 1), &directories(1), config)).unwrap();
+    (0..48).for_each(|_| replica.pass_hour());
+    assert!(replica.forwards());
+    check(replica.opened.engine.view().as_ref(), &replica.model, &replica.snapshots);
+    block_on(replica.opened.engine.close());
 }

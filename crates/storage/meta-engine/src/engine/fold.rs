@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use env::Bug;
 use meta::TreeId;
+use prolly::collect::{KeyRange, collect_range};
 use prolly::mark::Live;
-use prolly::{Edit, Hash, Location, PackId, PackWriter, Packs, Page, PageSink, RootRef, Tree};
+use prolly::{Edit, Hash, Location, PackId, PackWriter, Packs, Page, PageSink, RootRef, SealedPack, Tree};
 
 use super::base::{Base, Ground, roots_of};
 use crate::error::Result;
@@ -61,16 +62,49 @@ impl PageSink for Once {
 pub(super) fn forward(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
     let live = emptied.values().flatten().copied();
     let (store, sealed) = base.ground().packs.forward(|pack| emptied.contains_key(&pack), live)?;
-    moved_base(base, emptied, store, *base.forest().root(), storage.take_sealed(&sealed))
+    moved_base(base, &emptied.keys().copied().collect(), store, *base.forest().root(), storage.take_sealed(&sealed))
 }
 
 /// Empties packs as [`forward`] does, but gives the moved pages new addresses. All their ancestors are therefore
 /// rewritten.
-pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> Result<Base> {
-    let (ground, victims) = (base.ground(), &emptied.keys().copied().collect::<BTreeSet<PackId>>());
+pub(super) fn evacuate(base: &Base, victims: &BTreeSet<PackId>, storage: &MirroredPacks) -> Result<Base> {
+    let store = base.ground().packs.as_ref();
+    let (forest, sealed) = relocate(base, |roots, writer| prolly::collect(store, roots, victims, writer))?;
+    moved_base(base, victims, store.without(|pack| victims.contains(&pack)), forest, storage.take_sealed(&sealed))
+}
+
+/// Gives new addresses to the frames of `victims` in `range`, and returns the resulting trees if there was any such
+/// frame. The victims stay listed, with their forwarding lists. Durable on return.
+pub(super) fn relocate_range(
+    base: &Base,
+    victims: &BTreeSet<PackId>,
+    range: KeyRange<'_>,
+    storage: &MirroredPacks,
+) -> Result<Option<Base>> {
+    let store = &base.ground().packs;
+    let (forest, sealed) =
+        relocate(base, |roots, writer| collect_range(store.as_ref(), roots, victims, range, writer))?;
+    if sealed.is_empty() {
+        return Ok(None);
+    }
+    moved_base(base, &BTreeSet::new(), store.clone(), forest, storage.take_sealed(&sealed)).map(Some)
+}
+
+/// Returns the trees of `base` without the `unreached` packs, which must hold no live frame.
+pub(super) fn release(base: &Base, unreached: &BTreeSet<PackId>) -> Result<Base> {
+    let store = base.ground().packs.without(|pack| unreached.contains(&pack));
+    moved_base(base, unreached, store, *base.forest().root(), PackList::new())
+}
+
+/// Applies `copy` to all trees and then to the forest. Returns the new root of the forest, and the new packs.
+fn relocate(
+    base: &Base,
+    copy: impl Fn(&[RootRef], &mut PackWriter) -> prolly::Result<Vec<RootRef>>,
+) -> Result<(RootRef, Vec<SealedPack>)> {
+    let ground = base.ground();
     let (ids, roots): (Vec<TreeId>, Vec<_>) = roots_of(base.forest())?.into_iter().unzip();
     let mut writer = ground.packs.writer();
-    let moved = prolly::collect(ground.packs.as_ref(), &roots, victims, &mut writer)?;
+    let moved = copy(&roots, &mut writer)?;
     let changed = ids.iter().zip(roots.iter().zip(&moved)).filter(|(_, (old, new))| old != new);
     let mut forest_edits = Vec::new();
     for (id, (_, root)) in changed {
@@ -80,15 +114,20 @@ pub(super) fn evacuate(base: &Base, emptied: &Live, storage: &MirroredPacks) -> 
     // The forest's new pages must be sealed before they can be read and the forest itself can be moved.
     let mut sealed = writer.seal()?;
     let mut writer = ground.packs.writer();
-    let moved = prolly::collect(ground.packs.as_ref(), &[*forest.root()], victims, &mut writer)?;
+    let moved = copy(&[*forest.root()], &mut writer)?;
     sealed.append(&mut writer.seal()?);
-    let store = ground.packs.without(|pack| victims.contains(&pack));
-    moved_base(base, emptied, store, moved[0], storage.take_sealed(&sealed))
+    Ok((moved[0], sealed))
 }
 
 /// Returns the successor of the durable trees `base`, in which `packs` replace the `emptied` packs.
-fn moved_base(base: &Base, emptied: &Live, store: Arc<Packs>, forest: RootRef, mut packs: PackList) -> Result<Base> {
-    packs.extend(base.packs().iter().filter(|(id, _)| !emptied.contains_key(id)));
+fn moved_base(
+    base: &Base,
+    emptied: &BTreeSet<PackId>,
+    store: Arc<Packs>,
+    forest: RootRef,
+    mut packs: PackList,
+) -> Result<Base> {
+    packs.extend(base.packs().iter().filter(|(id, _)| !emptied.contains(id)));
     let ground = Ground { packs: store, ..base.ground().clone() };
     Ok(Base::new(ground.clone(), ground.open_tree(forest)?, packs))
 }

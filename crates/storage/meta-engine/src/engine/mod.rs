@@ -38,6 +38,9 @@ mod layers_diff;
 mod mirrored;
 mod mirrors;
 mod open;
+mod pass;
+#[cfg(test)]
+mod pass_tests;
 mod peer_restore;
 #[cfg(test)]
 mod removal_tests;
@@ -111,6 +114,8 @@ pub struct MetaConfig {
     pub collect_bytes_min: u64,
     /// Pages read in one marking step of garbage collection. A flush may run between steps.
     pub collect_step_pages: usize,
+    /// Maximum number of live frames that garbage collection lists. The lists must also fit into `page_cache_bytes`.
+    pub collect_frames_max: usize,
     /// Size of a preallocated segment of the log, in bytes.
     pub log_segment_bytes: u64,
     /// Memory for the newest entries of the log, in bytes.
@@ -135,6 +140,7 @@ impl Default for MetaConfig {
             pack_bytes_max: 256 << 20,
             collect_bytes_min: 32 << 20,
             collect_step_pages: 1 << 16,
+            collect_frames_max: usize::MAX,
             log_segment_bytes: 16 << 20,
             log_cache_bytes: 8 << 20,
             log_queue_bytes_max: 32 << 20,

@@ -189,12 +189,14 @@ impl Worker {
         }
     }
 
-    /// Writes the newest root record again if disk space is low. This releases the packs and log entries that only the
-    /// previous record needs.
+    /// Writes the newest root record again if disk space is low, or if the previous record keeps much garbage. This
+    /// releases the packs and log entries that only the previous record needs.
     fn let_go_of_previous(&mut self) -> Result<()> {
         let (Some(newest), Some(previous)) = (&self.newest, &self.previous) else { return Ok(()) };
         let is_same = newest.packs == previous.packs && newest.applied == previous.applied;
-        if is_same || !self.core.is_short_of_space() {
+        let removed = previous.packs.iter().filter(|(id, _)| !newest.packs.contains_key(id));
+        let keeps_much = u64::from(self.core.config.pack_bytes_max) < removed.map(|(_, pack)| pack.length).sum();
+        if is_same || !(keeps_much || self.core.is_short_of_space()) {
             return Ok(());
         }
         let (marks, base) = (Marks::of_record(newest), self.core.current().base.clone());
@@ -219,11 +221,11 @@ impl Worker {
         let Some(collected) = collected.map(Arc::new) else { return Ok(()) };
         give_way().await;
         self.write_record(&collected, &marks)?;
-        tracing::info!(
-            before = base.stored_bytes(),
-            after = collected.stored_bytes(),
-            "garbage collection of metadata packs finished"
-        );
+        let (before, after) = (base.stored_bytes(), collected.stored_bytes());
+        // The thousands of steps of a pass remove no pack, and are not logged.
+        if base.packs().keys().any(|id| !collected.packs().contains_key(id)) {
+            tracing::info!(before, after, "garbage collection of metadata packs finished");
+        }
         self.core.replace_base(collected);
         self.retire_base(base);
         Ok(())

@@ -75,6 +75,13 @@ impl Mirrors {
         self.members.read().iter().filter(|mirror| mirror.in_service()).all(|mirror| size <= mirror.space())
     }
 
+    /// Measures the free space of the mirrors in service, and returns the smallest. The call blocks.
+    pub(crate) fn measure_least_space(&self) -> u64 {
+        let mirrors = self.in_service();
+        mirrors.iter().for_each(|mirror| mirror.measure_space());
+        mirrors.iter().map(|mirror| mirror.space()).min().unwrap_or(0)
+    }
+
     /// Returns all mirrors, including retired ones.
     pub(crate) fn all(&self) -> Vec<Arc<Mirror>> {
         self.members.read().clone()

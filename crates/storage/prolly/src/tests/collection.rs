@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::mark::Live;
+use crate::mark::{Live, MarkLimits, Marked};
 use crate::testing::{CONFIG, Habit, Model, Random, Shared, World, apply_to_model, cases, random_batch, read_all};
 use crate::{
     FrameRef, Hash, Location, Marking, PackId, Packs, PacksConfig, Page, PageStore, Result, RootRef, SealedPack, Tree,
@@ -14,9 +14,15 @@ use crate::{
 };
 
 /// A page store that records every location read.
-struct Recording {
+pub(super) struct Recording {
     pages: Arc<dyn PageStore>,
-    seen: Mutex<BTreeSet<FrameRef>>,
+    pub(super) seen: Mutex<BTreeSet<FrameRef>>,
+}
+
+impl Recording {
+    pub(super) fn new(pages: Arc<dyn PageStore>) -> Self {
+        Self { pages, seen: Mutex::default() }
+    }
 }
 
 impl PageStore for Recording {
@@ -39,7 +45,7 @@ impl PageStore for Recording {
 fn reached(world: &World, roots: &[RootRef]) -> Live {
     // Clear the cache, because cached child pages would bypass the store that records the reads.
     world.packs.clear_cache();
-    let recording = Arc::new(Recording { pages: world.pages(), seen: Mutex::default() });
+    let recording = Arc::new(Recording::new(world.pages()));
     for root in roots {
         read_all(&Tree::open(Arc::clone(&world.schema), Arc::clone(&recording) as _, *root).unwrap());
     }
@@ -50,9 +56,14 @@ fn reached(world: &World, roots: &[RootRef]) -> Live {
     live
 }
 
-fn mark(pages: &dyn PageStore, roots: &[RootRef]) -> Live {
-    let mut marking = Marking::new(roots);
-    std::iter::repeat_with(|| marking.step(pages, 3).unwrap()).flatten().next().unwrap()
+pub(super) fn mark_within(pages: &dyn PageStore, roots: &[RootRef], limits: MarkLimits) -> Marked {
+    let mut marking = Marking::new(roots, limits);
+    while !marking.step(pages, 3).unwrap() {}
+    marking.finish()
+}
+
+pub(super) fn mark(pages: &dyn PageStore, roots: &[RootRef]) -> Live {
+    mark_within(pages, roots, MarkLimits { frames_max: usize::MAX, range_bytes: u64::MAX }).frames.unwrap()
 }
 
 /// Returns the packs that are at most `percent` live.
@@ -147,7 +158,7 @@ fn marking_reads_no_plain_leaves() {
     let world = World::new();
     let model: Model = (0..4000u32).map(|i| (i.to_be_bytes().to_vec(), vec![1; 40])).collect();
     let tree = world.build(&model);
-    let recording = Recording { pages: world.pages(), seen: Mutex::default() };
+    let recording = Recording::new(world.pages());
     let live = mark(&recording, &[*tree.root(), *tree.root()]);
     assert_eq!(live, reached(&world, &[*tree.root()]));
     let frames: usize = live.values().map(Vec::len).sum();

@@ -5,6 +5,7 @@ mod catching_up;
 mod collection;
 mod comparing;
 mod history;
+mod passes;
 mod reading;
 mod seams;
 
