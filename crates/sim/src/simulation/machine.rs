@@ -343,6 +343,11 @@ impl Machine {
         config.propose_deadline = PROPOSE_DEADLINE;
         config.log_reread_period = LOG_REREAD_PERIOD;
         config.meta = MetaConfig { highest_level: self.release().highest, ..meta_config() };
+        // Half of the machines collect their packs often, and by the method for large stores.
+        if self.name.ends_with(['1', '3', '5']) == self.disk_count.is_multiple_of(2) {
+            (config.meta.collect_frames_max, config.meta.collect_bytes_min) = (4, 16 << 10);
+            config.meta.pack_bytes_max = 16 << 10;
+        }
         if let Role::Member(entry) = role {
             let rack = self.rack.get().cloned().unwrap_or_default();
             config.node = Some(NodeConfig { address: self.address(), rack, entry, discovery: None });
