@@ -157,6 +157,9 @@ async fn an_upload_to_a_tier_that_hangs_does_not_delay_a_change_of_the_erasure_c
     // A write of this size is rewritten alone, and its upload times out only after several minutes.
     tiered.put("cold", &bytes(1, 16 * MIB), None).await;
     tiered.node.put("warm", bytes(2, 100_000)).await.unwrap();
+    // The upload that the PUT has queued fails, so it is left to the passes.
+    tiered.tier.set_fault(Some(TierFault::Down));
+    tiered.node.maintenance.rewriter().run_pass().await.unwrap();
     tiered.tier.set_fault(Some(TierFault::Hanging));
     tiered.node.set_profile("2+2").await;
     let before = tiered.node.shard_count();
