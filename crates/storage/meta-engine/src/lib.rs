@@ -22,8 +22,8 @@ mod roots;
 mod sim;
 
 pub use engine::{
-    Agreement, Durable, EffectsMark, FetchedSnapshot, MetaConfig, MetaEngine, MetaScrub, MirrorHealth, Opened,
-    PageRequest, PageSource, PagesFuture, SnapshotHeader,
+    Agreement, Durable, EffectsMark, FetchedSnapshot, MetaConfig, MetaEngine, MetaScrub, MetaSpace, MirrorHealth,
+    Opened, PageRequest, PageSource, PagesFuture, SnapshotHeader,
 };
 pub use error::{Error, Result};
 pub use log::{Done, LogEntry, LogId, LogState, MetaLog};

@@ -55,6 +55,8 @@ pub(super) struct Collector {
     /// The size of the packs at the start of the collection, in bytes.
     start_bytes: u64,
     range_bytes: u64,
+    /// Whether a collection was requested since the last one began.
+    is_requested: bool,
 }
 
 /// The next step of a collection.
@@ -105,10 +107,15 @@ impl Collector {
         !matches!(self.phase, Phase::Idle)
     }
 
+    /// Makes a collection due as soon as the trees differ from those that were marked last.
+    pub(super) fn request(&mut self) {
+        self.is_requested = true;
+    }
+
     /// Cancels the garbage collection in progress. Call it after an error, and before installing trees that are not
     /// derived from the current ones.
     pub(super) fn abandon(&mut self) {
-        self.phase = Phase::Idle;
+        (self.phase, self.forest) = (Phase::Idle, None);
     }
 
     /// Runs the next step of garbage collection, starting a collection if one is due. Returns the trees that replace
@@ -133,14 +140,14 @@ impl Collector {
     }
 
     /// Returns whether garbage collection is due: the packs have grown enough since the last collection, or the trees
-    /// have changed and disk space is low.
+    /// have changed and space is wanted.
     fn is_due(&self, core: &Core, base: &Base) -> bool {
         let tolerated = self.live_bytes + self.live_bytes * GROWTH_PERCENT / 100 + core.config.collect_bytes_min;
         let (before, now) = (self.pack_count as u64, base.packs().len() as u64);
         let is_new = self.forest != Some(*base.forest().root());
         tolerated < base.stored_bytes()
             || before + GROWTH_PACKS_MIN.max(before * GROWTH_PERCENT / 100) <= now
-            || (is_new && core.is_short_of_space())
+            || (is_new && (self.is_requested || core.is_short_of_space()))
     }
 
     /// Begins to mark the state `base`.
@@ -149,7 +156,7 @@ impl Collector {
         let roots: Vec<_> = roots_of(base.forest())?.into_iter().map(|(_, root)| root).chain([forest]).collect();
         (self.forest, self.pack_count) = (Some(forest), base.packs().len());
         if purpose == Purpose::First {
-            self.start_bytes = base.stored_bytes();
+            (self.start_bytes, self.is_requested) = (base.stored_bytes(), false);
         }
         let range_bytes = u64::from(config.pack_bytes_max).div_ceil(RANGE_SHARE);
         self.range_bytes = range_bytes * roots.len().div_ceil(RANGE_TREE_COUNT) as u64;
@@ -239,9 +246,16 @@ impl Collector {
         mut sparse: VecDeque<(PackId, u64)>,
         mut frames: Option<Live>,
     ) -> Result<Option<Base>> {
+        if sparse.is_empty() {
+            return Ok(None);
+        }
         let room = core.mirrors.measure_least_space() / MOVED_SPACE_SHARE;
-        let bytes_max = if core.is_short_of_space() { SMALL_PACK_SIZE } else { EVACUATED_BYTES_MAX.min(room) };
-        let batch = next_batch(&mut sparse, bytes_max);
+        // A copy that fills one mirror but fits on another would retire the first. An eighth is for ancestors.
+        let available = core.mirrors.least_available();
+        while sparse.pop_front_if(|(_, live_bytes)| available < *live_bytes + *live_bytes / 8).is_some() {}
+        // Any two small packs must fit into one step, or they would be copied again and again without being merged.
+        let bytes_max = if core.is_short_of_space() { 2 * SMALL_PACK_SIZE } else { EVACUATED_BYTES_MAX.min(room) };
+        let batch = next_batch(&mut sparse, bytes_max.min(available / 2));
         if batch.is_empty() {
             return Ok(None);
         }

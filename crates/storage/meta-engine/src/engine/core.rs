@@ -1,6 +1,7 @@
 //! State shared by the engine's callers and its worker: the published layers, and the lock that serializes changes.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use env::{Bug, Clock, CoveragePoint};
@@ -22,6 +23,9 @@ use crate::packs::MirroredPacks;
 /// amplification of a flush: for scattered keys it is 18 at 1 % and 8 at 10 %.
 const TREE_SHARE: u64 = 20;
 
+/// A mirror is short of space if fewer log segments than this fit beside its reserve.
+pub(super) const SHORT_SEGMENTS: u64 = 2;
+
 pub(super) struct Core {
     pub(super) config: MetaConfig,
     pub(super) mirrors: Arc<Mirrors>,
@@ -30,6 +34,11 @@ pub(super) struct Core {
     /// The metadata state that is published to readers.
     current: ArcSwap<Layers>,
     applier: Mutex<Applier>,
+    /// The value of [`MetaLog::appended_bytes`] when the overlay was last frozen for a flush. It is not part of the
+    /// applier, whose lock is held during disk reads, because health checks read it.
+    frozen_log_bytes: AtomicU64,
+    /// Whether the last flush failed for lack of space.
+    pub(super) flush_lacked_space: AtomicBool,
     /// A notification for the task that applies log entries. It waits while the active overlay is full and the frozen
     /// one is being flushed.
     space: Notify,
@@ -45,8 +54,6 @@ pub(super) struct Applier {
     pub(super) layers: Layers,
     /// Number of commands whose effects are in the active overlay only.
     pub(super) command_count: usize,
-    /// The value of [`MetaLog::appended_bytes`] when the overlay was last frozen for a flush.
-    pub(super) log_bytes: u64,
     /// Whether a flush has been requested since the overlay was last frozen.
     pub(super) flush_requested: bool,
     /// Whether the last flush failed. The frozen overlay then remains, and waiting for space is pointless.
@@ -58,8 +65,7 @@ pub(super) struct Applier {
 impl Applier {
     pub(super) fn new(layers: Layers) -> Self {
         let effects = EffectsMarks::default();
-        let mut applier =
-            Self { layers, command_count: 0, log_bytes: 0, flush_requested: false, flush_failed: false, effects };
+        let mut applier = Self { layers, command_count: 0, flush_requested: false, flush_failed: false, effects };
         applier.note_effects();
         applier
     }
@@ -84,10 +90,10 @@ impl Applier {
     }
 
     /// Returns whether a flush is due, either to free memory or to bound the log replay after a restart.
-    pub(super) fn wants_flush(&self, config: &MetaConfig, log: &MetaLog) -> bool {
+    pub(super) fn wants_flush(&self, config: &MetaConfig, unfolded_bytes: u64) -> bool {
         self.is_full(config)
             || config.replay_commands_max <= self.command_count
-            || config.replay_bytes_max <= log.appended_bytes() - self.log_bytes
+            || config.replay_bytes_max <= unfolded_bytes
     }
 }
 
@@ -108,6 +114,8 @@ impl Core {
             log,
             current: ArcSwap::from_pointee(applier.layers.clone()),
             applier: Mutex::new(applier),
+            frozen_log_bytes: AtomicU64::new(0),
+            flush_lacked_space: AtomicBool::new(false),
             space: Notify::new(),
             durable: watch::Sender::new(durable),
             snapshots: SnapshotSource::new(clock.clone()),
@@ -139,9 +147,14 @@ impl Core {
         }
     }
 
-    /// Returns whether any mirror in service has space for fewer than two log segments.
+    /// Returns whether any mirror in service has space for fewer than [`SHORT_SEGMENTS`] log segments.
     pub(super) fn is_short_of_space(&self) -> bool {
-        !self.mirrors.have_space(2 * self.config.log_segment_bytes)
+        self.mirrors.least_space().is_some_and(|space| space < SHORT_SEGMENTS * self.config.log_segment_bytes)
+    }
+
+    /// Returns the bytes that were appended to the log since the last flush began.
+    pub(super) fn unfolded_bytes(&self) -> u64 {
+        self.log.appended_bytes().saturating_sub(self.frozen_log_bytes.load(Ordering::Relaxed))
     }
 
     /// Publishes the newest applied metadata state to readers.
@@ -162,7 +175,7 @@ impl Core {
                 applier.layers.frozen = Some(frozen.clone());
                 applier.layers.skipped = Arc::default();
                 applier.command_count = 0;
-                applier.log_bytes = self.log.appended_bytes();
+                self.frozen_log_bytes.store(self.log.appended_bytes(), Ordering::Relaxed);
                 self.publish(&applier);
                 frozen
             }
@@ -201,7 +214,7 @@ impl Core {
         applier.note_effects();
         applier.layers.frozen = None;
         applier.command_count = 0;
-        applier.log_bytes = self.log.appended_bytes();
+        self.frozen_log_bytes.store(self.log.appended_bytes(), Ordering::Relaxed);
         applier.flush_failed = false;
         self.publish(&applier);
         drop(applier);

@@ -48,6 +48,9 @@ mod scrub;
 mod snapshot_fetch;
 mod snapshot_install;
 mod snapshot_source;
+mod space;
+#[cfg(test)]
+mod space_tests;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -72,6 +75,7 @@ pub use self::scrub::MetaScrub;
 use self::scrub::scrub_after;
 pub use self::snapshot_fetch::{FetchedSnapshot, PageSource, PagesFuture};
 pub use self::snapshot_source::{PageRequest, SnapshotHeader};
+pub use self::space::MetaSpace;
 use self::worker::Job;
 use crate::error::{Error, Result};
 use crate::log::{LogId, MetaLog};
@@ -324,7 +328,7 @@ impl MetaEngine {
     fn publish(&self, applier: &mut Applier) {
         applier.note_effects();
         self.core.publish(applier);
-        if !applier.flush_requested && applier.wants_flush(&self.core.config, &self.core.log) {
+        if !applier.flush_requested && applier.wants_flush(&self.core.config, self.core.unfolded_bytes()) {
             self.request_flush(applier);
         }
     }
@@ -347,19 +351,6 @@ impl MetaEngine {
             self.request_flush(&mut applier);
         }
         !is_stuck
-    }
-
-    /// Returns whether the disks have space for commands that add data. Enough must remain to flush the log, to start
-    /// another log segment and to process deletes. If not, requests a flush, because flushing and garbage collection
-    /// may free space.
-    pub fn has_space(&self) -> bool {
-        let mut applier = self.core.lock();
-        let unfolded = self.core.log.appended_bytes() - applier.log_bytes;
-        let has_space = self.core.mirrors.have_space(unfolded + self.core.config.log_segment_bytes);
-        if !has_space && !applier.flush_requested {
-            self.request_flush(&mut applier);
-        }
-        has_space
     }
 
     /// Makes all applied entries durable in the trees, so that a restart has nothing to replay.

@@ -121,3 +121,9 @@ fn a_disk_without_space_for_a_pass_gains_space_in_each_step() {
     let course = collect(&sparse_store(20_000), 12);
     assert!(course.release_count() == course.sizes.len() - 1 && course.peak_and_end().1 < 75, "{:?}", course.sizes);
 }
+
+#[test]
+fn a_pack_whose_live_pages_do_not_fit_is_left_alone() {
+    let course = collect(&sparse_store(20_000), 1);
+    assert!(course.peak_and_end().0 == 100, "{:?}", course.sizes);
+}

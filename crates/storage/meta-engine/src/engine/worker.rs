@@ -1,6 +1,7 @@
 //! The background worker: folds overlays into trees, fills mirrors, empties sparse packs.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use prolly::{PackId, SealedPack};
@@ -24,6 +25,8 @@ use crate::roots::{PackList, RootRecord};
 pub(super) enum Job {
     /// Flushes all applied entries. The result goes to the sender, if any.
     Flush(Option<oneshot::Sender<Result<()>>>),
+    /// Flushes, collects garbage although the packs have not grown, and releases what only the previous root needs.
+    Reclaim,
     /// Copies all packs to a mirror that has already joined the log.
     Fill(Arc<Mirror>, oneshot::Sender<Result<()>>),
     /// Installs a fetched snapshot.
@@ -89,6 +92,7 @@ impl Worker {
             };
             match job {
                 Some(Job::Flush(done)) => self.flush_and_notify(done).await,
+                Some(Job::Reclaim) => self.reclaim().await,
                 Some(Job::Fill(mirror, done)) => {
                     let missing = self.core.current().base.packs().clone();
                     self.fills.push(Fill { mirror, missing, done: Some(done) });
@@ -107,15 +111,27 @@ impl Worker {
 
     async fn flush_and_notify(&mut self, done: Option<oneshot::Sender<Result<()>>>) {
         let result = self.flush().await;
+        self.core.flush_lacked_space.store(result.as_ref().is_err_and(Error::is_full), Ordering::Relaxed);
         if let Err(error) = &result {
             tracing::error!(%error, source = causes(&error), "cannot flush the metadata");
             self.core.note_failure();
         }
+        // A failed flush leaves a partial pack, which would keep a full disk full. Readers may also have finished with
+        // old packs since the last root record.
+        self.discard_unneeded();
         if let Some(done) = done {
             // A failed send is ignored, because the requester of the flush may have stopped waiting.
             let _ = done.send(result);
         }
         self.collect_some().await;
+    }
+
+    async fn reclaim(&mut self) {
+        self.collector.request();
+        self.flush_and_notify(None).await;
+        if let Err(error) = self.let_go_of_previous() {
+            tracing::error!(%error, source = causes(&error), "cannot release old metadata packs");
+        }
     }
 
     /// Folds the applied changes into the trees and makes them durable.
@@ -149,12 +165,14 @@ impl Worker {
             packs: base.packs().clone(),
             forwards: base.ground().packs.forward_lists().to_vec(),
         };
-        // A failed write also consumes the root record's number, because some mirror may have stored the record.
-        self.next_number += 1;
         let complete = self.core.mirrors.in_service().into_iter().filter(|mirror| mirror.has_packs());
-        change_each(complete.map(|mirror| (mirror, ())), |mirror, ()| {
+        let written = change_each(complete.map(|mirror| (mirror, ())), |mirror, ()| {
             record.write(mirror, self.core.mirrors.lineage_id())
-        })?;
+        });
+        // A failed write also consumes the record's number, because some mirror may have stored the record. The next
+        // attempt must use the same one of the two files, or it would overwrite the record that is its fallback.
+        self.next_number += if written.is_ok() { 1 } else { 2 };
+        written?;
         self.core.snapshots.set_newest(record.clone(), base.clone());
         self.previous = self.newest.replace(record);
         let applied = |record: &Option<RootRecord>| record.as_ref().and_then(|record| record.applied);
@@ -189,14 +207,18 @@ impl Worker {
         }
     }
 
-    /// Writes the newest root record again if disk space is low, or if the previous record keeps much garbage. This
-    /// releases the packs and log entries that only the previous record needs.
-    fn let_go_of_previous(&mut self) -> Result<()> {
-        let (Some(newest), Some(previous)) = (&self.newest, &self.previous) else { return Ok(()) };
-        let is_same = newest.packs == previous.packs && newest.applied == previous.applied;
+    /// Returns whether the previous root record should go, because disk space is low or it keeps much garbage.
+    fn is_previous_costly(&self) -> bool {
+        let (Some(newest), Some(previous)) = (&self.newest, &self.previous) else { return false };
         let removed = previous.packs.iter().filter(|(id, _)| !newest.packs.contains_key(id));
         let keeps_much = u64::from(self.core.config.pack_bytes_max) < removed.map(|(_, pack)| pack.length).sum();
-        if is_same || !(keeps_much || self.core.is_short_of_space()) {
+        keeps_much || self.core.is_short_of_space()
+    }
+
+    /// Writes the newest root record again. This releases the packs and log entries that only the previous one needs.
+    fn let_go_of_previous(&mut self) -> Result<()> {
+        let (Some(newest), Some(previous)) = (&self.newest, &self.previous) else { return Ok(()) };
+        if newest.packs == previous.packs && newest.applied == previous.applied {
             return Ok(());
         }
         let (marks, base) = (Marks::of_record(newest), self.core.current().base.clone());
@@ -207,18 +229,22 @@ impl Worker {
 
     /// Runs one step of garbage collection, if a collection is in progress or due.
     async fn collect_some(&mut self) {
-        if let Err(error) = self.collect().await.and_then(|()| self.let_go_of_previous()) {
+        let mut collected = self.collect().await;
+        if collected.is_ok() && self.is_previous_costly() {
+            collected = self.let_go_of_previous();
+        }
+        if let Err(error) = collected {
             tracing::error!(%error, source = causes(&error), "garbage collection of metadata packs failed");
             self.collector.abandon();
+            // Remove any partly written pack, which could keep the disk full.
+            self.discard_unneeded();
         }
     }
 
     async fn collect(&mut self) -> Result<()> {
         let base = self.core.current().base.clone();
         let Some(marks) = self.newest.as_ref().map(Marks::of_record) else { return Ok(()) };
-        // On failure, remove any partly written pack, which could keep the disk full.
-        let collected = self.collector.step(&self.core, &base).inspect_err(|_| self.discard_unneeded())?;
-        let Some(collected) = collected.map(Arc::new) else { return Ok(()) };
+        let Some(collected) = self.collector.step(&self.core, &base)?.map(Arc::new) else { return Ok(()) };
         give_way().await;
         self.write_record(&collected, &marks)?;
         let (before, after) = (base.stored_bytes(), collected.stored_bytes());

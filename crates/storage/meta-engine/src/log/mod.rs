@@ -256,10 +256,16 @@ impl MetaLog {
         if durable + 1 == state.tail.next { state.index.state().last } else { state.index.last_up_to(durable) }
     }
 
-    /// Returns whether the log can accept more entries: a mirror works, and none is waiting for disk space.
+    /// Returns whether the log can accept more entries: a mirror works, and no acknowledgement depends on a mirror
+    /// that is waiting for disk space.
     pub(crate) fn admits(&self) -> bool {
         let state = self.shared.state.lock();
-        state.full_mirrors == 0 && state.stream.is_alive()
+        state.stream.can_acknowledge_without(state.full_mirrors)
+    }
+
+    /// Returns the number of segments that have not been purged.
+    pub(crate) fn segment_count(&self) -> usize {
+        self.shared.state.lock().tail.segments.len()
     }
 
     /// Returns the payload bytes appended since the log was opened.

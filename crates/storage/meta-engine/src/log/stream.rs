@@ -137,6 +137,12 @@ impl Stream {
         self.counted().next().is_some()
     }
 
+    /// Returns whether records can be acknowledged while any `count` of the mirrors write nothing.
+    pub(super) fn can_acknowledge_without(&self, count: usize) -> bool {
+        let counted = self.counted().count();
+        0 < counted && COPIES_WANTED.min(counted) + count <= counted
+    }
+
     /// Returns the mirrors that count toward acknowledgements.
     pub(super) fn counted_mirrors(&self) -> impl Iterator<Item = &Arc<Mirror>> {
         self.counted().map(|member| &member.mirror)
@@ -145,6 +151,12 @@ impl Stream {
     /// Returns the mirrors that count toward acknowledgements, and on which all log records before `end` are durable.
     pub(super) fn mirrors_that_have(&self, end: Sequence) -> Vec<Arc<Mirror>> {
         self.counted().filter(|member| end <= member.durable + 1).map(|member| member.mirror.clone()).collect()
+    }
+
+    /// Returns whether the log record `sequence` is durable on two complete mirrors that are in service.
+    pub(super) fn is_mirrored(&self, sequence: Sequence) -> bool {
+        let holders = self.counted().filter(|member| sequence <= member.durable);
+        COPIES_WANTED <= holders.filter(|member| member.mirror.in_service() && member.mirror.has_packs()).count()
     }
 
     /// Returns the newest log record that is durable on all working mirrors, or `None` if no mirror works. Joining

@@ -117,7 +117,9 @@ impl Writer {
         self.mirror.measure_space();
         let since = self.shared.clock.monotonic().saturating_sub(STALL_LIMIT);
         let state = self.shared.state.lock();
-        let stalled = if state.stream.is_awaited() { state.stream.stalled(since) } else { Vec::new() };
+        // The log cannot continue on a retired mirror, so its writer must not remove the others.
+        let may_continue = self.mirror.in_service() && state.stream.is_awaited();
+        let stalled = if may_continue { state.stream.stalled(since) } else { Vec::new() };
         drop(state);
         for (id, mirror) in stalled {
             mirror.retire(&Error::Stalled { directory: mirror.directory().to_path_buf() });
@@ -136,7 +138,7 @@ impl Writer {
                     // Sync the previous log segment first: recovery takes the existence of a segment as proof that its
                     // predecessor is complete.
                     self.sync()?;
-                    self.begin(*name, *size, bytes).await?;
+                    self.begin(*name, *size, bytes, *last).await?;
                     durable = Some(*last);
                     rest = others;
                 }
@@ -159,13 +161,13 @@ impl Writer {
     }
 
     /// Creates a segment, retrying while the disk is full. The file of a failed attempt is removed, so no write or sync
-    /// is retried on the same file.
-    async fn begin(&mut self, name: SegmentName, size: u64, bytes: &[u8]) -> Result<()> {
+    /// is retried on the same file. `last` is the last record in `bytes`.
+    async fn begin(&mut self, name: SegmentName, size: u64, bytes: &[u8], last: Sequence) -> Result<()> {
         loop {
             match self.try_begin(name, size, bytes) {
                 Err(error) if error.is_full() => {
                     self.mirror.remove(&name.path(&self.mirror.log_directory()))?;
-                    if !self.wait_for_space().await {
+                    if !self.wait_for_space(last).await {
                         return Err(error);
                     }
                 }
@@ -175,8 +177,8 @@ impl Writer {
     }
 
     /// Waits for new work or `WATCH_INTERVAL` while the disk is full. Returns whether to retry creating the log
-    /// segment.
-    async fn wait_for_space(&mut self) -> bool {
+    /// segment. There is no retry once two other mirrors have its record `last`.
+    async fn wait_for_space(&mut self, last: Sequence) -> bool {
         self.shared.state.lock().full_mirrors += 1;
         tokio::select! {
             biased;
@@ -185,7 +187,7 @@ impl Writer {
         }
         let mut state = self.shared.state.lock();
         state.full_mirrors -= 1;
-        state.stream.is_wanted(self.id)
+        self.mirror.in_service() && state.stream.is_wanted(self.id) && !state.stream.is_mirrored(last)
     }
 
     fn try_begin(&mut self, name: SegmentName, size: u64, bytes: &[u8]) -> Result<()> {

@@ -71,12 +71,19 @@ pub(crate) struct Mirror {
     has_packs: AtomicBool,
     /// Free bytes of the file system, excluding the reserve, at the last measurement.
     space: AtomicU64,
+    /// Free bytes of the file system, including the reserve, at the last measurement.
+    available: AtomicU64,
 }
 
 /// Maximum disk space reserved for deletes and background work, in bytes.
 const RESERVE_MAX: u64 = 128 << 20;
 /// On a small file system, the reserve is its size divided by this number.
 const RESERVE_SHARE: u64 = 32;
+
+/// Returns the bytes that are reserved for deletes and background work on a file system of `total` bytes.
+pub(crate) fn reserve_of(total: u64) -> u64 {
+    (total / RESERVE_SHARE).min(RESERVE_MAX)
+}
 
 impl Mirror {
     fn new(files: Arc<dyn Files>, directory: PathBuf) -> Self {
@@ -86,6 +93,7 @@ impl Mirror {
             in_service: AtomicBool::new(true),
             has_packs: AtomicBool::new(false),
             space: AtomicU64::new(u64::MAX),
+            available: AtomicU64::new(u64::MAX),
         }
     }
 
@@ -98,8 +106,8 @@ impl Mirror {
     /// detects a failed disk.
     pub(crate) fn measure_space(&self) {
         if let Ok(space) = self.files.space(&self.directory) {
-            let reserve = (space.total / RESERVE_SHARE).min(RESERVE_MAX);
-            self.space.store(space.available.saturating_sub(reserve), Ordering::Relaxed);
+            self.space.store(space.available.saturating_sub(reserve_of(space.total)), Ordering::Relaxed);
+            self.available.store(space.available, Ordering::Relaxed);
         }
     }
 

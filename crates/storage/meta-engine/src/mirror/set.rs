@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use env::Env;
 use parking_lot::RwLock;
@@ -70,9 +71,18 @@ impl Mirrors {
         self.members.read().iter().any(|mirror| mirror.in_service())
     }
 
-    /// Returns whether every mirror in service has `size` free bytes in addition to its reserve.
-    pub(crate) fn have_space(&self, size: u64) -> bool {
-        self.members.read().iter().filter(|mirror| mirror.in_service()).all(|mirror| size <= mirror.space())
+    /// Returns the smallest free space of the complete mirrors in service at their last measurement, excluding the
+    /// reserve. Returns `None` if none has been measured. A mirror that is being filled must not stop writes.
+    pub(crate) fn least_space(&self) -> Option<u64> {
+        let members = self.members.read();
+        let complete = members.iter().filter(|mirror| mirror.in_service() && mirror.has_packs());
+        let least = complete.map(|mirror| mirror.space()).min();
+        least.filter(|space| *space < u64::MAX)
+    }
+
+    /// Returns the smallest free space of the mirrors in service at their last measurement, including the reserve.
+    pub(crate) fn least_available(&self) -> u64 {
+        self.in_service().iter().map(|mirror| mirror.available.load(Ordering::Relaxed)).min().unwrap_or(0)
     }
 
     /// Measures the free space of the mirrors in service, and returns the smallest. The call blocks.

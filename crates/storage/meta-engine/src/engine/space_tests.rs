@@ -1,0 +1,194 @@
+//! Tests the engine on disks that are nearly full.
+
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::{Clock, Env, Failure, Files, RealClock, SimFiles, UnixMillis};
+use meta::{BucketId, Edit, TreeId};
+
+use super::tests::{config, id, run};
+use super::{MetaConfig, MetaEngine, Opened};
+use crate::log::LogEntry;
+use crate::roots::read_records;
+use crate::sim::{block_on, directories, env_of, new_files};
+
+const DISK: &str = "/disk0";
+
+fn open(files: &SimFiles, mirror_count: usize, config: MetaConfig) -> Opened {
+    block_on(MetaEngine::open(&env_of(files, 1), &directories(mirror_count), config)).unwrap()
+}
+
+/// Applies entry `index`, which stores `count` distinct values of 1 KiB.
+fn store(engine: &MetaEngine, index: u64, count: u64) {
+    let put = |number: u64| {
+        let key = format!("\u{10}key {index} {number:08}");
+        let mut value = vec![0; 1024];
+        blake3::Hasher::new().update(key.as_bytes()).finalize_xof().fill(&mut value);
+        Edit::Put { tree: TreeId::Objects(BucketId(1)), key: Bytes::from(key), value: value.into() }
+    };
+    let edits: Vec<Edit> = (0..count).map(put).collect();
+    engine.change(id(index), &[edits], |_, edits| Ok(((), edits.clone()))).unwrap();
+}
+
+fn leave_free(files: &SimFiles, bytes: u64) {
+    files.set_capacity(Path::new(DISK), files.used(Path::new(DISK)) + bytes);
+}
+
+fn pack_names(files: &SimFiles) -> Vec<String> {
+    files.list(&directories(1)[0].join("packs")).unwrap()
+}
+
+#[test]
+fn the_log_continues_without_one_full_mirror_of_three() {
+    let files = new_files(3, 1);
+    let opened = open(&files, 3, config());
+    files.fail_path(Path::new(DISK), Failure::NoSpace);
+    block_on(opened.log.leave_retired()).unwrap();
+    // The full mirror is retired without a flush, and although no caller waits for it.
+    while opened.engine.mirrors()[0].in_service {
+        assert!(opened.engine.admits());
+        std::thread::yield_now();
+    }
+    assert_eq!(run(&opened, 1..31), (30, 30));
+    block_on(opened.engine.close());
+}
+
+/// A clock whose time moves only on request, and whose sleeps last a millisecond.
+struct SteppedClock {
+    real: RealClock,
+    seconds: AtomicU64,
+    sleep_count: AtomicU64,
+}
+
+impl Clock for SteppedClock {
+    fn now(&self) -> UnixMillis {
+        self.real.now()
+    }
+
+    fn monotonic(&self) -> Duration {
+        Duration::from_secs(self.seconds.load(Ordering::SeqCst))
+    }
+
+    fn sleep(&self, _: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        self.sleep_count.fetch_add(1, Ordering::SeqCst);
+        self.real.sleep(Duration::from_millis(1))
+    }
+}
+
+#[test]
+fn a_retired_mirror_does_not_displace_one_that_waits_for_space() {
+    let files = new_files(2, 1);
+    let clock = Arc::new(SteppedClock { real: RealClock::new(), seconds: 0.into(), sleep_count: 0.into() });
+    let env = Env { clock: clock.clone(), ..env_of(&files, 1) };
+    let Opened { engine, log } = block_on(MetaEngine::open(&env, &directories(2), config())).unwrap();
+    let mirrors = engine.core.mirrors.all();
+    let let_writers_run = || {
+        let count = clock.sleep_count.load(Ordering::SeqCst) + 100;
+        while clock.sleep_count.load(Ordering::SeqCst) < count && mirrors[1].in_service() {
+            std::thread::yield_now();
+        }
+    };
+    let disks = [DISK, "/disk1"].map(Path::new);
+    disks.iter().for_each(|disk| files.fail_path(disk, Failure::NoSpace));
+    let entry = LogEntry { id: id(1), kind: 1, payload: vec![1; 5000].into() };
+    let (sender, acknowledged) = std::sync::mpsc::sync_channel(1);
+    block_on(log.append(vec![entry], Box::new(move |result| drop(sender.send(result))))).unwrap();
+    let_writers_run();
+
+    engine.retire_mirror(mirrors[0].directory());
+    files.heal_path(disks[0]);
+    clock.seconds.store(60, Ordering::SeqCst);
+    let_writers_run();
+    assert!(mirrors[1].in_service() && acknowledged.try_recv().is_err());
+    files.heal_path(disks[1]);
+    acknowledged.recv().unwrap().unwrap();
+    block_on(engine.close());
+}
+
+#[test]
+fn a_flush_that_finds_no_space_leaves_no_pack_and_stops_additions() {
+    let files = new_files(1, 1);
+    let Opened { engine, .. } = open(&files, 1, MetaConfig { overlay_bytes_min: 1 << 30, ..config() });
+    store(&engine, 1, 1000);
+    leave_free(&files, 200_000);
+    assert!(block_on(engine.flush()).is_err());
+    assert_eq!((pack_names(&files).len(), engine.space().spare_bytes), (0, Some(0)));
+    leave_free(&files, 1 << 30);
+    while !engine.has_space() {
+        std::thread::yield_now();
+    }
+    block_on(engine.close());
+}
+
+#[test]
+fn the_retry_of_a_root_record_keeps_its_predecessor() {
+    let files = new_files(1, 1);
+    let Opened { engine, .. } = open(&files, 1, config());
+    let flush = |index| {
+        store(&engine, index, 1);
+        block_on(engine.flush())
+    };
+    flush(1).unwrap();
+    flush(2).unwrap();
+    let roots = ["root.0.new", "root.1.new"].map(|name| directories(1)[0].join(name));
+    roots.iter().for_each(|root| files.fail_path(root, Failure::NoSpace));
+    assert!(flush(3).is_err());
+    roots.iter().for_each(|root| files.heal_path(root));
+    block_on(engine.flush()).unwrap();
+    let mirrors = &engine.core.mirrors;
+    let records = read_records(&mirrors.in_service()[0], mirrors.lineage_id(), engine.highest_level()).unwrap();
+    assert_eq!(records.iter().map(|record| record.applied).collect::<Vec<_>>(), [Some(id(3)), Some(id(2))]);
+    block_on(engine.close());
+}
+
+#[test]
+fn collections_on_a_disk_that_is_short_of_space_come_to_an_end() {
+    let files = new_files(1, 1);
+    let Opened { engine, .. } = open(&files, 1, MetaConfig { log_segment_bytes: 4 << 20, ..MetaConfig::default() });
+    for index in [1, 2] {
+        store(&engine, index, 600);
+        block_on(engine.flush()).unwrap();
+    }
+    leave_free(&files, 6 << 20);
+    engine.core.mirrors.measure_least_space();
+    // Each flush is followed by a step of the collector.
+    let settled_packs = || {
+        (0..20).for_each(|_| block_on(engine.flush()).unwrap());
+        engine.core.current().base.packs().clone()
+    };
+    let packs = settled_packs();
+    assert_eq!((packs.len(), &packs), (1, &settled_packs()));
+    block_on(engine.close());
+}
+
+#[test]
+fn a_request_frees_the_space_of_deletions_on_a_disk_that_is_not_short_of_it() {
+    let files = new_files(1, 1);
+    let Opened { engine, .. } = open(&files, 1, MetaConfig { log_segment_bytes: 4096, ..MetaConfig::default() });
+    store(&engine, 1, 1000);
+    block_on(engine.flush()).unwrap();
+    let before = files.used(Path::new(DISK));
+    let drop_tree = vec![Edit::DropTree { tree: TreeId::Objects(BucketId(1)) }];
+    engine.change(id(2), &[drop_tree], |_, edits| Ok(((), edits.clone()))).unwrap();
+    engine.reclaim_space();
+    // Closing waits for the queued job.
+    block_on(engine.close());
+    assert!(files.used(Path::new(DISK)) < before / 10, "{} of {before}", files.used(Path::new(DISK)));
+}
+
+#[test]
+fn the_spare_space_is_that_of_the_fullest_mirror() {
+    let files = new_files(2, 1);
+    let Opened { engine, .. } = open(&files, 2, config());
+    for (free, has_space) in [(1 << 20, true), (4096, false)] {
+        leave_free(&files, free);
+        engine.core.mirrors.measure_least_space();
+        let spare = engine.space().spare_bytes.unwrap();
+        assert!(spare < free && (0 < spare) == has_space && engine.has_space() == has_space, "{spare} of {free}");
+    }
+    block_on(engine.close());
+}
