@@ -285,7 +285,7 @@ impl Device {
         }
         let space = self.files.space(&self.directory);
         let space = space.map_err(|error| self.io_error("statfs", self.directory.clone(), error))?;
-        if space.available < growth + self.sizes.reserve {
+        if space.available < growth + self.reserve() {
             return Err(self.refuse());
         }
         self.set_full(false);

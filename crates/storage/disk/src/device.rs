@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use env::{Entropy, FileLock, Files};
 use erasure::ShardIdentity;
@@ -14,7 +14,7 @@ use crate::extent::Extents;
 use crate::extent_log::ExtentLog;
 use crate::health::{Counters, Health};
 use crate::index::{Entry, Index, Position, is_damage};
-use crate::report::Stats;
+use crate::report::{Stats, Usage};
 use crate::superblock::{self, DiskIdentity};
 use crate::{Error, Result};
 
@@ -35,6 +35,8 @@ pub(crate) struct Device {
     pub(crate) counters: Counters,
     /// Whether the most recent shard was rejected for lack of space.
     pub(crate) is_full: AtomicBool,
+    /// The free space that shards must leave to other users of the file system, in bytes.
+    pub(crate) kept_free: AtomicU64,
     /// Whether shards are being deleted in the order in which they were written.
     pub(crate) expects_deletions: AtomicBool,
     /// The directory lock. Held until the disk is closed or its last worker has stopped.
@@ -123,6 +125,33 @@ impl Device {
             compacted_extents: counters.compacted_extents.value(),
             scrubbed_bytes: counters.scrubbed_bytes.value(),
         }
+    }
+
+    /// Measures the used and available space. Blocks.
+    pub(crate) fn usage(&self) -> Result<Usage> {
+        // The disk-full flag is read before the free space, so that an outdated result does not clear a flag that a
+        // rejected write set meanwhile.
+        let was_full = self.is_full();
+        let space = self.files.space(&self.path);
+        let space = space.map_err(|error| self.io_error("statfs", self.path.clone(), error))?;
+        if was_full && self.reserve() + self.sizes.step <= space.available {
+            self.set_full(false);
+        }
+        let live = self.index.total();
+        Ok(Usage {
+            total: space.total,
+            available: space.available,
+            reserve: self.reserve(),
+            extents: self.extents.all().iter().map(|extent| extent.end).sum(),
+            live: live.bytes,
+            shards: live.shards(),
+            full: self.is_full(),
+        })
+    }
+
+    /// Returns the free space that new shards must not use, in bytes.
+    pub(crate) fn reserve(&self) -> u64 {
+        self.sizes.reserve.max(self.kept_free.load(Ordering::Relaxed))
     }
 
     pub(crate) fn is_full(&self) -> bool {

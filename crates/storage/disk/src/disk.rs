@@ -119,6 +119,7 @@ impl Disk {
             health: Health::new(path.to_path_buf()),
             counters: Counters::default(),
             is_full: false.into(),
+            kept_free: 0.into(),
             expects_deletions: false.into(),
             lock: Mutex::new(Some(lock)),
         });
@@ -423,33 +424,18 @@ impl Disk {
         self.state()
     }
 
+    /// Makes new shards leave at least `bytes` of the file system free. Deletions and compaction may use that space.
+    pub fn keep_free(&self, bytes: u64) {
+        self.device.kept_free.store(bytes, Ordering::Relaxed);
+    }
+
     /// Returns the used and available space.
     ///
     /// # Errors
     ///
     /// `Io`, `Failed`, `Closed`.
     pub async fn usage(&self) -> Result<Usage> {
-        self.on_reader(0, |device| {
-            // The disk-full flag is read before the free space, so that an outdated result does not clear a flag that a
-            // rejected write set meanwhile.
-            let was_full = device.is_full();
-            let space = device.files.space(&device.path);
-            let space = space.map_err(|error| device.io_error("statfs", device.path.clone(), error))?;
-            if was_full && device.sizes.reserve + device.sizes.step <= space.available {
-                device.set_full(false);
-            }
-            let live = device.index.total();
-            Ok(Usage {
-                total: space.total,
-                available: space.available,
-                reserve: device.sizes.reserve,
-                extents: device.extents.all().iter().map(|extent| extent.end).sum(),
-                live: live.bytes,
-                shards: live.shards(),
-                full: device.is_full(),
-            })
-        })
-        .await
+        self.on_reader(0, Device::usage).await
     }
 
     /// Returns the counters accumulated since the disk was opened.

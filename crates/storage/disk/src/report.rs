@@ -122,7 +122,7 @@ pub struct Usage {
     pub total: u64,
     /// Free space on the file system, in bytes.
     pub available: u64,
-    /// Space that is kept free for deletions and compaction, in bytes.
+    /// Space that new shards must leave free, in bytes.
     pub reserve: u64,
     /// Space used by all records in extents, live or dead.
     pub extents: u64,
