@@ -3,6 +3,7 @@
 mod failure;
 mod members;
 mod quorum_wait;
+mod sole_voter;
 
 pub use quorum_wait::QuorumWait;
 
@@ -15,11 +16,12 @@ use env::{Bug, Env, Task};
 use meta::command::RaiseLevel;
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading, level, query};
 use meta_engine::{MetaEngine, Opened};
-use openraft::{BasicNode, Config, Raft, RaftMetrics, SnapshotPolicy};
+use openraft::{BasicNode, Config, LogId, Raft, RaftMetrics, SnapshotPolicy};
 use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use self::sole_voter::{leads_alone, needs_no_round};
 use super::batcher::{self, Batcher, Proposal};
 use super::entry::{self, Types};
 use super::forward::ConsensusHandler;
@@ -69,6 +71,8 @@ pub(crate) struct RaftConsensus {
     condemned: AtomicBool,
     /// Whether some metadata was damaged in every local copy at startup.
     started_damaged: bool,
+    /// The last entry in the log when this node started.
+    inherited: Option<LogId<u64>>,
     heartbeats: Arc<Heartbeats>,
     /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::suspend_timeouts`].
     quorum_waits: Arc<AtomicUsize>,
@@ -170,6 +174,7 @@ impl RaftConsensus {
             deadline,
             condemned: AtomicBool::new(false),
             started_damaged,
+            inherited,
             heartbeats,
             quorum_waits: Arc::default(),
             queues: Mutex::new(Some(Queues { proposals, reads })),
@@ -361,8 +366,6 @@ impl RaftConsensus {
         if !matches!(command, Command::RaiseLevel(_)) && self.engine.view().level() < command.level() {
             return Err(meta::Error::UpgradeUnfinished);
         }
-        // A logged command must be applied, so with a full disk or a flush backlog, the command is refused before it is
-        // logged.
         if !self.engine.admits() {
             return Err(meta::Error::Overloaded);
         }
@@ -394,7 +397,7 @@ impl RaftConsensus {
     /// Waits until this node has applied every change that was acknowledged before the call.
     async fn catch_up(&self) -> meta::Result<()> {
         let queues = self.queues()?;
-        if leads_alone(&self.raft.metrics().borrow()) || Bug::ReadsWithoutRound.is_injected() {
+        if needs_no_round(&self.raft.metrics().borrow(), self.inherited) || Bug::ReadsWithoutRound.is_injected() {
             return Ok(());
         }
         let (sender, receiver) = oneshot::channel();
@@ -434,15 +437,6 @@ impl Consensus for RaftConsensus {
         let index = self.engine.applied().map_or(0, |id| id.index);
         Reading { index, view: self.engine.view() }
     }
-}
-
-/// Returns whether this node is the leader and the only voter. All acknowledged changes are then applied locally, and
-/// reads need no ReadIndex round.
-///
-/// The check uses the latest membership in the log, not the last applied one. A restarted node may become leader before
-/// it has applied the entries that added other voters, or the entries acknowledged after those.
-fn leads_alone(metrics: &RaftMetrics<u64, BasicNode>) -> bool {
-    metrics.current_leader == Some(metrics.id) && metrics.membership_config.voter_ids().eq([metrics.id])
 }
 
 fn config(node: NodeId) -> Result<Config> {

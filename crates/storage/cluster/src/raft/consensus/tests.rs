@@ -1,4 +1,4 @@
-//! Tests reads without a quorum round, elections, and reads from a restarted leader.
+//! Tests elections, and reads from a restarted leader.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -8,37 +8,12 @@ use futures_util::FutureExt;
 use meta::command::{DocumentState, SetDocument};
 use meta::query;
 use meta_engine::{MetaConfig, MetaLog};
+use openraft::Vote;
 use openraft::raft::AppendEntriesRequest;
-use openraft::{Membership, StoredMembership, Vote};
 
 use super::*;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 use crate::testing::{CLUSTER, Door, Listening};
-
-fn metrics(voters: &[&[u64]], leader: Option<u64>) -> RaftMetrics<u64, BasicNode> {
-    let configs = voters.iter().map(|config| config.iter().copied().collect()).collect();
-    let membership = Membership::new(configs, None);
-    RaftMetrics {
-        current_leader: leader,
-        membership_config: Arc::new(StoredMembership::new(None, membership)),
-        ..RaftMetrics::new_initial(1)
-    }
-}
-
-#[test]
-fn only_a_leader_without_other_voters_reads_without_a_round() {
-    assert!(leads_alone(&metrics(&[&[1]], Some(1))));
-    for (voters, leader) in [
-        (&[&[1][..]][..], None),
-        (&[&[1]], Some(2)),
-        (&[&[1, 2, 3]], Some(1)),
-        (&[&[1], &[1, 2, 3]], Some(1)),
-        (&[&[2]], Some(1)),
-        (&[], Some(1)),
-    ] {
-        assert!(!leads_alone(&metrics(voters, leader)), "{voters:?} {leader:?}");
-    }
-}
 
 #[test]
 fn election_timeouts_of_neighbours_differ() {
