@@ -14,8 +14,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Writes of objects over 16 KiB fail
-          description: "`stonecrop admin info` lists the missing disks and nodes."
+          summary: Some or all writes fail
+          description: "`stonecrop admin info` lists the missing and the full disks and nodes."
       - alert: StonecropAtRisk
         expr: max by (job) (stonecrop_verdict) == 2 and max by (job) (stonecrop_disks_in_service) > 1
         for: 5m

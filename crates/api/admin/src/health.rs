@@ -76,5 +76,8 @@ fn cluster(store: &Store, query: &str) -> Response {
 
 /// Builds a health check response whose body describes the requests that cannot be served, if any.
 fn health_response(status: StatusCode, health_status: HealthStatus) -> Response {
-    (status, health_status.shortfall.map_or(String::new(), |shortfall| shortfall + "\n")).into_response()
+    let stall =
+        health_status.is_stalled.then(|| "this node is stalled: it cannot read the current metadata".to_owned());
+    let lines = health_status.shortfall.into_iter().chain(stall).map(|line| line + "\n");
+    (status, lines.collect::<String>()).into_response()
 }

@@ -1,6 +1,8 @@
 //! Converts the reports of the cluster and the store to admin API types.
 
-use admin_wire::cluster::{Capacity, Disk, Group, Losses, Node, NodeReach, Overview, Slot, Table, Upgrade, Verdict};
+use admin_wire::cluster::{
+    Capacity, Disk, Group, Losses, Node, NodeMetadata, NodeReach, Overview, Slot, Table, Upgrade, Verdict,
+};
 use admin_wire::work::{
     Census, DiskScrub, HealStatus, NodeWork, Progress, RebalanceStatus, Scrub, ScrubProgress, ScrubStatus, ShardWork,
     SilentNode, Tally, Unreadable, WaitingStripes, WorkReport,
@@ -76,8 +78,13 @@ fn unreadable(objects: UnreadableObjects) -> Option<Unreadable> {
 }
 
 fn node(node: NodeOverview) -> Node {
-    let NodeOverview { id, address, rack, votes, state, clock_offset_seconds } = node;
-    Node { id, address, rack, votes, state: state.to_owned().into(), clock_offset_seconds }
+    let NodeOverview { id, address, rack, votes, state, clock_offset_seconds, metadata } = node;
+    let metadata = metadata.map(|report| NodeMetadata {
+        bytes: report.stored_bytes,
+        free_bytes: report.spare_bytes,
+        stalled: report.is_stalled,
+    });
+    Node { id, address, rack, votes, state: state.to_owned().into(), clock_offset_seconds, metadata }
 }
 
 fn disk(disk: DiskOverview) -> Disk {

@@ -1,4 +1,4 @@
-//! Builds a `StorageFull` error that lists the snapshots that occupy space.
+//! Builds a `StorageFull` error that names the full nodes and the snapshots that occupy space.
 
 use store::snapshot::Held;
 
@@ -6,7 +6,7 @@ use crate::error::{Error, ErrorCode};
 use crate::frontend::Frontend;
 use crate::request::Request;
 
-/// The maximum number of snapshots that a `StorageFull` message names.
+/// The maximum number of nodes or snapshots that a `StorageFull` message names.
 const NAMED_MAX: usize = 5;
 
 /// The snapshots that a `StorageFull` error may disclose to the caller.
@@ -46,14 +46,16 @@ impl SnapshotVisibility {
         let (plain, held) = (Error::new(ErrorCode::StorageFull), frontend.store.snapshots().held_cached().await);
         let name = |held: &Held| format!("{} (up to {} MiB)", held.snapshot.bucket.name, held.bytes.div_ceil(1 << 20));
         let named: Vec<String> = held.iter().filter(|held| self.covers(held)).take(NAMED_MAX).map(name).collect();
-        if named.is_empty() {
-            return plain;
+        let mut message = plain.message().to_owned();
+        for node in frontend.store.full_voters().into_iter().take(NAMED_MAX) {
+            message += &format!(" A metadata disk of node {node} is full.");
         }
-        let message = format!(
-            "{} Snapshots retain deleted and overwritten data: {}. Run `stonecrop admin held` for the full list.",
-            plain.message(),
-            named.join(", ")
-        );
+        if !named.is_empty() {
+            message += &format!(
+                " Snapshots retain deleted and overwritten data: {}. Run `stonecrop admin held` for the full list.",
+                named.join(", ")
+            );
+        }
         Error::with_message(ErrorCode::StorageFull, message)
     }
 }

@@ -150,6 +150,19 @@ pub struct Node {
     /// The amount by which the node's clock is ahead of the majority of the nodes. Null if the node does not respond or
     /// shares its machine with another node. Not reported by release 0.1.
     pub clock_offset_seconds: Option<i64>,
+    /// The condition of the node's metadata. Null if the node does not respond. Not reported by releases up to 0.6.1.
+    pub metadata: Option<NodeMetadata>,
+}
+
+/// The condition of the metadata on one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NodeMetadata {
+    /// The size of the metadata on each of the node's mirrors, in bytes, without the log.
+    pub bytes: u64,
+    /// The bytes by which the metadata can still grow on the node's fullest mirror. Null if no mirror works.
+    pub free_bytes: Option<u64>,
+    /// Whether the node cannot read the current metadata, and therefore serves no requests.
+    pub stalled: bool,
 }
 
 words! {

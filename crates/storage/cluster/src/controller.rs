@@ -18,15 +18,16 @@ use crate::disks::substitutes::{Use, find_use};
 use crate::disks::{Entry, Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
+use crate::health::metadata::MetadataReport;
 use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, Nodes};
-use crate::membership::voters::{Candidate, choose_voters};
+use crate::membership::voters::{Candidate, choose_voters, has_space_for_vote};
 use crate::pools::{Pools, is_of_kind};
 use crate::raft::RaftConsensus;
 use crate::rebuild_priority::early_replacements;
 use crate::tables::TableKeeper;
 
-/// A voter that is unresponsive for this long is replaced.
+/// A voter that is unresponsive or stalled for this long is replaced.
 const VOTER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Interval between scans of all manifests for shards on the disks of a leaving node.
@@ -44,7 +45,7 @@ pub(crate) struct Controller {
     pub(crate) absence_max: Duration,
     pub(crate) period: Duration,
     pub(crate) down: watch::Receiver<BTreeSet<NodeId>>,
-    /// Since when each absent disk and each unresponsive node has been unavailable, on the monotonic clock.
+    /// Since when each absent disk and each unresponsive or stalled node has been so, on the monotonic clock.
     pub(crate) silent_disks: BTreeMap<DiskId, Duration>,
     pub(crate) silent_nodes: BTreeMap<NodeId, Duration>,
     /// When a scan last found handoff shards on each leaving node, on the monotonic clock.
@@ -98,6 +99,11 @@ impl Controller {
         self.note_silence(&fleet, &down);
         self.admit(&fleet).await?;
         self.choose_voters(&fleet).await?;
+        if self.leads_without_space_or_vote() {
+            tracing::info!("giving up leadership, because a metadata disk is full");
+            self.consensus.step_aside().await;
+            return Ok(());
+        }
         self.declare_lost(&fleet, &pools).await?;
         for (table, settings, _) in pools.on_disks() {
             self.plan(table.pool(), settings, &down).await?;
@@ -105,10 +111,20 @@ impl Controller {
         self.dismiss(&fleet, &down).await
     }
 
+    /// Returns whether this leader is full and has lost its vote. openraft keeps such a leader, which refuses writes.
+    fn leads_without_space_or_vote(&self) -> bool {
+        let is_full = self.consensus.admission().own_report().is_full();
+        let metrics = self.consensus.metrics();
+        let metrics = metrics.borrow();
+        is_full && metrics.membership_config.voter_ids().all(|voter| voter != metrics.id)
+    }
+
     fn note_silence(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>) {
         let now = self.env.clock.monotonic();
-        self.silent_nodes.retain(|node, _| down.contains(node));
-        for &node in down {
+        let stalled = self.consensus.admission().reports().into_iter().filter(|(_, report)| report.is_stalled);
+        let unable: BTreeSet<NodeId> = stalled.map(|(node, _)| node).chain(down.iter().copied()).collect();
+        self.silent_nodes.retain(|node, _| unable.contains(node));
+        for node in unable {
             self.silent_nodes.entry(node).or_insert(now);
         }
         let silent: BTreeSet<DiskId> = fleet
@@ -159,14 +175,19 @@ impl Controller {
             let behind = move |node: &NodeId| matched.get(node).is_none_or(|matched| matched + LAG_MAX < last);
             (current, behind)
         };
-        let racks = fleet.nodes.racks();
+        let (racks, reports) = (fleet.nodes.racks(), self.consensus.admission().reports());
+        let least_spare = current.iter().filter_map(|voter| reports.get(voter)?.spare_bytes).min();
         let candidate = |(&id, node): (&u64, &crate::membership::nodes::NodeRecord)| {
             let id = NodeId(id);
             let silent = self.silent_nodes.get(&id).is_some_and(|since| VOTER_TIMEOUT <= now.saturating_sub(*since));
             let votes = current.contains(&id);
-            let fit = !silent && !node.leaving && (votes || !(behind(&id) || self.silent_nodes.contains_key(&id)));
+            let report = reports.get(&id);
+            let is_full = report.is_some_and(MetadataReport::is_full);
+            let may_gain_vote = !behind(&id) && !self.silent_nodes.contains_key(&id) && !is_full;
+            let fit = !silent && !node.leaving && (votes || may_gain_vote);
+            let has_space = if votes { !is_full } else { has_space_for_vote(report, least_spare) };
             let rack = racks.get(&id).copied().unwrap_or(RackId(0));
-            Candidate { id, rack, votes, fit, leaving: node.leaving }
+            Candidate { id, rack, votes, fit, has_space, leaving: node.leaving }
         };
         let candidates: Vec<Candidate> = fleet.nodes.members.iter().map(candidate).collect();
         let voters = choose_voters(&candidates);

@@ -12,6 +12,7 @@ use crate::disks::state::ObservedState;
 use crate::disks::{Entry as DiskEntry, Roster};
 use crate::documents::Document;
 use crate::health::capacity::DiskCapacity;
+use crate::health::metadata::MetadataReport;
 use crate::health::speed::{DiskSpeed, LinkSpeed, MeasureRequest};
 use crate::membership::nodes::{Agreed, NodeRecord, Nodes};
 use crate::paused_work::PausedWork;
@@ -75,7 +76,7 @@ fn release_of(method: Method) -> FeatureLevel {
     match method {
         Method::Addresses | Method::ReadClock => 2,
         Method::Introduce | Method::Measure => 3,
-        Method::RootSecret | Method::Layouts | Method::AddDiskOfKind => 7,
+        Method::RootSecret | Method::Layouts | Method::AddDiskOfKind | Method::Metadata => 7,
         _ => level::FIRST,
     }
 }
@@ -104,6 +105,8 @@ fn golden_plain_calls() {
     samples.add_postcard(3, "measure-disk-answer", &Ok::<_, String>(DiskSpeed { write: 300, read: 301 }));
     let link = LinkSpeed { rate: 300, round_trip: std::time::Duration::new(1, 2) };
     samples.add_postcard(3, "measure-link-answer", &Ok::<_, String>(link));
+    let report = MetadataReport { is_stalled: true, stored_bytes: 300, spare_bytes: Some(301), mirror_count: 3 };
+    samples.add_postcard(7, "metadata-answer", &report);
     samples.add_postcard(1, "work", &b"question".to_vec());
     samples.check();
 }

@@ -6,7 +6,7 @@
 //!
 //! * `membership/`: bootstrap, discovery, joining, the choice of voters, and recovery from a lost quorum.
 //! * `disks/`: the roster, disk states and handles, adding disks, and the monitor that detects failed disks.
-//! * `health/`: failure detection for nodes, the health status, capacity and speed tests.
+//! * `health/`: detection of failed, stalled and full nodes, the health status, capacity and speed tests.
 //! * `raft/`: the consensus runtime. `timekeeping/` supplies its timestamps.
 //! * `rpc/`, `security/` and `shards/`: calls between nodes, their certificates, and access to remote disks.
 //! * `admin/`: operator queries and commands.
@@ -69,6 +69,7 @@ pub use disks::state::{DesiredState, DiskState, ObservedState};
 pub use disks::{HDD, NO_PARITY_WARNING, SSD, check_disk_kind};
 pub use error::{Error, Result};
 pub use health::capacity::Capacity;
+pub use health::metadata::MetadataReport;
 pub use health::speed::{DiskSpeed, LinkSpeed};
 pub use health::status::{HealthState, HealthStatus, UnreadableObjects, too_few};
 pub use health::{DiskHealth, Health};

@@ -30,6 +30,7 @@ use crate::follow::Follower;
 use crate::health::availability::{AvailabilityTracker, Watcher};
 use crate::health::capacity::CapacityHandler;
 use crate::health::liveness::Liveness;
+use crate::health::metadata::{MetadataHandler, MetadataWatcher};
 use crate::health::speed::SpeedMeter;
 use crate::links::Links;
 use crate::local::Local;
@@ -254,9 +255,11 @@ impl Parts {
             consensus: self.consensus.clone(),
             scrub_at: self.env.clock.monotonic() + SCRUB_INTERVAL_MIN,
             reread_at: self.env.clock.monotonic() + self.config.log_reread_period,
+            reclaim_at: Duration::ZERO,
             probes: DiskProbes::new(self.env.clone()),
             retries: BTreeMap::new(),
             devices: BTreeMap::new(),
+            usages: BTreeMap::new(),
         };
         if let Some(clock) = clock {
             let keeping = clock.run(cluster.publisher.clone(), cluster.stopping.subscribe());
@@ -298,7 +301,7 @@ impl Parts {
             tables: cluster.tables.clone(),
             absence_max: self.config.absence_max,
             period: self.config.probe_interval,
-            down,
+            down: down.clone(),
             silent_disks: BTreeMap::new(),
             silent_nodes: BTreeMap::new(),
             needed_at: BTreeMap::new(),
@@ -357,6 +360,10 @@ impl Parts {
                 consensus: self.consensus.clone(),
                 peers: self.links.peers.clone(),
             };
+            server.register(&[Method::Metadata], Arc::new(MetadataHandler(self.consensus.clone())));
+            let (env, consensus, peers) = (self.env.clone(), self.consensus.clone(), self.links.peers.clone());
+            let metadata = MetadataWatcher { env, node: self.node(), consensus, peers, down };
+            tasks.push(self.env.spawn.task("metadata-watcher", Box::pin(metadata.run(stopping()))));
             tasks.push(self.env.spawn.task("divergence", Box::pin(comparison.run(stopping()))));
             tasks
                 .push(self.env.spawn.task("liveness", Box::pin(liveness.run(stopping(), cluster.leaving.subscribe()))));

@@ -242,6 +242,11 @@ impl Store {
         self.cluster().health_status()
     }
 
+    /// Returns the numbers of the nodes whose full metadata disks make the cluster refuse new data.
+    pub fn full_voters(&self) -> Vec<u64> {
+        self.cluster().mirrors().full_voters().into_iter().map(|node| node.0).collect()
+    }
+
     /// Returns the health status that would result from stopping this node now.
     pub fn health_status_without_this_node(&self) -> HealthStatus {
         self.cluster().health_status_without(self.cluster().node())

@@ -162,6 +162,8 @@ const CAPACITY: &[Metric] = &[
         &[],
         "Size of all object versions in the cluster. Cached for 15 seconds, or longer while it cannot be refreshed.",
     ),
+    (Gauge, "stonecrop_metadata_bytes", &[], "Size of the metadata on each of this node's mirrors, without the log."),
+    (Gauge, "stonecrop_metadata_free_bytes", &[], "Space for more metadata on the fullest of this node's mirrors."),
     (Gauge, "stonecrop_disk_size_bytes", &["disk", "path"], "Size of the file system of each of this node's disks."),
     (
         Gauge,

@@ -25,6 +25,10 @@ pub(super) fn set_all(seen: &Observation) {
     set("stonecrop_slots_waiting_for_shards", status.open_slots as u64);
     set("stonecrop_shards_damaged", status.damaged_shards);
     set("stonecrop_body_memory_used_bytes", status.memory_used as u64);
+    if let Some(metadata) = seen.metadata {
+        set("stonecrop_metadata_bytes", metadata.stored_bytes);
+        set("stonecrop_metadata_free_bytes", metadata.spare_bytes.unwrap_or(0));
+    }
     if let Some(holdings) = &seen.holdings {
         let usage = holdings.usage();
         set("stonecrop_capacity_used_bytes", holdings.overview.capacity.used);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::{Health, HealthStatus, Overview, UnreadableObjects};
+use cluster::{Health, HealthStatus, MetadataReport, Overview, UnreadableObjects};
 use env::{Clock, Env, ProcessUsage};
 use store::bucket::{Bucket, Usage};
 use store::{Freshness, RewriteReport, Status};
@@ -26,6 +26,7 @@ pub(super) struct Observation {
     pub(super) status: Status,
     pub(super) health_status: HealthStatus,
     pub(super) health: Health,
+    pub(super) metadata: Option<MetadataReport>,
     pub(super) process: Option<ProcessUsage>,
     /// The disks of this node that respond.
     pub(super) disks: Vec<DiskSpace>,
@@ -112,6 +113,7 @@ impl Observer {
             status: maintenance.status(),
             health_status,
             health: cluster.health(),
+            metadata: cluster.mirrors().reports().remove(&cluster.node()),
             process: self.env.blocking(ProcessUsage::read).await,
             disks,
             holdings,

@@ -69,6 +69,10 @@ pub enum Bug {
     FlushDropsDeletions,
     /// Injected bug: garbage collection deletes a metadata pack whose estimated live size is zero.
     PackDeletedByEstimate,
+    /// Injected bug: the health status ignores that a node is stalled.
+    StalledCountsAsLive,
+    /// Injected bug: a metadata mirror that moves is released before its replacement exists.
+    MirrorReleasedEarly,
     /// Injected bug: metadata reads ignore the frozen overlay while a flush is folding it into the trees.
     FrozenUnread,
     /// Injected bug: the result of applying a log entry depends on the node's clock.
@@ -173,7 +177,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 81] = [
+    pub const ALL: [Self; 83] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -207,6 +211,8 @@ impl Bug {
         Self::FlushDropsChanges,
         Self::FlushDropsDeletions,
         Self::PackDeletedByEstimate,
+        Self::StalledCountsAsLive,
+        Self::MirrorReleasedEarly,
         Self::FrozenUnread,
         Self::ClockInState,
         Self::ReadsWithoutRound,

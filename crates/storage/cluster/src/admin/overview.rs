@@ -11,6 +11,7 @@ use crate::disks::Entry;
 use crate::disks::state::DiskState;
 use crate::error::Result;
 use crate::health::capacity::Capacity;
+use crate::health::metadata::MetadataReport;
 use crate::health::status::HealthStatus;
 use crate::membership::fleet::Fleet;
 use crate::topology::Topology;
@@ -65,6 +66,8 @@ pub struct NodeOverview {
     /// How far the node's clock is ahead of the majority's. `None` if the node does not respond, or shares its machine
     /// with another node.
     pub clock_offset_seconds: Option<i64>,
+    /// The condition of the node's metadata. `None` if the node has not reported it.
+    pub metadata: Option<MetadataReport>,
 }
 
 /// One disk.
@@ -130,6 +133,7 @@ impl Cluster {
         let times = self.consensus.times();
         let mut offsets = self.consensus.timekeeper().offsets(times);
         offsets.insert(self.node().0, times.offset(self.env.clock.now()));
+        let reports = self.mirrors().reports();
         let nodes = fleet.nodes.members.iter().map(|(&id, node)| NodeOverview {
             id,
             address: node.address.clone(),
@@ -141,6 +145,7 @@ impl Cluster {
                 (false, false) => "up",
             },
             clock_offset_seconds: offsets.get(&id).map(|millis| millis / 1000),
+            metadata: reports.get(&NodeId(id)).copied(),
         });
         Ok(Overview {
             cluster: format!("{:032x}", self.cluster_id),

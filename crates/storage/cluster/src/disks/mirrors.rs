@@ -1,23 +1,32 @@
-//! Decides how many metadata mirrors a node has, and which disks hold them.
+//! Decides how many metadata mirrors a node has, and adds, moves and releases them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
+use env::Bug;
 use placement::{DiskId, NodeId, Profile};
 
 use super::cluster_disk::ClusterDisk;
 use super::kind::SSD;
+use super::mirror_choice::{Candidate, CandidateSpace, choose, collection_space};
 use super::monitor::{Monitor, with_timeout};
 use super::open::meta_directory;
 use crate::admin::FileSystemSpace;
 use crate::cluster::Cluster;
+use crate::health::metadata::MetadataReport;
 use crate::membership::fleet::Fleet;
 use crate::raft::RaftConsensus;
 use crate::topology::Topology;
 
 /// Maximum number of mirrors that the parity of a storage class can require. Every mirror receives every log write.
 pub(crate) const MIRRORS_MAX: usize = 5;
+
+/// The interval between collections of the metadata on a full disk is one second for this many bytes of packs, so that
+/// marking takes a small share of the time.
+const RECLAIM_BYTES_PER_SECOND: u64 = 32 << 20;
+const RECLAIM_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
 /// The metadata mirrors of the nodes, compared with the target number under one topology.
 ///
@@ -28,18 +37,6 @@ pub struct MetadataMirrors<'a> {
     topology: Arc<Topology>,
     /// The target number of mirrors on a node that has enough disks.
     pub(crate) target: usize,
-}
-
-/// A disk that holds a mirror, or could hold one.
-#[derive(Clone, Debug)]
-struct Candidate {
-    directory: PathBuf,
-    is_mirror: bool,
-    is_draining: bool,
-    /// Whether the disk is an SSD that either holds a mirror or accepts new data.
-    is_preferred: bool,
-    /// The device number of the disk's file system, if it is known.
-    device: Option<u64>,
 }
 
 /// Returns the number of mirrors on each node with which a quorum of `voters` survives the loss of `parity` disks.
@@ -61,31 +58,25 @@ fn mirrors_wanted(configured: usize, topology: &Topology, consensus: &RaftConsen
     topology.tables().map(|table| mirrors_of_profile(table.profile(), consensus)).fold(configured, usize::max)
 }
 
-/// Splits `candidates` into the `count` that should hold a mirror, and the others.
-///
-/// Draining disks come last, because they are about to be removed. A separate file system matters most otherwise,
-/// because directories on one file system fail together. An SSD comes next. Among equals, an existing mirror stays.
-fn choose(mut candidates: Vec<Candidate>, count: usize) -> (Vec<Candidate>, Vec<Candidate>) {
-    let mut chosen: Vec<Candidate> = Vec::new();
-    while chosen.len() < count {
-        let cost = |candidate: &Candidate| {
-            let sharing = chosen.iter().filter(|other| other.device.is_some() && other.device == candidate.device);
-            (candidate.is_draining, sharing.count(), !candidate.is_preferred, !candidate.is_mirror)
-        };
-        let Some(best) = (0..candidates.len()).min_by_key(|index| cost(&candidates[*index])) else { break };
-        chosen.push(candidates.remove(best));
-    }
-    (chosen, candidates)
-}
-
 impl Monitor {
-    /// Adds metadata mirrors on the disks that should hold one, and then releases the surplus mirrors.
+    /// Adds metadata mirrors on the disks that should hold one, and then releases the surplus mirrors. Finally, keeps
+    /// shards out of the space that the mirrors need.
     pub(crate) async fn mirror(&mut self) {
         self.inspect_devices().await;
         let topology = self.publisher.current();
+        self.measure_new_disks(&topology).await;
         let count = mirrors_wanted(self.config.meta.mirror_count, &topology, &self.consensus);
-        let (chosen, others) = choose(self.candidates(&topology), count);
-        for Candidate { directory, .. } in chosen.iter().filter(|candidate| !candidate.is_mirror) {
+        let stored_bytes = self.consensus.engine().space().stored_bytes;
+        let (chosen, others) = choose(self.candidates(&topology, stored_bytes), count, stored_bytes);
+        if Bug::MirrorReleasedEarly.is_injected() {
+            self.release_mirrors(&[], &others).await;
+        }
+        for candidate @ Candidate { directory, .. } in chosen.iter().filter(|candidate| !candidate.is_mirror) {
+            if !candidate.fits() {
+                tracing::warn!(directory = %directory.display(), "the disk has no space for a metadata mirror");
+                self.back_off(directory);
+                continue;
+            }
             match self.consensus.engine().replace_mirror(directory).await {
                 Ok(()) => tracing::info!(directory = %directory.display(), "metadata mirror added"),
                 Err(error) => {
@@ -95,6 +86,52 @@ impl Monitor {
             }
         }
         self.release_mirrors(&chosen, &others).await;
+        self.keep_space_free(&topology);
+    }
+
+    /// Measures the file system of each open disk that was not checked in this round of the monitor.
+    async fn measure_new_disks(&mut self, topology: &Topology) {
+        for (id, disk) in topology.disks().iter().filter_map(|(id, disk)| Some((id, disk.local()?))) {
+            if !self.usages.contains_key(id)
+                && let Some(Ok(usage)) = with_timeout(&self.env, disk.usage()).await
+            {
+                self.usages.insert(*id, usage);
+            }
+        }
+    }
+
+    /// Makes the disks that share a file system with mirrors leave the space for their garbage collection.
+    ///
+    /// In a cluster they also leave space for the log. Shards can go to other disks, but a voter whose log has no space
+    /// stops the writes of all nodes.
+    ///
+    /// While such a disk refuses shards, the metadata is collected periodically. Deletions alone start no collection.
+    fn keep_space_free(&mut self, topology: &Topology) {
+        let engine = self.consensus.engine();
+        let (mirrors, stored_bytes) = (engine.mirrors(), engine.space().stored_bytes);
+        let disks = || topology.disks().iter().filter_map(|(id, disk)| Some((id, disk.local()?)));
+        let file_system = |id: &DiskId| self.devices.get(id).map(|device| device.number).ok_or(*id);
+        let mirrored = disks().filter(|(_, disk)| {
+            let directory = meta_directory(disk.path());
+            mirrors.iter().any(|mirror| mirror.in_service && mirror.directory == directory)
+        });
+        let mirrored: Vec<_> = mirrored.map(|(id, _)| file_system(id)).collect();
+        let mut is_space_wanted = false;
+        for (id, disk) in disks() {
+            let count = mirrored.iter().filter(|other| **other == file_system(id)).count() as u64;
+            let log_bytes = match self.usages.get(id) {
+                Some(usage) if 0 < count && self.config.node.is_some() => engine.space_floor(usage.total),
+                _ => 0,
+            };
+            disk.keep_free(count * collection_space(stored_bytes) + log_bytes);
+            is_space_wanted |= 0 < count && self.usages.get(id).is_some_and(|usage| usage.full);
+        }
+        let now = self.env.clock.monotonic();
+        if is_space_wanted && self.reclaim_at <= now {
+            engine.reclaim_space();
+            self.reclaim_at =
+                now + Duration::from_secs(stored_bytes / RECLAIM_BYTES_PER_SECOND).max(RECLAIM_INTERVAL_MIN);
+        }
     }
 
     /// Releases the mirrors on the disks `others`, provided that all disks in `chosen` hold complete mirrors.
@@ -119,8 +156,9 @@ impl Monitor {
     }
 
     /// Returns the open disks of this node, except those on which a mirror has recently failed.
-    fn candidates(&self, topology: &Topology) -> Vec<Candidate> {
-        let mirrors = self.consensus.engine().mirrors();
+    fn candidates(&self, topology: &Topology, stored_bytes: u64) -> Vec<Candidate> {
+        let engine = self.consensus.engine();
+        let mirrors = engine.mirrors();
         let candidate = |(id, disk): (&DiskId, &ClusterDisk)| {
             let directory = meta_directory(disk.local()?.path());
             let is_mirror = mirrors.iter().any(|mirror| mirror.in_service && mirror.directory == directory);
@@ -129,7 +167,14 @@ impl Monitor {
             let is_preferred = self.disks.kind(*id) == Some(SSD) && (is_mirror || accepts_data);
             let device = self.devices.get(id).map(|device| device.number);
             let is_usable = is_mirror || !self.is_backing_off(&directory);
-            is_usable.then_some(Candidate { directory, is_mirror, is_draining, is_preferred, device })
+            // The files of a retired mirror are deleted before its directory is filled again.
+            let has_copy = mirrors.iter().any(|mirror| mirror.directory == directory);
+            let space = self.usages.get(id).map(|usage| CandidateSpace {
+                free: usage.available,
+                floor: engine.space_floor(usage.total),
+                growth: if has_copy { 0 } else { stored_bytes + engine.log_copy_bytes() },
+            });
+            is_usable.then_some(Candidate { directory, is_mirror, is_draining, is_preferred, device, space })
         };
         topology.disks().iter().filter_map(candidate).collect()
     }
@@ -145,6 +190,16 @@ impl Cluster {
 }
 
 impl MetadataMirrors<'_> {
+    /// Returns the condition of the metadata on this node and on each node that has reported it. Performs no I/O.
+    pub fn reports(&self) -> BTreeMap<NodeId, MetadataReport> {
+        self.cluster.consensus.admission().reports()
+    }
+
+    /// Returns the nodes whose full mirrors make the cluster refuse new data. Performs no I/O.
+    pub fn full_voters(&self) -> BTreeSet<NodeId> {
+        self.cluster.consensus.admission().full_voters()
+    }
+
     /// Returns whether this node's metadata has the target number of complete mirrors, or one on each open disk.
     pub fn is_complete(&self) -> bool {
         self.target.min(self.topology.local_disks().count()) <= self.own_count()
@@ -205,9 +260,20 @@ impl MetadataMirrors<'_> {
         self.cluster.log_segment_bytes.saturating_mul(segments as u64)
     }
 
+    /// Returns the number of mirrors that the health status counts for each node. It is never more than the node has
+    /// last reported, because a node may lack the space for all its mirrors.
+    pub(crate) fn reported_counts(&self) -> BTreeMap<NodeId, usize> {
+        let mut counts = self.counts();
+        for (node, report) in self.reports() {
+            let count = counts.entry(node).or_insert(self.cluster.mirror_count);
+            *count = usize::from(report.mirror_count).min(*count).max(1);
+        }
+        counts
+    }
+
     /// Returns the number of mirrors of each node for which it is known. The other nodes are assumed to have the
     /// configured number, as are all nodes until a storage class is set.
-    pub(crate) fn counts(&self) -> BTreeMap<NodeId, usize> {
+    fn counts(&self) -> BTreeMap<NodeId, usize> {
         if self.topology.classes().is_initial() {
             return BTreeMap::new();
         }
@@ -239,40 +305,6 @@ mod tests {
         let cases = [(0, 1, 1), (2, 1, 3), (4, 1, 5), (8, 1, 5), (4, 2, 5), (4, 3, 3), (6, 3, 4), (8, 5, 3), (4, 0, 5)];
         for (parity, voters, expected) in cases {
             assert_eq!(mirrors_for(parity, voters), expected, "parity {parity}, {voters} voters");
-        }
-    }
-
-    /// Returns the chosen disks. Each word of `disks` is a device number, then `s` for an SSD, `m` for a mirror and
-    /// `d` for a draining disk.
-    fn chosen(disks: &str, count: usize) -> String {
-        let candidate = |(index, word): (usize, &str)| Candidate {
-            directory: index.to_string().into(),
-            is_mirror: word.contains('m'),
-            is_draining: word.contains('d'),
-            is_preferred: word.contains('s'),
-            device: word[..1].parse().ok(),
-        };
-        let (chosen, _) = choose(disks.split(' ').enumerate().map(candidate).collect(), count);
-        let mut names: Vec<String> = chosen.iter().map(|disk| disk.directory.display().to_string()).collect();
-        names.sort();
-        names.concat()
-    }
-
-    #[test]
-    fn separate_devices_come_first_then_ssds_then_existing_mirrors() {
-        let cases = [
-            ("1 2m 3m 4m", 3, "123"),
-            ("1 1m 1m 1m", 3, "123"),
-            ("1m 2m 3m 4s 5s", 3, "034"),
-            ("1m 2m 3m 4s 4s 4s", 3, "013"),
-            ("1m 1m 1m 2 3", 3, "034"),
-            ("?m ?m ?m ?", 3, "012"),
-            ("1m 2", 3, "01"),
-            ("1smd 2m 3m 3", 3, "123"),
-            ("1d 2md 3md 4md 5", 3, "124"),
-        ];
-        for (disks, count, expected) in cases {
-            assert_eq!(chosen(disks, count), expected, "{disks}");
         }
     }
 }

@@ -10,6 +10,7 @@ mod flags;
 pub(crate) mod handle;
 mod kind;
 mod marker;
+mod mirror_choice;
 pub(crate) mod mirrors;
 pub(crate) mod monitor;
 mod no_parity;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use disk::{Disk, DiskIdentity};
+use disk::{Disk, DiskIdentity, Usage};
 use env::{Backoff, CoveragePoint, Env};
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
@@ -62,12 +62,16 @@ pub(crate) struct Monitor {
     pub(crate) scrub_at: Duration,
     /// When the metadata log is next scrubbed, on the monotonic clock.
     pub(crate) reread_at: Duration,
+    /// When a full disk may next cause a collection of the metadata, on the monotonic clock.
+    pub(crate) reclaim_at: Duration,
     /// Runs probes on directories whose disks may hang.
     pub(crate) probes: DiskProbes,
     /// The retry backoff of each directory whose disk or mirror failed to return to service.
     pub(crate) retries: BTreeMap<PathBuf, Retry>,
     /// The device of each open disk.
     pub(crate) devices: BTreeMap<DiskId, Device>,
+    /// The usage of each open disk that has reported it in the current round.
+    pub(crate) usages: BTreeMap<DiskId, Usage>,
 }
 
 /// The backoff before the next attempt to return a disk or a mirror to service.
@@ -97,6 +101,10 @@ impl Monitor {
 
     /// Runs one round of monitoring this node's disks.
     pub(crate) async fn look(&mut self) -> Result<()> {
+        // This call makes a full metadata engine reclaim the space of deleted records. No command may arrive on this
+        // node to trigger that.
+        self.consensus.engine().has_space();
+        self.usages.clear();
         let view = self.consensus.engine().view();
         self.disks.refresh(view.as_ref())?;
         for (id, cluster_disk) in self.publisher.current().disks().clone() {
@@ -169,12 +177,9 @@ impl Monitor {
             disk::DiskState::Closed => return,
         };
         // If the disk cannot report its usage, the next check detects the failure.
-        let full = with_timeout(&self.env, disk.usage()).await.is_some_and(|usage| usage.is_ok_and(is_full));
-        if full {
-            // This call makes the metadata engine reclaim the space of deleted records. While the disk is full, no
-            // command may arrive to trigger that.
-            self.consensus.engine().has_space();
-        }
+        let usage = with_timeout(&self.env, disk.usage()).await.and_then(disk::Result::ok);
+        self.usages.extend(usage.map(|usage| (id, usage)));
+        let full = usage.is_some_and(is_full);
         let observed = match doubt {
             Some(_) => ObservedState::Suspect { full },
             None => ObservedState::InService { full },
@@ -407,7 +412,7 @@ fn leave_replaced(cluster_disks: &mut BTreeMap<DiskId, ClusterDisk>, roster: &Ro
 
 /// Returns whether the disk should get no new shards. The disk's own `full` flag stays set until its next write, so
 /// free space takes precedence over it.
-fn is_full(usage: disk::Usage) -> bool {
+fn is_full(usage: Usage) -> bool {
     usage.full && usage.available < usage.reserve + SPACE_MIN
 }
 

@@ -1,5 +1,6 @@
 //! Opens the storage directories at startup: first all disks concurrently, then the metadata on them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -14,6 +15,9 @@ use crate::config::ClusterConfig;
 use crate::disks::mirrors::MIRRORS_MAX;
 use crate::disks::{Found, Site, is_marked, meta_directory, open_known, survey};
 use crate::error::{Error, Result};
+
+/// The first mirrors are chosen by free space in units of this many bytes, so that equal disks keep their order.
+const FREE_SPACE_UNIT: u64 = 64 << 20;
 
 /// The open disks of this node, by ID.
 pub(crate) type OpenDisks = BTreeMap<DiskId, Arc<Disk>>;
@@ -99,7 +103,19 @@ fn metadata_directories(env: &Env, here: &[PathBuf], missing: Vec<PathBuf>) -> R
     if candidates.is_empty() {
         return Err(Error::MetadataMissing { present: 0, missing });
     }
-    Ok(candidates)
+    Ok(if exists { candidates } else { by_free_space(env, here).iter().map(|path| meta_directory(path)).collect() })
+}
+
+/// Returns `paths` by descending free space. Paths on one file system keep their order. Blocks.
+fn by_free_space(env: &Env, paths: &[PathBuf]) -> Vec<PathBuf> {
+    let mut measured = BTreeMap::new();
+    let mut paths = paths.to_vec();
+    paths.sort_by_cached_key(|path| {
+        let device = env.files.directory_id(path).ok().map(|id| id.device);
+        let measure = || env.files.space(path).map_or(0, |space| space.available / FREE_SPACE_UNIT);
+        Reverse(*measured.entry(device).or_insert_with(measure))
+    });
+    paths
 }
 
 pub(crate) async fn close_disks(disks: impl IntoIterator<Item = Arc<Disk>>) {

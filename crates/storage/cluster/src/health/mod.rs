@@ -4,6 +4,7 @@
 pub(crate) mod availability;
 pub(crate) mod capacity;
 pub(crate) mod liveness;
+pub(crate) mod metadata;
 pub(crate) mod speed;
 pub(crate) mod status;
 pub(crate) mod stored_bytes;

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use placement::{NodeId, RackId};
 
+use crate::health::metadata::MetadataReport;
+
 /// A node that may be chosen as a Raft voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Candidate {
@@ -13,6 +15,8 @@ pub(crate) struct Candidate {
     pub(crate) votes: bool,
     /// Whether the node is fit to vote: it responds, has caught up with the log, and is not leaving.
     pub(crate) fit: bool,
+    /// Whether the node is a voter that is not full, or a learner that passes [`has_space_for_vote`].
+    pub(crate) has_space: bool,
     /// Whether the node's removal was requested.
     pub(crate) leaving: bool,
 }
@@ -27,8 +31,22 @@ fn voter_count(nodes: usize) -> usize {
     }
 }
 
-/// Chooses the voters, spreading them over racks and then preferring current voters. An unfit voter stays while no node
-/// can replace it, because a smaller set would be no safer. The result is empty if no node is eligible.
+/// Returns whether a learner with `report` has enough space to take a vote. `least_spare` is the spare space of the
+/// fullest voter, in bytes.
+///
+/// A learner replaces a full voter only if its metadata can still grow by half. Otherwise the vote would move between
+/// nodes that are about equally full, and each would use up its reserve after it has lost the vote. While no voter is
+/// full, the learner only must not be much fuller than they are.
+pub(crate) fn has_space_for_vote(report: Option<&MetadataReport>, least_spare: Option<u64>) -> bool {
+    match (report.and_then(|report| Some((report.spare_bytes?, report.stored_bytes))), least_spare) {
+        (Some((spare, stored)), Some(least)) => stored / 2 < spare || (0 < least && least / 2 <= spare),
+        _ => least_spare != Some(0),
+    }
+}
+
+/// Chooses the voters. Nodes with space come first, then the spread over racks, then current voters. An unfit voter
+/// stays while no node can replace it, because a smaller set would be no safer. The result is empty if no node is
+/// eligible.
 pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
     let staying = candidates.iter().filter(|candidate| !candidate.leaving).count();
     let count = voter_count(staying);
@@ -39,7 +57,7 @@ pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
         let eligible = open.filter(|candidate| candidate.fit || (candidate.votes && !candidate.leaving));
         let cost = |candidate: &&Candidate| {
             let crowd = in_rack.get(&candidate.rack).copied().unwrap_or(0);
-            (!candidate.fit, crowd, !candidate.votes, candidate.id)
+            (!candidate.fit, !candidate.has_space, crowd, !candidate.votes, candidate.id)
         };
         let Some(best) = eligible.min_by_key(cost) else { break };
         chosen.insert(best.id);
@@ -66,17 +84,34 @@ mod tests {
         let candidate = |&(id, rack, kind): &(u64, u32, char)| Candidate {
             id: NodeId(id),
             rack: RackId(rack),
-            votes: matches!(kind, 'v' | 'd'),
-            fit: matches!(kind, 'v' | 'l'),
+            votes: matches!(kind, 'v' | 'd' | 'f'),
+            fit: matches!(kind, 'v' | 'l' | 'f' | 's'),
+            has_space: !matches!(kind, 'f' | 's'),
             leaving: kind == 'x',
         };
         nodes.iter().map(candidate).collect()
     }
 
     #[test]
+    fn a_learner_needs_ample_space_only_to_replace_a_full_voter() {
+        let cases = [
+            (Some(51), 0, true),
+            (Some(50), 0, false),
+            (None, 0, false),
+            (Some(10), 20, true),
+            (Some(9), 20, false),
+            (None, 20, true),
+        ];
+        for (spare_bytes, least, expected) in cases {
+            let report = MetadataReport { is_stalled: false, stored_bytes: 100, spare_bytes, mirror_count: 3 };
+            assert_eq!(has_space_for_vote(Some(&report), Some(least)), expected, "{spare_bytes:?}, {least}");
+        }
+    }
+
+    #[test]
     fn voters_are_chosen_over_racks_and_kept_while_they_are_fit() {
         // Node states in the test cases: v is a voter, l a learner with the log, b a learner that is behind, d a dead
-        // voter, and x a leaving node.
+        // voter, x a leaving node, f a full voter, and s a learner with little space.
         type Case = (&'static str, &'static [(u64, u32, char)], &'static [u64]);
         let cases: &[Case] = &[
             ("alone", &[(1, 0, 'v')], &[1]),
@@ -89,6 +124,10 @@ mod tests {
             ("five", &[(1, 0, 'v'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 'l'), (5, 0, 'l')], &[1, 2, 3, 4, 5]),
             ("racks", &[(1, 0, 'v'), (2, 0, 'l'), (3, 1, 'l'), (4, 2, 'l')], &[1, 3, 4]),
             ("one leaves", &[(1, 0, 'x'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 'l')], &[2, 3, 4]),
+            ("a full one is replaced", &[(1, 0, 'f'), (2, 1, 'v'), (3, 2, 'v'), (4, 2, 'l')], &[2, 3, 4]),
+            ("not by a short one", &[(1, 0, 'f'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 's')], &[1, 2, 3]),
+            ("which replaces a dead one", &[(1, 0, 'd'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 's')], &[2, 3, 4]),
+            ("the only voter is full", &[(1, 0, 'f'), (2, 0, 'l')], &[2]),
             ("nobody", &[], &[]),
         ];
         for (name, nodes, expected) in cases {

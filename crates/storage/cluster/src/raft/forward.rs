@@ -11,6 +11,7 @@ use placement::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
+use super::admission::Admission;
 use super::batcher::{COMMAND_BYTES_MAX, COMMANDS_MAX};
 use super::entry::{self, Types};
 use super::heartbeats::Heartbeats;
@@ -41,7 +42,7 @@ pub(super) enum ForwardedReply {
 /// The reason why the leader did not propose a command.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum Refused {
-    /// The leader's disks are full.
+    /// The metadata disks of the leader or of a voter are full.
     Full,
     /// It is overloaded.
     Overloaded,
@@ -62,6 +63,7 @@ pub(crate) struct ConsensusHandler {
     pub(super) proposer: Proposer,
     pub(super) node: NodeId,
     pub(super) engine: Arc<MetaEngine>,
+    pub(super) admission: Arc<Admission>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) heartbeats: Arc<Heartbeats>,
     /// The queue of reads that wait for a ReadIndex round.
@@ -78,7 +80,7 @@ impl ConsensusHandler {
         if !is_sane {
             return None;
         }
-        let (admits, has_space) = (self.engine.admits(), self.engine.has_space());
+        let (admits, has_space) = (!self.admission.is_overloaded(), !self.admission.is_full());
         let mut refusals = Vec::with_capacity(forwarded.commands.len());
         let mut accepted = Vec::with_capacity(forwarded.commands.len());
         for encoded in forwarded.commands {

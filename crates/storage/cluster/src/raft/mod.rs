@@ -1,14 +1,15 @@
 //! The Raft runtime: implements [`meta::Consensus`] with openraft, on the metadata's own log and state machine.
 //!
-//! The caller encodes a command and queues it. `batcher` combines the queued commands into one log entry (group
-//! commit), and `proposer` timestamps and proposes it. `log_store` appends the entry to the log. Once it is durable and
-//! committed, `state_machine` applies it and the results are returned. `outcome` determines the outcome of a command
-//! that got no result.
+//! If `admission` accepts a command, the caller encodes and queues it. `batcher` combines the queued commands into one
+//! log entry (group commit), and `proposer` timestamps and proposes it. `log_store` appends the entry to the log. Once
+//! it is durable and committed, `state_machine` applies it and the results are returned. `outcome` determines the
+//! outcome of a command that got no result.
 //!
 //! `purge` deletes log entries whose effects are durable in the trees. `append` and `heartbeats` keep the leadership
 //! stable when the disks of the leader or its followers are slow. A single node runs the same code as a group with one
 //! voter.
 
+mod admission;
 mod append;
 mod batcher;
 mod consensus;

@@ -74,11 +74,14 @@ pub(crate) enum Method {
     Layouts,
     /// Adds a directory as a disk of a given kind. Used from feature level 7 on.
     AddDiskOfKind,
+    /// Requests the size and the free space of the node's metadata, and whether the node is stalled. Not supported by
+    /// releases up to 0.6.1.
+    Metadata,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 25] = [
+    pub(crate) const ALL: [Self; 26] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -104,6 +107,7 @@ impl Method {
         Self::RootSecret,
         Self::Layouts,
         Self::AddDiskOfKind,
+        Self::Metadata,
     ];
 
     /// Returns the method's name in the request path.
@@ -134,6 +138,7 @@ impl Method {
             Self::RootSecret => "node/root-secret",
             Self::Layouts => "node/layouts",
             Self::AddDiskOfKind => "node/add-disk-of-kind",
+            Self::Metadata => "node/metadata",
         }
     }
 
@@ -160,7 +165,7 @@ impl Method {
     pub(crate) fn class(self) -> Class {
         match self {
             Self::Join | Self::RaftVote | Self::Gossip | Self::EffectsMarks | Self::OldestReader => Class::Control,
-            Self::Introduce | Self::Addresses | Self::ReadClock => Class::Control,
+            Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata => Class::Control,
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
             Self::Work | Self::RootSecret | Self::Layouts => Class::Metadata,

@@ -15,7 +15,7 @@ fn kind(node: &Cluster, number: usize) -> Option<String> {
 }
 
 /// Returns the sorted storage directories of the complete mirrors.
-fn mirrored(node: &Cluster) -> Vec<PathBuf> {
+pub(crate) fn mirrored(node: &Cluster) -> Vec<PathBuf> {
     let complete = node.engine().mirrors().into_iter().filter(|mirror| mirror.in_service && mirror.complete);
     let mut disks: Vec<PathBuf> = complete.map(|mirror| mirror.directory.parent().unwrap().to_path_buf()).collect();
     disks.sort();

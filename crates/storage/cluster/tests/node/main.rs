@@ -7,6 +7,7 @@ mod disks;
 mod kinds;
 mod levels;
 mod machines;
+mod mirror_space;
 mod pools;
 mod removal;
 mod start;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::Capacity;
+use cluster::{Capacity, MetadataReport};
 use env::Bug;
 use meta::command::{EndWalk, GatherManifests, RetireUnnamed};
 use meta::query::{self, ReferenceScan};
@@ -36,8 +36,8 @@ const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum interval between the leader's checks whether a garbage collection scan is due.
 const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
-/// Space is short when at most the capacity divided by this number is free. Garbage collection scans then start early
-/// and run unthrottled.
+/// Space is short when at most the capacity divided by this number is free, or a metadata disk is full. Garbage
+/// collection scans then start early and run unthrottled.
 const SHORT_SHARE: u64 = 10;
 
 /// Timeout for a caller that waits for a requested garbage collection scan.
@@ -124,6 +124,9 @@ impl Reclaimer {
     }
 
     async fn is_short_of_space(&self) -> bool {
+        if self.store.cluster().mirrors().reports().values().any(MetadataReport::is_full) {
+            return true;
+        }
         let Capacity { used, available } = self.store.cluster().shard_capacity().await;
         available <= used.saturating_add(available) / SHORT_SHARE
     }

@@ -35,6 +35,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     if let Some(Capacity { used, available }) = seen.capacity {
         writeln!(out, "objects have {} of data; {} of capacity is available", bytes(used), bytes(available))?;
     }
+    out.extend(metadata(&seen.nodes));
     classes(&mut out, seen)?;
     writeln!(out, "data placement: {}", placement(seen))?;
     work(&mut out, "repair", "STOPPED by an operator", &seen.heal)?;
@@ -56,6 +57,14 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
         out.push_str(&disks(seen, node.id));
     }
     Ok(out)
+}
+
+/// Formats the line about the node that has the least space for metadata. Returns `None` if no node reports its space.
+fn metadata(nodes: &[Node]) -> Option<String> {
+    let spaces = nodes.iter().filter_map(|node| Some((node.metadata?.free_bytes?, node.id, node.metadata?.bytes)));
+    let (free, node, size) = spaces.min()?;
+    let place = if nodes.len() == 1 { String::new() } else { format!(" on node {node}, which has the least") };
+    Some(format!("metadata has {} on each mirror; {} of space is left for it{place}\n", bytes(size), bytes(free)))
 }
 
 /// Writes one line for each storage class, unless the cluster's erasure code already describes the only one.
@@ -105,7 +114,13 @@ fn title(node: &Node) -> String {
     // A standalone node has no node address.
     let address = if node.address.is_empty() { String::new() } else { format!(" {}", node.address) };
     let (state, clock) = (tone.paint(node.state.as_str()), clock(node.clock_offset_seconds));
-    format!("node {}{address} {state}, {role}{rack}{clock}", node.id)
+    let faults = node
+        .metadata
+        .iter()
+        .flat_map(|metadata| [(metadata.stalled, "STALLED"), (metadata.free_bytes == Some(0), "METADATA FULL")]);
+    let faults: String =
+        faults.filter(|(applies, _)| *applies).map(|(_, word)| format!(", {}", Tone::Bad.paint(word))).collect();
+    format!("node {}{address} {state}, {role}{rack}{clock}{faults}", node.id)
 }
 
 fn disks(seen: &Overview, node: u64) -> String {

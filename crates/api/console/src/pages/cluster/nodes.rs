@@ -4,6 +4,7 @@ use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview,
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
+use s3_client::size;
 
 use super::{classes, disk, grid, health_status};
 use crate::failure::{Failure, Result};
@@ -27,6 +28,7 @@ pub(super) fn link(node: u64) -> String {
 
 pub(super) fn badge(node: &Node) -> Markup {
     let tone = match node.state {
+        NodeState::Up if node.metadata.is_some_and(|metadata| metadata.stalled) => return Tone::Bad.badge("stalled"),
         NodeState::Up => Tone::Good,
         NodeState::Down => Tone::Bad,
         NodeState::Leaving | NodeState::Other(_) => Tone::Fair,
@@ -105,6 +107,10 @@ fn details(node: &Node, safety: Result<Safety>) -> Markup {
             @if !node.address.is_empty() { dt { "Address" } dd { (name(&node.address)) } }
             @if !node.rack.is_empty() { dt { "Rack" } dd { (name(&node.rack)) } }
             @if let Some(offset) = node.clock_offset_seconds { dt { "Clock offset" } dd { (offset) " s" } }
+            @if let Some(metadata) = node.metadata {
+                dt { "Metadata" }
+                dd { (size(metadata.bytes)) @if let Some(free) = metadata.free_bytes { ", " (size(free)) " free" } }
+            }
             dt { "Safe to stop" } dd { (short(&safety, 2000)) }
         }
     }

@@ -14,6 +14,7 @@ use crate::cluster::Cluster;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::health::availability::Availability;
 use crate::health::status::HealthStatus;
+use crate::health::status::metadata::MetadataEvidence;
 use crate::topology::Topology;
 
 /// This node's view of disks, nodes and voters at one time.
@@ -23,6 +24,7 @@ pub(crate) struct Evidence {
     pub(super) now: Duration,
     /// The Raft voters.
     pub(super) voters: BTreeSet<NodeId>,
+    pub(super) metadata: MetadataEvidence,
     /// Whether there is a leader with a quorum.
     pub(super) can_commit: bool,
     /// The number of metadata mirrors that is assumed for a node whose number is not in `availability`.
@@ -148,9 +150,17 @@ impl Evidence {
         if self.can_commit { self.running_voters() } else { Voters { count: self.voters.len(), live: Vec::new() } }
     }
 
-    /// Returns the voters that are up, whether or not they have a leader.
+    /// Returns the voters that are up and not stalled, whether or not they have a leader.
+    ///
+    /// A stalled voter may still acknowledge entries. If this node's own reads succeed, a quorum evidently does, and as
+    /// many stalled voters count as that quorum needs. A what-if check has no such evidence.
     fn running_voters(&self) -> Voters {
-        self.voters_among(self.voters.iter().filter(|node| !self.is_down(**node)), &self.live_disks())
+        let running = self.voters.iter().filter(|node| !self.is_down(**node));
+        let (stalled, serving): (Vec<_>, Vec<_>) = running.partition(|node| self.metadata.is_stalled(**node));
+        let is_what_if = !self.without_nodes.is_empty() || !self.without_disks.is_empty();
+        let quorum = if is_what_if || self.metadata.is_stalled_here() { 0 } else { self.voters.len() / 2 + 1 };
+        let needed = quorum.saturating_sub(serving.len());
+        self.voters_among(serving.into_iter().chain(stalled.into_iter().take(needed)), &self.live_disks())
     }
 
     /// Describes the voters as available that are among `nodes` and have one of `disks`.
@@ -169,6 +179,7 @@ impl Evidence {
     /// Describes the nodes, disks and slots that are unavailable.
     pub(super) fn missing(&self) -> Vec<String> {
         let mut missing = self.missing_nodes();
+        missing.extend(self.metadata.faults(self.node_count()));
         missing.extend(self.missing_disks());
         let full = self.topology.disks().values().filter(|cluster_disk| cluster_disk.state().is_full()).count();
         missing.extend((0 < full).then(|| format!("{} full", are(full, "disk"))));
@@ -317,11 +328,17 @@ impl Cluster {
         self.availability_tracker.see_disks(now, &topology);
         let metrics = self.consensus.metrics();
         let voters = metrics.borrow().membership_config.voter_ids().map(NodeId).collect();
+        let mirrors = self.mirrors();
         Evidence {
             topology,
-            availability: Availability { mirrors: self.mirrors().counts(), ..self.availability_tracker.current() },
+            availability: Availability { mirrors: mirrors.reported_counts(), ..self.availability_tracker.current() },
             now,
             voters,
+            metadata: MetadataEvidence {
+                node: self.node(),
+                reports: mirrors.reports(),
+                stops_writes: !mirrors.full_voters().is_empty(),
+            },
             can_commit: self.consensus.can_commit(),
             mirror_count: self.mirror_count,
             without_nodes: BTreeSet::new(),

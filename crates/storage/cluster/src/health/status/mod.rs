@@ -7,6 +7,7 @@
 //! on the open pool of the class STANDARD.
 
 mod evidence;
+mod metadata;
 mod tolerances;
 mod unreadable;
 mod words;
@@ -27,7 +28,7 @@ pub enum HealthState {
     Degraded,
     /// All requests are served, but one more disk failure would make objects unreadable.
     AtRisk,
-    /// Objects can be read, but large ones cannot be written.
+    /// Objects can be read, but some or all cannot be written.
     Unwritable,
     /// Some objects cannot be read.
     Unavailable,
@@ -78,6 +79,8 @@ pub struct HealthStatus {
     pub shortfall: Option<String>,
     /// Whether the cluster has too few disks in total to write large objects.
     pub is_incomplete: bool,
+    /// Whether this node is stalled: it cannot read the current metadata, although other nodes may.
+    pub is_stalled: bool,
     /// How many objects lack more shards than their parity, as a phrase.
     unreadable: String,
     /// A phrase about the objects that are still in closed pools, or an empty string.
@@ -92,7 +95,14 @@ impl HealthStatus {
     /// Computes the health status from `evidence`.
     pub(crate) fn of(evidence: &Evidence) -> Self {
         let tolerances = evidence.tolerances();
-        let (tolerance, standard) = (tolerances.weakest(), tolerances.standard.tolerance);
+        let (mut tolerance, mut standard) = (tolerances.weakest(), tolerances.standard.tolerance);
+        let mut shortfall = evidence.shortfall_of(&tolerances);
+        if evidence.metadata.stops_writes {
+            (tolerance.writes, standard.writes) = (None, None);
+            if tolerance.reads.is_some() {
+                shortfall = Some(metadata::NO_SPACE.to_owned());
+            }
+        }
         let missing = evidence.missing();
         let (nodes, racks) = (evidence.node_count(), evidence.rack_count());
         let of_new = outlook_of_new(standard, nodes, racks).filter(|_| standard.reads != tolerance.reads);
@@ -102,8 +112,9 @@ impl HealthStatus {
             outlook: outlook.join(" ").trim().to_owned(),
             missing,
             warnings: Vec::new(),
-            shortfall: evidence.shortfall_of(&tolerances),
+            shortfall,
             is_incomplete: evidence.is_incomplete(),
+            is_stalled: evidence.metadata.is_stalled_here(),
             unreadable: String::new(),
             rewriting: tolerances.weaker_closed_pools(),
             notes: tolerances.weaker_classes().chain(evidence.notes()).collect(),
@@ -169,10 +180,10 @@ impl HealthStatus {
         self
     }
 
-    /// Returns whether the node is ready for clients: the open pool of the class STANDARD can be read, and the cluster
-    /// has enough disks for its write quorum, whether or not they are available.
+    /// Returns whether the node is ready for clients: it is not stalled, the open pool of the class STANDARD can be
+    /// read, and the cluster has enough disks for its write quorum, whether or not they are available.
     pub fn is_ready(&self) -> bool {
-        self.tolerance_of_new.unwrap_or(self.tolerance).reads.is_some() && !self.is_incomplete
+        self.tolerance_of_new.unwrap_or(self.tolerance).reads.is_some() && !self.is_incomplete && !self.is_stalled
     }
 
     /// Returns the status as one line, such as `DEGRADED: node 3 has been down for 12 s. Tolerates the loss of 1 more

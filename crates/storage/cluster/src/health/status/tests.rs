@@ -8,10 +8,12 @@ use std::time::Duration;
 use meta::record::StorageClass;
 use placement::{DiskId, NodeId, RackId};
 
+use super::metadata::MetadataEvidence;
 use super::*;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::{DiskState, ObservedState};
 use crate::health::availability::Availability;
+use crate::health::metadata::MetadataReport;
 use crate::testing::{TestPool, opened_pools};
 use crate::topology::{Labels, Topology};
 
@@ -72,6 +74,7 @@ impl Scene {
             availability,
             now: NOW,
             voters: nodes.iter().copied().take(if nodes.len() < 3 { 1 } else { 3 }).collect(),
+            metadata: MetadataEvidence { node: NodeId(1), reports: BTreeMap::new(), stops_writes: false },
             can_commit: true,
             mirror_count: 3,
             without_nodes: BTreeSet::new(),
@@ -250,4 +253,44 @@ fn only_the_disks_of_its_kind_count_for_the_writes_of_a_class() {
     let status = HealthStatus::of(&Scene { absent: vec![0], ..scene() }.evidence_with(&pools));
     assert!(status.state == HealthState::Unwritable && status.is_ready());
     assert_eq!(status.shortfall.unwrap(), format!("in class ONEZONE_IA, {}", too_few(1, 2)));
+}
+
+/// Returns the evidence of node 1 of four, of which the first three vote.
+fn with_metadata_faults(stalled: &[u64], full: &[u64]) -> Evidence {
+    let report = |node| {
+        let spare_bytes = Some(if full.contains(&node) { 0 } else { 1 << 30 });
+        (
+            NodeId(node),
+            MetadataReport { is_stalled: stalled.contains(&node), stored_bytes: 1, spare_bytes, mirror_count: 3 },
+        )
+    };
+    let stops_writes = full.iter().any(|node| *node < 4 && !stalled.contains(node));
+    let metadata = MetadataEvidence { node: NodeId(1), reports: (1..=4).map(report).collect(), stops_writes };
+    Evidence { metadata, ..Scene::new((8, 4), 16, 4).evidence() }
+}
+
+#[test]
+fn full_and_stalled_nodes_are_named() {
+    let cases: [(&[u64], &[u64], bool, &str); 7] = [
+        (&[], &[4], true, "DEGRADED: a metadata disk of node 4 is full. "),
+        (&[], &[2], true, "WRITES FAIL: a metadata disk of node 2 is full; no objects can be written until the"),
+        (&[], &[1, 2, 3, 4], true, "WRITES FAIL: metadata disks of 4 nodes are full; "),
+        (&[2], &[2], true, "DEGRADED: node 2 is stalled (a metadata disk is full). "),
+        (&[1], &[], false, "DEGRADED: node 1 is stalled (its metadata reads time out). "),
+        (&[2, 3], &[], true, "DEGRADED: node 2 is stalled (its metadata reads time out), node 3 is stalled"),
+        (&[1, 2], &[], false, "UNAVAILABLE: node 1 is stalled"),
+    ];
+    for (stalled, full, is_ready, start) in cases {
+        let status = HealthStatus::of(&with_metadata_faults(stalled, full));
+        assert!(status.sentence().starts_with(start) && status.is_ready() == is_ready, "{}", status.sentence());
+    }
+}
+
+#[test]
+fn a_stalled_voter_is_not_relied_on() {
+    let tolerated_nodes =
+        |stalled| HealthStatus::of(&with_metadata_faults(stalled, &[])).tolerance.reads.unwrap().nodes;
+    assert_eq!([&[][..], &[4], &[2]].map(tolerated_nodes), [1, 1, 0]);
+    let without = |node| with_metadata_faults(&[2], &[]).without_node(NodeId(node)).shortfall();
+    assert!(without(3).is_some_and(|shortfall| shortfall.contains("no quorum")) && without(2).is_none());
 }

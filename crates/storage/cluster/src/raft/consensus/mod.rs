@@ -22,6 +22,7 @@ use placement::NodeId;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use self::sole_voter::{leads_alone, needs_no_round};
+use super::admission::Admission;
 use super::batcher::{self, Batcher, Proposal};
 use super::entry::{self, Types};
 use super::forward::ConsensusHandler;
@@ -64,6 +65,7 @@ pub(crate) struct RaftConsensus {
     engine: Arc<MetaEngine>,
     raft: Raft<Types>,
     proposer: Proposer,
+    admission: Arc<Admission>,
     state_machine: StateMachine,
     peers: Arc<Peers>,
     deadline: Duration,
@@ -166,6 +168,7 @@ impl RaftConsensus {
         Ok(Arc::new(Self {
             env: env.clone(),
             node,
+            admission: Arc::new(Admission::new(node, opened.engine.clone(), raft.metrics())),
             engine: opened.engine,
             raft,
             proposer,
@@ -221,6 +224,7 @@ impl RaftConsensus {
             proposer: self.proposer.clone(),
             node: self.node,
             engine: self.engine.clone(),
+            admission: self.admission.clone(),
             clock: self.env.clock.clone(),
             heartbeats: self.heartbeats.clone(),
             reads: reads.expect("called during startup"),
@@ -243,6 +247,11 @@ impl RaftConsensus {
     /// Returns the state machine's storage engine.
     pub(crate) fn engine(&self) -> &Arc<MetaEngine> {
         &self.engine
+    }
+
+    /// Returns the condition of the metadata on all nodes, which decides the admission of commands.
+    pub(crate) fn admission(&self) -> &Admission {
+        &self.admission
     }
 
     /// Returns this node's timekeeper, which determines the confirmed time.
@@ -366,10 +375,10 @@ impl RaftConsensus {
         if !matches!(command, Command::RaiseLevel(_)) && self.engine.view().level() < command.level() {
             return Err(meta::Error::UpgradeUnfinished);
         }
-        if !self.engine.admits() {
+        if self.admission.is_overloaded() {
             return Err(meta::Error::Overloaded);
         }
-        if command.adds() && !self.engine.has_space() {
+        if command.adds() && self.admission.is_full() {
             return Err(meta::Error::Full);
         }
         let encoded =
@@ -395,7 +404,7 @@ impl RaftConsensus {
     }
 
     /// Waits until this node has applied every change that was acknowledged before the call.
-    async fn catch_up(&self) -> meta::Result<()> {
+    pub(crate) async fn catch_up(&self) -> meta::Result<()> {
         let queues = self.queues()?;
         if needs_no_round(&self.raft.metrics().borrow(), self.inherited) || Bug::ReadsWithoutRound.is_injected() {
             return Ok(());
