@@ -5,8 +5,8 @@ use disk::DiskConfig;
 use env::Env;
 
 use crate::config::ClusterConfig;
-use crate::disks::Site;
 use crate::disks::opening::{OpenDisks, open_disks, survey_all};
+use crate::disks::{Site, with_added_disks};
 use crate::error::{Error, Result};
 use crate::links::Links;
 use crate::membership::bootstrap::{Identity, identify};
@@ -29,6 +29,8 @@ impl Local {
         let mut sites = survey_all(env, config).await?;
         find_entry(env, config, links, &sites).await?;
         let identity = identify(env, config, links, &mut sites).await?;
+        let (look_env, cluster_id) = (env.clone(), identity.cluster_id);
+        let mut sites = env.blocking(move || with_added_disks(&look_env, sites, cluster_id)).await;
         let lineage_id = identity.file.as_ref().map_or(identity.cluster_id, |file| file.lineage_id);
         config.meta.lineage_id = Some(lineage_id);
         let disk_config = DiskConfig {

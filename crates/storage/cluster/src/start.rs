@@ -259,6 +259,7 @@ impl Parts {
             probes: DiskProbes::new(self.env.clone()),
             retries: BTreeMap::new(),
             devices: BTreeMap::new(),
+            added_lists: BTreeMap::new(),
             usages: BTreeMap::new(),
         };
         if let Some(clock) = clock {

@@ -64,10 +64,12 @@ impl Monitor {
     pub(crate) async fn mirror(&mut self) {
         self.inspect_devices().await;
         let topology = self.publisher.current();
+        // The next start must find a mirror on an added disk.
+        self.list_added_disks(&topology).await;
         self.measure_new_disks(&topology).await;
         let count = mirrors_wanted(self.config.meta.mirror_count, &topology, &self.consensus);
         let stored_bytes = self.consensus.engine().space().stored_bytes;
-        let (chosen, others) = choose(self.candidates(&topology, stored_bytes), count, stored_bytes);
+        let (chosen, mut others) = choose(self.candidates(&topology, stored_bytes), count, stored_bytes);
         if Bug::MirrorReleasedEarly.is_injected() {
             self.release_mirrors(&[], &others).await;
         }
@@ -85,6 +87,10 @@ impl Monitor {
                 }
             }
         }
+        // A disk without the list of added disks keeps its mirror, because it may be the only one on the command line.
+        let listing = self.added_lists.keys().filter_map(|id| topology.disks().get(id)?.local());
+        let listing: Vec<PathBuf> = listing.map(|disk| meta_directory(disk.path())).collect();
+        others.retain(|other| listing.contains(&other.directory));
         self.release_mirrors(&chosen, &others).await;
         self.keep_space_free(&topology);
     }

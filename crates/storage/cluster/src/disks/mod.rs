@@ -4,6 +4,7 @@
 //! that the node is known to have. [`reconcile`] compares the two, and the [`DiskSet`] performs the resulting steps.
 //! The same steps run at startup and in the monitor.
 
+mod added_list;
 pub(crate) mod additions;
 pub(crate) mod cluster_disk;
 mod flags;
@@ -25,6 +26,7 @@ pub(crate) mod state;
 pub(crate) mod substitutes;
 mod survey;
 
+pub(crate) use added_list::with_added_disks;
 pub(crate) use kind::Device;
 pub use kind::{HDD, SSD, check_disk_kind};
 pub(crate) use marker::is_marked;

@@ -70,6 +70,8 @@ pub(crate) struct Monitor {
     pub(crate) retries: BTreeMap<PathBuf, Retry>,
     /// The device of each open disk.
     pub(crate) devices: BTreeMap<DiskId, Device>,
+    /// The list of added disks that each open disk is known to have.
+    pub(crate) added_lists: BTreeMap<DiskId, Vec<u8>>,
     /// The usage of each open disk that has reported it in the current round.
     pub(crate) usages: BTreeMap<DiskId, Usage>,
 }

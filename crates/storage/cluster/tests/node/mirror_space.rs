@@ -1,6 +1,7 @@
 //! Tests the choice of mirrors by free space, the space that shards leave to them, and mirrors on added disks.
 
 use cluster::{Cluster, ClusterConfig};
+use env::Failure;
 use placement::Profile;
 
 use crate::kinds::mirrored;
@@ -86,5 +87,43 @@ async fn the_status_does_not_count_a_mirror_that_has_no_space() {
 
     world.files.set_capacity(&path(1), 64 * MIB);
     run_rounds_until(&world, async || tolerated_disks() == 2).await;
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_starts_from_its_first_directory_after_the_mirrors_have_moved_to_added_disks() {
+    let world = world_of(105, &[64; 4]);
+    (2..=4).for_each(|number| world.files.set_solid_state(&path(number)));
+    let node = world.open(1).await;
+    for number in 2..=4 {
+        node.add_disk(1, &path(number), None).await.unwrap();
+    }
+    run_rounds_until(&world, async || mirrored(&node) == [2, 3, 4].map(path)).await;
+    create_bucket(&node, "kept").await.unwrap().unwrap();
+    node.close().await.unwrap();
+
+    world.files.vanish(&path(3));
+    let node = world.later().open(1).await;
+    assert!(has_bucket(&node, "kept").await);
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_that_only_the_mirrors_on_added_disks_have_survive_a_crash() {
+    let world = world_of(106, &[64; 3]);
+    let node = world.open(1).await;
+    for number in 2..=3 {
+        node.add_disk(1, &path(number), None).await.unwrap();
+    }
+    run_rounds_until(&world, async || mirrored(&node) == [1, 2, 3].map(path)).await;
+    // The first mirror can neither take the entry nor be marked as retired.
+    world.files.fail_path(&path(1).join("meta"), Failure::Io);
+    create_bucket(&node, "kept").await.unwrap().unwrap();
+    let world = world.after_power_cut(1);
+    drop(node.close().await);
+
+    world.files.heal_path(&path(1).join("meta"));
+    let node = world.open(1).await;
+    assert!(has_bucket(&node, "kept").await);
     node.close().await.unwrap();
 }
