@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Entry, NodeConfig};
 use encryption::{EnvelopeConfig, Envelopes, MasterKey};
-use env::{Buffers, Env, Pace, SeededEntropy, SimFiles, SimSpawn};
+use env::{Buffers, Env, Files, OpenMode, Pace, SeededEntropy, SimFiles, SimSpawn};
 use meta_engine::MetaConfig;
 use parking_lot::Mutex;
 use placement::Profile;
@@ -30,6 +30,9 @@ const INDEX_SIZE: usize = 2 << 10;
 
 /// A disk capacity that is never reached.
 const SPACE: u64 = 1 << 50;
+
+/// The size of the file that fills a crowded disk.
+const BALLAST_SIZE: u64 = 32 << 20;
 
 /// The initial port for traffic between nodes.
 const PORT: u16 = 7000;
@@ -185,6 +188,19 @@ impl Machine {
     pub(super) fn fill_disk(&self) {
         let (files, path) = (self.files(), disk_path(0));
         files.set_capacity(&path, files.used(&path) / 31 * 32);
+    }
+
+    /// Shrinks the disk at `path` until only the metadata reserve is free. A large file makes that reserve hold a few
+    /// log segments.
+    pub(super) fn crowd_disk(&self, path: &Path) {
+        let (files, ballast) = (self.files(), path.join("ballast"));
+        if !files.exists(&ballast).expect("the faults have ended") {
+            files.set_capacity(path, SPACE);
+            let allocated =
+                files.open(&ballast, OpenMode::CreateNew).and_then(|file| file.allocate_anyhow(BALLAST_SIZE));
+            allocated.expect("the faults have ended");
+        }
+        files.set_capacity(path, files.used(path) / 31 * 32);
     }
 
     /// Restores the capacity of all disks.

@@ -24,6 +24,7 @@ mod history;
 mod ledger;
 mod linear;
 mod machine;
+mod metadata_faults;
 mod nemesis;
 mod net;
 mod network;
@@ -254,6 +255,7 @@ impl Simulation {
             });
             run_steps(sim, &machines, 2 * TIMEOUT, |_| ())?;
         }
+        metadata_faults::play(sim, &machines, self.seed)?;
         unknown_outcomes::play(sim, &machines, &rng)?;
         history.lock().check()
     }

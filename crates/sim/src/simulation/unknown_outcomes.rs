@@ -31,7 +31,7 @@ const MUTE_SPAN: Duration = Duration::from_millis(100);
 /// A delay that is long enough for the simulation to finish its current step.
 const STEP: Duration = Duration::from_millis(2);
 
-type PutResult = Result<Result<(), Error>, Missed>;
+pub(super) type PutResult = Result<Result<(), Error>, Missed>;
 
 /// In a random share of simulation runs, plays the scripted fault scenario that fits the number of machines.
 ///
@@ -86,13 +86,13 @@ async fn lose_response(machines: Arc<Vec<Arc<Machine>>>, leader: usize) -> turmo
 }
 
 /// Looks up the bucket and opens connections in advance, because a PUT could not do so during the fault.
-async fn prepare(machine: &Machine) -> Option<Bucket> {
+pub(super) async fn prepare(machine: &Machine) -> Option<Bucket> {
     let bucket = machine.door.visit(|node| async move { node.store.buckets().find(BUCKET).await }).await.ok()?.ok()?;
     put(machine, bucket.clone(), "proposed-once").await.ok()?.ok()?;
     Some(bucket)
 }
 
-async fn put(machine: &Machine, bucket: Bucket, key: &'static str) -> PutResult {
+pub(super) async fn put(machine: &Machine, bucket: Bucket, key: &'static str) -> PutResult {
     let (request, body) = (PutRequest::default(), Box::new(Bytes::from_static(b"stored")));
     machine
         .door
