@@ -1,0 +1,142 @@
+"""Full metadata disks: the refusal of writes, the health status, and the moves of mirrors and votes."""
+
+import concurrent.futures
+import contextlib
+import itertools
+import pathlib
+import shutil
+
+from botocore.exceptions import ClientError
+
+from cluster import join_token
+from stonecrop import body, free_port, wait_until
+from support.classes import Operator
+
+MIB = 1 << 20
+SMALL = 16_000
+BUCKET = "full"
+
+
+def leave_free(server, index, size):
+    """Fills a disk with a file until `size` bytes are free, and returns the file."""
+    ballast = pathlib.Path(server.visible(index), "ballast")
+    # The server allocates space at the same time, so the free space is measured again after each step.
+    with ballast.open("ab", buffering=0) as file, contextlib.suppress(OSError):
+        while (excess := shutil.disk_usage(ballast.parent).free - size) > 0:
+            file.write(bytes(min(excess, MIB)))
+    return ballast
+
+
+def refusal(s3, number=0):
+    """Stores a small object. Returns the message of a 507, or `None` on success. Any other error is raised."""
+    try:
+        s3.put_object(Bucket=BUCKET, Key=f"object-{number}", Body=body(SMALL, number))
+    except ClientError as refused:
+        assert refused.response["ResponseMetadata"]["HTTPStatusCode"] == 507, refused
+        return refused.response["Error"]["Message"]
+    return None
+
+
+def stored(s3, number):
+    return s3.get_object(Bucket=BUCKET, Key=f"object-{number}")["Body"].read() == body(SMALL, number)
+
+
+def wait_for_status(server, start):
+    operator = Operator(server)
+    wait_until(lambda: operator.overview()["verdict"]["sentence"].startswith(start), what=f"the status {start!r}")
+
+
+def voters(server):
+    return [node["id"] for node in Operator(server).overview()["nodes"] if node["votes"]]
+
+
+def start_cluster(mounted, count):
+    """Starts `count` nodes with one disk each. The first is the leader."""
+    address = f"127.0.0.1:{free_port()}"
+    nodes = [mounted("node1", disks=1, mount_options="size=192m", flags=["--node-address", address, "--init", "--erasure", "2+1"])]
+    nodes[0].spawn()
+    wait_until(lambda: "stonecrop1." in nodes[0].output(), what="the join token")
+    token = join_token(nodes[0].output_path)
+    for number in range(2, count + 1):
+        flags = ["--node-address", f"127.0.0.1:{free_port()}", "--join", address, "--token", token]
+        nodes.append(mounted(f"node{number}", disks=1, mount_options="size=192m", flags=flags))
+        nodes[-1].spawn()
+        wait_until(lambda: len(Operator(nodes[0]).overview()["disks"]) == len(nodes), what="the new node")
+        if number == 3:
+            wait_until(lambda: voters(nodes[0]) == [1, 2, 3], what="three voters")
+    for node in nodes:
+        node.wait_until_ready()
+    nodes[0].client().create_bucket(Bucket=BUCKET)
+    return nodes
+
+
+def test_a_full_node_says_that_writes_fail_and_recovers_by_deletions(mounted):
+    server = mounted("node", disks=1, mount_options="size=128m").start()
+    s3, operator = server.client(), Operator(server)
+    s3.create_bucket(Bucket=BUCKET)
+    leave_free(server, 0, 26 * MIB)
+    numbers = itertools.count()
+    wait_until(lambda: [refusal(s3, next(numbers)) for _ in range(100)][-1], what="a refusal")
+    # The first refusals end with the next flush.
+    wait_until(lambda: refusal(s3, next(numbers)) and server.health("cluster") == 503, what="a lasting refusal")
+    wait_for_status(server, "WRITES FAIL: a metadata disk is full; no objects can be written")
+    assert "A metadata disk of node 1 is full." in refusal(s3)
+    assert "METADATA FULL" in operator("admin", "info") and server.health("ready") == 200
+    [node] = operator.overview()["nodes"]
+    assert node["metadata"]["free_bytes"] == 0 and not node["metadata"]["stalled"]
+
+    keys = [{"Key": f"object-{number}"} for number in range(next(numbers))]
+    for start in range(0, len(keys), 1000):
+        assert "Errors" not in s3.delete_objects(Bucket=BUCKET, Delete={"Objects": keys[start : start + 1000]})
+    wait_until(lambda: refusal(s3) is None, what="space after the deletions")
+    wait_for_status(server, "AT RISK")
+    assert "of space is left for it" in operator("admin", "info")
+
+
+def test_a_mirror_moves_to_a_disk_with_space(mounted):
+    server = mounted("node", disks=4, mount_options="size=192m", flags=["--erasure", "2+2"]).start()
+    s3 = server.client()
+    s3.create_bucket(Bucket=BUCKET)
+    assert refusal(s3, 1) is None
+    leave_free(server, 0, 0)
+    wait_until(lambda: pathlib.Path(server.visible(3), "meta/mirror").exists(), what="a mirror on the fourth disk")
+    wait_until(lambda: refusal(s3, 2) is None, what="writes after the move")
+    server.kill()
+    server.unmount(1)
+    server.unmount(2)
+    s3 = server.start().client()
+    assert stored(s3, 1) and stored(s3, 2)
+
+
+def test_a_full_voter_without_a_replacement_stops_the_writes_of_all_nodes(mounted):
+    nodes = start_cluster(mounted, 3)
+    clients = [node.client() for node in nodes]
+    assert refusal(clients[0], 1) is None
+    ballast = leave_free(nodes[2], 0, 10 * MIB)
+    for node, s3 in zip(nodes, clients, strict=True):
+        wait_for_status(node, "WRITES FAIL: a metadata disk of node 3 is full")
+        assert "A metadata disk of node 3 is full." in refusal(s3)
+        assert stored(s3, 1) and (node.health("ready"), node.health("cluster")) == (200, 503)
+    clients[1].delete_object(Bucket=BUCKET, Key="object-1")
+    ballast.unlink()
+    for s3 in clients:
+        wait_until(lambda s3=s3: refusal(s3) is None, what="writes after space was freed")
+
+
+def test_a_full_leader_hands_over_its_vote_and_is_not_ready_once_it_stalls(mounted):
+    full, *others = start_cluster(mounted, 4)
+    s3 = others[0].client()
+    ballast = leave_free(full, 0, 8 * MIB)
+    wait_until(lambda: refusal(s3) is None and voters(others[0]) == [2, 3, 4], what="the move of the vote")
+    wait_for_status(others[0], "DEGRADED: a metadata disk of node 1 is full.")
+
+    # The log of the full node ends with its current segment of 16 MiB.
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(lambda number: refusal(s3, number), range(1200))) == {None}
+    wait_until(lambda: full.health("ready") == 503, what="the end of the readiness")
+    wait_for_status(others[0], "DEGRADED: node 1 is stalled (a metadata disk is full)")
+    assert [node.health("ready") for node in others] == [200] * 3
+
+    ballast.unlink()
+    wait_until(lambda: full.health("ready") == 200, what="the readiness after space was freed")
+    assert stored(full.client(), 1199)
