@@ -134,6 +134,11 @@ def test_an_object_that_does_not_match_its_multipart_etag_is_not_kept(old, new, 
         first_pass = wait_until(lambda: json.loads(admin(new.admin_port, "bucket", "shadow", old_bucket, "--json").stdout)["previous"])
         assert first_pass["failed"] == 1 and "does not match" in first_pass["problems"][0]["reason"]
         proxy.corrupts = False
+        # The background copy retries every five seconds. The first request may join a retry that has read corrupt bytes.
+        try:
+            new.client().get_object(Bucket=old_bucket, Key="parts", PartNumber=1)
+        except ClientError as error:
+            assert error.response["Error"]["Code"] == "ServiceUnavailable"
         assert new.client().get_object(Bucket=old_bucket, Key="parts", PartNumber=1)["ContentLength"]
     assert new.client().get_object(Bucket=old_bucket, Key="parts")["Body"].read() == content
 
