@@ -1,5 +1,6 @@
 //! The disk space that the metadata occupies, and the space that it still has.
 
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use super::MetaEngine;
@@ -51,6 +52,19 @@ impl MetaEngine {
     /// Returns the bytes that the log takes on a new mirror, including the segment that starts when it joins.
     pub fn log_copy_bytes(&self) -> u64 {
         (self.core.log.segment_count() as u64 + 1) * self.core.config.log_segment_bytes
+    }
+
+    /// Measures the bytes that other files may take beside the mirror in `directory` before it is short of space.
+    /// Returns 0 if no mirror is in service there. Blocks.
+    pub fn measure_room(&self, directory: &Path) -> u64 {
+        let mirrors = self.core.mirrors.in_service();
+        let Some(mirror) = mirrors.iter().find(|mirror| mirror.directory() == directory) else { return 0 };
+        mirror.measure_space();
+        if self.core.flush_lacked_space.load(Ordering::Relaxed) {
+            return 0;
+        }
+        let needed = self.core.unfolded_bytes() + SHORT_SEGMENTS * self.core.config.log_segment_bytes;
+        mirror.space().saturating_sub(needed)
     }
 
     fn spare_bytes(&self) -> Option<u64> {
