@@ -403,6 +403,8 @@ fn store_config() -> StoreConfig {
         // Slow garbage collection scans down to one hard disk seek per page, so that many operations overlap a scan.
         scan_step_size: 8,
         scan_rest_min: Duration::from_millis(10),
+        // Runs of three references, so that most scans write a scratch file.
+        scan_run_size_max: 3 * meta::query::Reference::ENCODED_SIZE,
         ..StoreConfig::default()
     }
 }

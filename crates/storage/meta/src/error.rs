@@ -60,6 +60,13 @@ pub enum Error {
     /// Two metadata records contradict each other. Stop and run `fsck`.
     #[error("inconsistent metadata: {0}")]
     Inconsistent(&'static str),
+    /// The records that a scan has read do not add up to the summary of their tree. The scan may have missed records,
+    /// so its result must not be used. Report this bug.
+    #[error("the records read from {tree:?} do not add up to the summary of the tree")]
+    Miscounted {
+        /// The tree that was read.
+        tree: TreeId,
+    },
     /// The storage engine cannot read the state. The message gives the remedy.
     #[error(transparent)]
     Storage(Box<dyn std::error::Error + Send + Sync>),

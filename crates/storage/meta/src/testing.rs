@@ -1,7 +1,6 @@
 //! An in-memory metadata state, for the unit tests of dependent crates.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map;
+use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::ops::Bound;
 
 use bytes::Bytes;
@@ -13,7 +12,8 @@ use crate::command::{Command, LogStamp, SetTable};
 use crate::error::Result;
 use crate::level::{self, FeatureLevel};
 use crate::outcome::Outcome;
-use crate::record::GroupFence;
+use crate::query::{self, Reference, ReferenceScan};
+use crate::record::{GroupFence, Hlc, WriteId};
 use crate::summary::{Summary, summarize};
 use crate::view::{Cursor, Edit, TreeId, View};
 
@@ -106,6 +106,25 @@ impl View for MemoryView {
         let state = self.get(tree, key).expect("memory can be read");
         level::recorded(state.as_ref()).expect("the state record can be read")
     }
+}
+
+/// Scans `view` in steps of `step_size` records, with all references in memory. Returns the log clock of the state and
+/// its unreferenced writes, in ascending order.
+///
+/// # Errors
+///
+/// As [`ReferenceScan::step`].
+pub fn unreferenced_writes(view: &dyn View, step_size: usize) -> Result<(Hlc, Vec<WriteId>)> {
+    let (mut scan, mut found) = (ReferenceScan::begin(view)?, Vec::new());
+    while scan.step(view, step_size, &mut found)? {}
+    let (referenced, mut writes) = (BTreeSet::from_iter(found), Vec::new());
+    for candidate in query::candidates(view, Reference::MIN)? {
+        match candidate? {
+            candidate if referenced.contains(&candidate) => {}
+            Reference::Write(write_id) => writes.push(write_id),
+        }
+    }
+    Ok((scan.seen(), writes))
 }
 
 /// A view that counts its lookups and cursor moves.

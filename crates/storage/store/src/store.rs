@@ -18,7 +18,7 @@ use crate::error::Result;
 use crate::events::Events;
 use crate::keys::ObjectKeys;
 use crate::list::Listings;
-use crate::maintenance::{Maintenance, Queues, RewriteHints};
+use crate::maintenance::{Maintenance, Queues, RewriteHints, remove_scratch_files};
 use crate::metadata::Metadata;
 use crate::multipart::upload::Uploads;
 use crate::object_settings::ObjectSettings;
@@ -74,6 +74,9 @@ pub struct StoreConfig {
     pub backup_age_max: Option<Duration>,
     /// Records that the garbage collection scan reads in one step.
     pub scan_step_size: usize,
+    /// Size of the references that the garbage collection scan sorts in memory, in bytes. Each takes 17 bytes. The scan
+    /// uses at most a quarter of `memory_size_max`.
+    pub scan_run_size_max: usize,
     /// Minimum sleep after each step of the garbage collection scan.
     pub scan_rest_min: Duration,
 }
@@ -100,6 +103,7 @@ impl Default for StoreConfig {
             snapshots: None,
             backup_age_max: None,
             scan_step_size: 4096,
+            scan_run_size_max: 32 << 20,
             scan_rest_min: Duration::ZERO,
         }
     }
@@ -152,6 +156,7 @@ impl Store {
         let (shadows, scans) = (ShadowState::default(), Scans::default());
         let shared = Shared { cluster, config, metadata, bodies, keys, rewrite_hints, held, shadows, scans };
         let store = Self { shared: Arc::new(shared) };
+        remove_scratch_files(&store).await;
         let maintenance = Maintenance::new(store.clone(), memory_size);
         maintenance.register_query_handler();
         Ok((store, maintenance, Queues { faults, discarded }))

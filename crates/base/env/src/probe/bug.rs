@@ -53,6 +53,8 @@ pub enum Bug {
     WalkOfTwoMoments,
     /// Injected bug: unreferenced writes found by the garbage collection scan are not retired.
     NeverWalked,
+    /// Injected bug: the garbage collection scan takes a block of a run that it cannot read for the end of the run.
+    ShortRunAccepted,
     /// Injected bug: repair updates the manifest in the record that references a write, not in the index of writes.
     RepairInRecord,
     /// Injected bug: startup loses the forwarding addresses of metadata pages from emptied packs.
@@ -177,7 +179,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 83] = [
+    pub const ALL: [Self; 84] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -203,6 +205,7 @@ impl Bug {
         Self::AnnotationsNotWalked,
         Self::WalkOfTwoMoments,
         Self::NeverWalked,
+        Self::ShortRunAccepted,
         Self::RepairInRecord,
         Self::EmptiedAddressLost,
         Self::IntentEpochIgnored,

@@ -41,6 +41,10 @@ pub enum CoveragePoint {
     StrayDeleted,
     /// Coverage point: retired segments that no reader uses are freed.
     RetiredFreed,
+    /// Coverage point: a garbage collection scan writes a run to its scratch file.
+    RunSpilled,
+    /// Coverage point: a garbage collection scan narrows its range, because it cannot write a run.
+    ScanNarrowed,
     /// Coverage point: compaction empties and removes an extent.
     ExtentCompacted,
     /// Coverage point: a pass moves one key range out of sparse metadata packs.
@@ -53,7 +57,7 @@ pub enum CoveragePoint {
 
 impl CoveragePoint {
     /// All coverage points.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 25] = [
         Self::LeaderResumed,
         Self::StateTakenOver,
         Self::ProposedAgain,
@@ -73,6 +77,8 @@ impl CoveragePoint {
         Self::OrphanDeleted,
         Self::StrayDeleted,
         Self::RetiredFreed,
+        Self::RunSpilled,
+        Self::ScanNarrowed,
         Self::ExtentCompacted,
         Self::PackRangeMoved,
         Self::DiskTakenOut,

@@ -14,6 +14,7 @@ mod list_versions;
 mod manifests;
 mod object;
 mod pair;
+mod reference;
 mod reference_scan;
 mod shadow;
 mod snapshot;
@@ -55,6 +56,7 @@ pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, 
 pub use manifests::Manifests;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};
 pub use pair::{has_receipt, receipt_count, version_fingerprint};
+pub use reference::{Reference, candidates};
 pub use reference_scan::ReferenceScan;
 pub use shadow::{is_unmarked, shadow_mark, shadows};
 pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshot_count, snapshots_by_age};

@@ -7,8 +7,8 @@
 //! * [`shard_audit`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
 //!   [`scrub`] finds corruption by rereading the disks. [`throttle`] limits the rate of background I/O.
 //! * [`garbage`] deletes the shards that can no longer be needed. [`intent_epochs`] determines which writes can still
-//!   be committed. [`reclaim`] finds unreferenced writes. [`expiration`] enforces lifecycle rules. [`snapshots`] takes
-//!   and deletes snapshots on schedule.
+//!   be committed. [`reclaim`] retires the writes that [`unreferenced`] finds. [`expiration`] enforces lifecycle rules.
+//!   [`snapshots`] takes and deletes snapshots on schedule.
 //! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
 //! * [`fsck`] is the full consistency check of an idle store.
 //! * [`loss`] determines whether unreadable objects are lost, and [`lost_versions`] lists them.
@@ -32,6 +32,7 @@ mod garbage;
 mod intent_epochs;
 mod reclaim;
 mod snapshots;
+mod unreferenced;
 
 pub(crate) mod rewrite;
 
@@ -78,6 +79,7 @@ pub use scrub::ScrubProgress;
 pub use shard_audit::ShardAudit;
 pub use shard_work::{ShardWork, Tally};
 pub use status::Status;
+pub(crate) use unreferenced::remove_scratch_files;
 pub use work_report::{ScrubReport, ShardAuditReport, WorkReport};
 
 /// The memory budget for bodies, divided by this number, gives the separate budget for repair and rewriting. A stripe

@@ -2,11 +2,12 @@
 //! The scan runs on the leader, or on any node at an operator's request. Its result is valid for the whole cluster.
 //!
 //! Usually the command that removes the last reference to a write knows that it is the last, and retires the write. If
-//! the bucket has been copied since the write, only a scan of all references can tell. [`ReferenceScan`] performs that
-//! scan on a single view of the metadata. A mistake here would delete live data. The scan therefore aborts at the first
-//! unreadable record. If the metadata finds a reference to a write that the scan reported as unreferenced, this process
-//! never scans again.
+//! the bucket has been copied since the write, only a scan of all references can tell. [`UnreferencedScan`] performs
+//! that scan. A mistake here would delete live data. The scan therefore aborts at the first unreadable record or damaged
+//! run. If its records do not add up to the summaries of their trees, or the metadata finds a reference to a write that
+//! the scan reported as unreferenced, this process never scans again.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -14,13 +15,13 @@ use std::time::Duration;
 use cluster::{Capacity, MetadataReport};
 use env::Bug;
 use meta::command::{EndWalk, GatherManifests, RetireUnnamed};
-use meta::query::{self, ReferenceScan};
-use meta::record::{Hlc, WriteId};
+use meta::query::{self, Reference};
 use meta::{Command, Refusal, Reply};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::error::{Error, ProposeError, Result};
+use crate::maintenance::unreferenced::{Batch, ScanError, UnreferencedScan};
 use crate::store::Store;
 
 /// Write index entries that one command migrates after an upgrade, before the task sleeps.
@@ -43,14 +44,6 @@ const SHORT_SHARE: u64 = 10;
 /// Timeout for a caller that waits for a requested garbage collection scan.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Maximum number of unreferenced writes that one command retires.
-const RETIRED_MAX: usize = 1000;
-
-/// Bytes of memory that a garbage collection scan needs per write, and the divisor of `memory_size_max` that gives a
-/// scan's memory limit.
-const WRITE_SIZE: usize = 17;
-const MEMORY_SHARE: usize = 4;
-
 /// Retires unreferenced writes. Clones share their state.
 #[derive(Clone)]
 pub struct Reclaimer {
@@ -62,6 +55,9 @@ pub struct Reclaimer {
     /// The monotonic time at which the next garbage collection scan is due, unless space is short.
     due: Arc<Mutex<Duration>>,
     is_faulty: Arc<AtomicBool>,
+    /// The directories in which a scratch file was damaged since the last complete scan. The next scan avoids them, so
+    /// that a faulty disk cannot stop garbage collection.
+    damaging: Arc<Mutex<Vec<PathBuf>>>,
 }
 
 impl Reclaimer {
@@ -72,6 +68,7 @@ impl Reclaimer {
             requests: Arc::default(),
             finished: Arc::default(),
             is_faulty: Arc::default(),
+            damaging: Arc::default(),
         }
     }
 
@@ -106,8 +103,8 @@ impl Reclaimer {
         interval_min(&self.store).min(LOOK_PERIOD_MAX)
     }
 
-    /// Returns whether garbage collection scans are disabled, because one on this node reported a referenced write as
-    /// unreferenced.
+    /// Returns whether garbage collection scans are disabled, because one on this node has miscounted its records, or
+    /// has reported a referenced write as unreferenced.
     pub fn is_faulty(&self) -> bool {
         self.is_faulty.load(Ordering::Relaxed)
     }
@@ -135,27 +132,18 @@ impl Reclaimer {
     ///
     /// # Errors
     ///
-    /// `Unavailable` when the metadata cannot be read or changed.
+    /// `Unavailable` when the metadata cannot be read or changed, or the scan fails one of its own checks.
     pub async fn run(&self) -> Result<u64> {
         self.gather_manifests().await?;
         if !self.may_find().await? {
             return Ok(0);
         }
         let started = self.store.env().clock.monotonic();
-        let (mut after, mut seen, mut retired) = (None, None, 0);
-        loop {
-            let scan = self.scan_references(after).await?;
-            seen.get_or_insert(scan.seen());
-            after = scan.last();
-            let unreferenced: Vec<WriteId> = scan.unreferenced().filter(|_| !Bug::NeverWalked.is_injected()).collect();
-            retired += unreferenced.len() as u64;
-            for writes in unreferenced.chunks(RETIRED_MAX) {
-                self.retire(scan.seen(), writes).await?;
-            }
-            if after.is_none() {
-                break;
-            }
-        }
+        let mut scan = UnreferencedScan::new(self.store.clone(), self.damaging.lock().clone());
+        let (retired, seen) = (self.retire_all(&mut scan).await, scan.seen());
+        scan.cancel().await;
+        let retired = retired?;
+        self.damaging.lock().clear();
         if let Some(seen) = seen {
             self.store.metadata().propose(Command::EndWalk(EndWalk { seen })).await?;
         }
@@ -181,31 +169,35 @@ impl Reclaimer {
         Ok(())
     }
 
-    /// Scans all references for the writes above `after`, for as many writes as fit into memory.
-    async fn scan_references(&self, after: Option<WriteId>) -> Result<ReferenceScan> {
-        let step_size = self.store.config().scan_step_size;
-        let limit = (self.store.config().memory_size_max / MEMORY_SHARE / WRITE_SIZE).max(step_size);
-        let view = self.store.metadata().read().await?.view;
-        let rest_factor = if self.is_short_of_space().await { 0 } else { REST_FACTOR };
-        let of_begin =
-            if Bug::WalkOfTwoMoments.is_injected() { self.store.metadata().read().await?.view } else { view.clone() };
-        let begin = move || ReferenceScan::begin(of_begin.as_ref(), after, limit);
-        let mut scan = self.store.env().blocking(begin).await?;
+    /// Runs `scan` to its end, retires what it finds, and returns how many that were.
+    async fn retire_all(&self, scan: &mut UnreferencedScan) -> Result<u64> {
+        let clock = &self.store.env().clock;
+        let (mut retired, mut rest_factor, mut next_look) = (0, REST_FACTOR, Duration::ZERO);
         loop {
-            let started = self.store.env().clock.monotonic();
-            let view = view.clone();
-            let step = move || scan.step(view.as_ref(), step_size).map(|goes_on| (scan, goes_on));
-            let goes_on;
-            (scan, goes_on) = self.store.env().blocking(step).await?;
-            if !goes_on {
-                return Ok(scan);
+            // A large scan takes hours, and space can run short meanwhile.
+            if next_look <= clock.monotonic() {
+                rest_factor = if self.is_short_of_space().await { 0 } else { REST_FACTOR };
+                next_look = clock.monotonic() + LOOK_PERIOD_MAX;
             }
+            let started = clock.monotonic();
+            let Some(batch) = scan.step().await.map_err(|error| self.note_failure(error))? else { return Ok(retired) };
             self.rest_after(started, rest_factor).await;
+            if !batch.references.is_empty() && !Bug::NeverWalked.is_injected() {
+                self.retire(&batch).await?;
+                retired += batch.references.len() as u64;
+            }
         }
     }
 
-    async fn retire(&self, seen: Hlc, writes: &[WriteId]) -> Result<()> {
-        let command = Command::RetireUnnamed(RetireUnnamed { seen, writes: writes.to_vec() });
+    /// Retires one batch.
+    async fn retire(&self, batch: &Batch) -> Result<()> {
+        let mut writes = Vec::new();
+        for reference in &batch.references {
+            match *reference {
+                Reference::Write(write_id) => writes.push(write_id),
+            }
+        }
+        let command = Command::RetireUnnamed(RetireUnnamed { seen: batch.seen, writes });
         match self.store.metadata().propose(command).await {
             Err(ProposeError::Refused(refusal @ Refusal::StillNamed(_))) => {
                 tracing::error!(%refusal, "garbage collection selected referenced data and stopped: report this bug");
@@ -214,6 +206,19 @@ impl Reclaimer {
             }
             retired => Ok(retired.map(drop)?),
         }
+    }
+
+    /// Records what the failure of a scan means for later scans.
+    fn note_failure(&self, error: ScanError) -> Error {
+        match &error {
+            ScanError::Metadata(meta::Error::Miscounted { .. }) => {
+                tracing::error!(%error, "garbage collection may have missed references and stopped: report this bug");
+                self.is_faulty.store(true, Ordering::Relaxed);
+            }
+            ScanError::Scratch(damaged) => self.damaging.lock().extend(damaged.path.parent().map(Path::to_path_buf)),
+            ScanError::Metadata(_) | ScanError::Unavailable(_) => {}
+        }
+        error.into()
     }
 
     /// Sleeps in proportion to the time worked, to leave the metadata to client requests.

@@ -32,5 +32,6 @@ mod rewrite;
 mod rot;
 mod round_trip;
 mod tiers;
+mod unreferenced;
 mod versions;
 mod workload;

@@ -1,7 +1,8 @@
 //! Generates commands for snapshots and for the garbage collection that follows their deletion.
 
 use meta::command::*;
-use meta::query::{self, Bucket, ChangedKey, KeySelection, ReferenceScan};
+use meta::query::{self, Bucket, ChangedKey, KeySelection};
+use meta::testing::unreferenced_writes;
 use meta::{Command, View};
 
 use super::writer::Writer;
@@ -93,21 +94,15 @@ impl Writer {
         Some(Command::CopyKey(Box::new(CopyKey { from: from.id, bucket: bucket.id, key, source, target, write_id })))
     }
 
-    fn scan_references(view: &dyn View) -> ReferenceScan {
-        let mut scan = ReferenceScan::begin(view, None, usize::MAX).unwrap();
-        while scan.step(view, 1000).unwrap() {}
-        scan
-    }
-
     pub(super) fn retire_unreferenced(&mut self, view: &dyn View) -> Option<Command> {
-        let scan = Self::scan_references(view);
-        let writes: Vec<_> = scan.unreferenced().take(5).collect();
-        (!writes.is_empty()).then(|| Command::RetireUnnamed(RetireUnnamed { seen: scan.seen(), writes }))
+        let (seen, mut writes) = unreferenced_writes(view, 1000).unwrap();
+        writes.truncate(5);
+        (!writes.is_empty()).then(|| Command::RetireUnnamed(RetireUnnamed { seen, writes }))
     }
 
     pub(super) fn end_scan(&mut self, view: &dyn View) -> Option<Command> {
-        let scan = Self::scan_references(view);
-        scan.unreferenced().next().is_none().then(|| Command::EndWalk(EndWalk { seen: scan.seen() }))
+        let (seen, writes) = unreferenced_writes(view, 1000).unwrap();
+        writes.is_empty().then_some(Command::EndWalk(EndWalk { seen }))
     }
 
     pub(super) fn gather_manifests(&mut self, _: &dyn View) -> Option<Command> {

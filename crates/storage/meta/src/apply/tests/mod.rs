@@ -13,6 +13,7 @@ mod model;
 mod object;
 mod pair;
 mod pools;
+mod reference_scan;
 mod repair;
 mod shadow;
 mod snapshot;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use disk::Disk;
 use erasure::ShardIdentity;
 use futures_util::{FutureExt, StreamExt, stream};
-use meta::query::{self, Manifests, ReferenceScan};
+use meta::query::{self, Manifests};
 use meta::record::{Segment, WriteId};
 use meta::{BucketId, View};
 use serde::Serialize;
@@ -21,6 +21,7 @@ use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::maintenance::lost_versions::{VersionCursor, describe_write, scan_page};
 use crate::maintenance::shard_audit::SegmentScan;
+use crate::maintenance::unreferenced::UnreferencedScan;
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 
@@ -29,9 +30,6 @@ const PROBLEMS_MAX: usize = 10_000;
 
 /// Versions, buckets or inventory entries read in one step.
 const PAGE_SIZE: usize = 1000;
-
-/// Maximum number of writes for which one fsck scan of the metadata searches for references.
-const WRITES_PER_SCAN: usize = 4 << 20;
 
 /// Stripes that fsck reads concurrently.
 const STRIPES_AT_ONCE: usize = 4;
@@ -241,21 +239,11 @@ impl Fsck {
 
     /// Counts the unreferenced writes.
     async fn check_names(&mut self) -> Result<()> {
-        let (view, mut after) = (self.store.metadata().read().await?.view, None);
-        loop {
-            let view = view.clone();
-            let scan = move || {
-                let mut scan = ReferenceScan::begin(view.as_ref(), after, WRITES_PER_SCAN)?;
-                while scan.step(view.as_ref(), PAGE_SIZE)? {}
-                Ok::<_, meta::Error>(scan)
-            };
-            let scan = self.store.env().blocking(scan).await?;
-            self.report.unnamed_writes += scan.unreferenced().count() as u64;
-            after = scan.last();
-            if after.is_none() {
-                return Ok(());
-            }
+        let mut scan = UnreferencedScan::new(self.store.clone(), Vec::new());
+        while let Some(batch) = scan.step().await? {
+            self.report.unnamed_writes += batch.references.len() as u64;
         }
+        Ok(())
     }
 
     /// Counts the writes at tiers. Skips the scan if there is no tier.

@@ -13,14 +13,15 @@ use crate::command::{
 use crate::level;
 use crate::lifecycle::DAY_MILLIS;
 use crate::outcome::{Outcome, Refusal, Reply};
-use crate::query::{self, ReferenceScan};
+use crate::query;
 use crate::record::WriteId;
+use crate::testing::unreferenced_writes;
 use crate::view::{BucketId, View};
 
 use super::super::model::ModelBucket;
 
-/// The batch size of a garbage collection scan. It is small, so that most histories need several scans.
-const SCAN_SIZE: usize = 7;
+/// The records in one step of a garbage collection scan. They are few, so that most scans need several steps.
+const STEP_SIZE: usize = 3;
 
 /// Generates steps that copy trees and records or delete the copies, and ordinary steps spread evenly over the buckets.
 pub(super) fn snapshot_step() -> impl Strategy<Value = Step> {
@@ -167,19 +168,7 @@ impl History {
         if !self.is_upgraded() || !query::are_manifests_gathered(&self.fixture.view).unwrap() {
             return;
         }
-        let view = self.fixture.view.clone();
-        let (mut after, mut seen, mut found) = (None, None, Vec::new());
-        loop {
-            let mut scan = ReferenceScan::begin(&view, after, SCAN_SIZE).unwrap();
-            while scan.step(&view, 3).unwrap() {}
-            seen.get_or_insert(scan.seen());
-            found.extend(scan.unreferenced());
-            after = scan.last();
-            if after.is_none() {
-                break;
-            }
-        }
-        let seen = seen.unwrap();
+        let (seen, found) = unreferenced_writes(&self.fixture.view, STEP_SIZE).unwrap();
         let commands =
             [Command::RetireUnnamed(RetireUnnamed { seen, writes: found.clone() }), Command::EndWalk(EndWalk { seen })];
         if is_now {
