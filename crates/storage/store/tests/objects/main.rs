@@ -26,6 +26,7 @@ mod memory;
 mod multipart;
 mod node;
 mod nodes;
+mod planted;
 mod removal;
 mod repair;
 mod rewrite;

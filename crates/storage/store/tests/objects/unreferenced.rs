@@ -121,6 +121,18 @@ async fn a_damaged_run_ends_the_scan_and_the_next_scan_uses_another_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_truncated_run_retires_nothing_that_is_referenced() {
+    let node = with_unreferenced_writes().await;
+    let mut scan = Box::pin(node.maintenance.reclaimer().run());
+    let truncated = until_spilled(&node, &mut scan).await;
+    node.files.open(&truncated, OpenMode::ReadWrite).unwrap().set_size(17).unwrap();
+    scan.await.unwrap_err();
+    assert!(!node.maintenance.reclaimer().is_faulty(), "the scan has selected a referenced write");
+    assert_eq!(node.maintenance.reclaimer().run().await.unwrap(), UNREFERENCED);
+    check_collected(&node).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cancelled_scan_deletes_its_scratch_file() {
     let node = with_unreferenced_writes().await;
     let mut scan = Box::pin(node.maintenance.reclaimer().run());
