@@ -390,6 +390,7 @@ fn meta_config() -> MetaConfig {
 fn store_config() -> StoreConfig {
     StoreConfig {
         epoch_period: Duration::from_millis(500),
+        orphan_period_max: Duration::from_secs(5),
         audit_period: Duration::from_secs(2),
         scrub_period: Duration::from_secs(6),
         lifecycle_day: LIFECYCLE_DAY,

@@ -4,13 +4,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::Cluster;
-use env::Env;
+use env::{Env, UnixMillis};
 use futures_util::FutureExt;
 use meta::record::WriteId;
 use meta::{Command, InMemory, Reading, Refusal, Reply, View, query};
 
 use crate::active::{ActiveRead, ActiveReads, ActiveWrite, ActiveWrites};
 use crate::error::{Error, ProposeError, Result};
+
+/// The random bits of a write id, which follow its timestamp.
+const RANDOM_BITS: u32 = 80;
 
 /// The metadata of the cluster. All queries and proposals pass through this type, so that it can track the newest view
 /// that this process has read.
@@ -133,9 +136,8 @@ impl Metadata {
 
     /// Returns a unique write id. It starts with a timestamp, so that the write index grows at its end.
     pub(crate) fn new_write_id(&self) -> WriteId {
-        const RANDOM_BITS: u32 = 80;
-        let millis = u128::from(self.env.clock.now().0) << RANDOM_BITS;
-        WriteId(millis | self.env.random_u128() >> (u128::BITS - RANDOM_BITS))
+        let first = first_write_id_at(self.env.clock.now());
+        WriteId(first.0 | self.env.random_u128() >> (u128::BITS - RANDOM_BITS))
     }
 
     /// Starts a write. Its shards are safe from orphan collection until the returned guard is dropped.
@@ -176,4 +178,9 @@ impl Metadata {
     fn read_index(&self) -> u64 {
         self.read_index.load(Ordering::Acquire)
     }
+}
+
+/// Returns the lowest id that a write can get at `time`.
+pub(crate) fn first_write_id_at(time: UnixMillis) -> WriteId {
+    WriteId(u128::from(time.0) << RANDOM_BITS)
 }

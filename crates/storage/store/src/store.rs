@@ -53,6 +53,8 @@ pub struct StoreConfig {
     pub etag_threads: usize,
     /// Duration of an intent epoch. The shards of failed writes are collected after two epochs.
     pub epoch_period: Duration,
+    /// Maximum interval between two searches of all shards for orphans.
+    pub orphan_period_max: Duration,
     /// Interval between scrub passes over a disk, and the target duration of a pass.
     pub scrub_period: Duration,
     /// Interval between routine shard audits, which compare all manifests with the disk indexes.
@@ -93,6 +95,7 @@ impl Default for StoreConfig {
             shard_timeout: Duration::from_millis(50),
             etag_threads: 1,
             epoch_period: Duration::from_secs(600),
+            orphan_period_max: DAY,
             scrub_period: 14 * DAY,
             audit_period: DAY,
             lifecycle_day: DAY,

@@ -55,6 +55,8 @@ pub enum Bug {
     NeverWalked,
     /// Injected bug: the garbage collection scan takes a block of a run that it cannot read for the end of the run.
     ShortRunAccepted,
+    /// Injected bug: the background search for orphaned shards covers only recent writes.
+    NoFullOrphanPass,
     /// Injected bug: repair updates the manifest in the record that references a write, not in the index of writes.
     RepairInRecord,
     /// Injected bug: startup loses the forwarding addresses of metadata pages from emptied packs.
@@ -179,7 +181,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 84] = [
+    pub const ALL: [Self; 85] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -206,6 +208,7 @@ impl Bug {
         Self::WalkOfTwoMoments,
         Self::NeverWalked,
         Self::ShortRunAccepted,
+        Self::NoFullOrphanPass,
         Self::RepairInRecord,
         Self::EmptiedAddressLost,
         Self::IntentEpochIgnored,

@@ -15,10 +15,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::Result;
-use crate::maintenance::Maintenance;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
 use crate::maintenance::snapshots::SnapshotScheduler;
+use crate::maintenance::{Maintenance, orphan_passes};
 use crate::shards::FaultyStripe;
 
 /// Interval between routine checks of the repair index and of the placement slots that await shards.
@@ -64,6 +64,8 @@ impl Background {
             spawn("reclaim", Box::pin(reclaim(maintenance.clone()))),
             spawn("lifecycle", Box::pin(lifecycle(maintenance.clone()))),
             spawn("collect", Box::pin(collect(maintenance.clone()))),
+            spawn("orphans", Box::pin(orphan_passes::run(maintenance.garbage_collector().orphans.clone()))),
+            spawn("advance-epoch", Box::pin(advance_epoch(maintenance.clone()))),
             spawn("follow-epoch", Box::pin(follow_epoch(maintenance.clone()))),
             spawn("snapshots", Box::pin(snapshots(maintenance.clone()))),
             spawn("rewrite", Box::pin(rewriter().run_passes())),
@@ -270,12 +272,21 @@ async fn snapshots(maintenance: Maintenance) {
     }
 }
 
+/// Collects the garbage of recent writes once per intent epoch.
 async fn collect(maintenance: Maintenance) {
+    // At the start, the first full pass covers the shards of recent writes.
+    log_failure("collect", maintenance.garbage_collector().collect_records().await);
     loop {
-        log_failure("collect", maintenance.garbage_collector().run().await);
+        maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().epoch_period).await;
+        log_failure("collect", maintenance.garbage_collector().run_recent().await);
+    }
+}
+
+async fn advance_epoch(maintenance: Maintenance) {
+    loop {
         maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().epoch_period).await;
         if maintenance.shared.store.cluster().is_leader() {
-            log_failure("collect", maintenance.intent_epochs().advance().await);
+            log_failure("advance-epoch", maintenance.intent_epochs().advance().await);
         }
     }
 }

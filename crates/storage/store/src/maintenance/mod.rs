@@ -6,9 +6,10 @@
 //! * [`repair`] reconstructs missing shards from the rest of their stripe. [`rebuild`] fills a slot on its new disk.
 //! * [`shard_audit`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
 //!   [`scrub`] finds corruption by rereading the disks. [`throttle`] limits the rate of background I/O.
-//! * [`garbage`] deletes the shards that can no longer be needed. [`intent_epochs`] determines which writes can still
-//!   be committed. [`reclaim`] retires the writes that [`unreferenced`] finds. [`expiration`] enforces lifecycle rules.
-//!   [`snapshots`] takes and deletes snapshots on schedule.
+//! * [`garbage`] deletes the shards that can no longer be needed. [`orphans`] searches the disks for them, and
+//!   [`orphan_passes`] schedules the full searches. [`intent_epochs`] determines which writes can still be committed.
+//!   [`reclaim`] retires the writes that [`unreferenced`] finds.
+//! * [`expiration`] enforces lifecycle rules. [`snapshots`] takes and deletes snapshots on schedule.
 //! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
 //! * [`fsck`] is the full consistency check of an idle store.
 //! * [`loss`] determines whether unreadable objects are lost, and [`lost_versions`] lists them.
@@ -30,6 +31,8 @@ mod shard_audit;
 mod expiration;
 mod garbage;
 mod intent_epochs;
+mod orphan_passes;
+mod orphans;
 mod reclaim;
 mod snapshots;
 mod unreferenced;
@@ -57,8 +60,9 @@ use crate::error::Result;
 use crate::store::Store;
 use expiration::Expirer;
 use fsck::Fsck;
-use garbage::{GarbageCollector, StrayDeletion};
+use garbage::GarbageCollector;
 use intent_epochs::IntentEpochs;
+use orphans::{OrphanSearch, StrayDeletion};
 use rebuild::Rebuilder;
 use reclaim::Reclaimer;
 use repair::Repairer;
@@ -119,7 +123,7 @@ impl Maintenance {
         let garbage_collector = GarbageCollector {
             store: store.clone(),
             intent_epochs: intent_epochs.clone(),
-            stray_deletion: stray_deletion.clone(),
+            orphans: OrphanSearch { store: store.clone(), stray_deletion: stray_deletion.clone() },
         };
         let rewriter = Rewriter::new(store.clone(), progress.clone(), budget.clone(), garbage_collector.clone());
         let repairer = Repairer {

@@ -15,7 +15,7 @@ use placement::{GroupId, Slot};
 
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::garbage::StrayDeletion;
+use crate::maintenance::orphans::StrayDeletion;
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer};
 use crate::maintenance::shard_audit::SegmentScan;
 use crate::maintenance::shard_work::{Reason, Tally};

@@ -23,7 +23,7 @@ use meta::{Command, Refusal, View};
 use crate::budget::MemoryBudget;
 use crate::error::{Error, ProposeError, Result};
 use crate::layout::Layout;
-use crate::maintenance::garbage::StrayDeletion;
+use crate::maintenance::orphans::StrayDeletion;
 use crate::maintenance::shard_work::{Reason, Tally};
 use crate::maintenance::work_progress::WorkProgress;
 use crate::read::stripe_reader::reconstruct;

@@ -10,6 +10,7 @@
 
 mod annotations;
 mod append;
+mod background;
 mod class_changes;
 mod class_writes;
 mod compression;

@@ -26,3 +26,8 @@ fn a_short_run_that_is_accepted_is_detected() {
     let test = "unreferenced::a_truncated_run_retires_nothing_that_is_referenced";
     check_detected(Bug::ShortRunAccepted, test, "the scan has selected a referenced write");
 }
+
+#[test]
+fn a_missing_full_pass_is_detected() {
+    check_detected(Bug::NoFullOrphanPass, "background::routine_passes_delete_old_orphans", "the orphan is still there");
+}

@@ -1,0 +1,186 @@
+//! [`OrphanSearch`]: compares the inventories of this node's disks with the metadata, and deletes orphans and strays.
+//!
+//! Orphan detection needs no clock. A shard is an orphan exactly when one view of the metadata shows that its intent
+//! epoch is over, its write is not pinned, and nothing references it (I8). The clock only selects the shards that a
+//! search of recent writes examines, so a wrong clock leaves orphans to the next full pass.
+
+use std::sync::Arc;
+
+use cluster::Topology;
+use disk::{Disk, InventoryEntry};
+use env::{Bug, CoveragePoint, UnixMillis};
+use erasure::ShardIdentity;
+use meta::View;
+use meta::query::{self, Manifests};
+use meta::record::{IntentEpoch, Segment, WriteId};
+use placement::DiskId;
+use tokio::sync::{Mutex, MutexGuard};
+
+use crate::error::Result;
+use crate::metadata::first_write_id_at;
+use crate::shards::Stripe;
+use crate::store::Store;
+
+/// Inventory entries read in one step.
+const PAGE_SIZE: usize = 1024;
+
+/// A write is recent for this many intent epochs, which is an hour by default. Its shards can be orphans after two.
+const RECENT_EPOCHS: u32 = 6;
+
+/// The lock that is held from the final check of the placement table until the stray shards are deleted. A stray is a
+/// copy that a move, a hedged write or a retried write left on another disk. Clones share the lock.
+#[derive(Clone, Default)]
+pub(crate) struct StrayDeletion {
+    lock: Arc<Mutex<()>>,
+}
+
+impl StrayDeletion {
+    async fn begin(&self) -> MutexGuard<'_, ()> {
+        self.lock.lock().await
+    }
+
+    /// Waits for any deletion of strays that is based on an older placement table. Afterwards, no shard that the
+    /// current table assigns to a local disk is deleted as a stray.
+    pub(crate) async fn outlast(&self) {
+        drop(self.begin().await);
+    }
+}
+
+/// Deletes the orphaned and stray shards on this node's disks. Clones share their state.
+#[derive(Clone)]
+pub(crate) struct OrphanSearch {
+    pub(crate) store: Store,
+    pub(crate) stray_deletion: StrayDeletion,
+}
+
+/// The shards in one page of an inventory that their disk may not need.
+#[derive(Default)]
+struct Findings {
+    orphans: Vec<ShardIdentity>,
+    /// Shards that their manifests place on other disks, each as its stripe and index.
+    misplaced: Vec<(Stripe, u8)>,
+    /// The last error for a manifest that cannot be decoded. The shards of such a write are kept.
+    undecodable: Option<meta::Error>,
+}
+
+impl OrphanSearch {
+    /// Examines all shards (a full pass), and returns how many it has deleted.
+    pub(crate) async fn search_all(&self) -> Result<u64> {
+        self.search(None).await
+    }
+
+    /// Examines the shards of recent writes, and returns how many it has deleted.
+    pub(crate) async fn search_recent(&self) -> Result<u64> {
+        let span = u64::try_from((self.store.config().epoch_period * RECENT_EPOCHS).as_millis()).unwrap_or(u64::MAX);
+        let first = first_write_id_at(UnixMillis(self.store.env().clock.now().0.saturating_sub(span)));
+        let last_of = |write_id| ShardIdentity { write_id, stripe: u32::MAX, index: u8::MAX };
+        self.search(first.0.checked_sub(1).map(last_of)).await
+    }
+
+    /// Examines the shards above `start` on each local disk.
+    async fn search(&self, start: Option<ShardIdentity>) -> Result<u64> {
+        let mut deleted = 0;
+        for disk in self.store.local_disks() {
+            let mut after = start;
+            loop {
+                let page = disk.inventory(after, PAGE_SIZE).await.unwrap_or_else(|error| {
+                    tracing::warn!(disk = %disk.path().display(), %error, "cannot read the shard inventory of a disk");
+                    Vec::new()
+                });
+                let Some(last) = page.last() else { break };
+                after = Some(last.identity);
+                deleted += self.search_page(&disk, page).await?;
+            }
+        }
+        Ok(deleted)
+    }
+
+    async fn search_page(&self, disk: &Arc<Disk>, page: Vec<InventoryEntry>) -> Result<u64> {
+        let (topology, id) = (self.store.cluster().topology(), DiskId(disk.identity().disk_id));
+        let tables = topology.clone();
+        let findings = self.store.metadata().query(move |view| examine(view, &tables, id, &page)).await?;
+        if let Some(error) = findings.undecodable {
+            tracing::warn!(disk = %disk.path().display(), %error, "cannot search a disk for stray shards");
+        }
+        if !findings.orphans.is_empty() {
+            CoveragePoint::OrphanDeleted.note();
+        }
+        let strays = self.delete_strays(disk, &topology, &findings.misplaced).await;
+        Ok(strays + delete_shards(disk, findings.orphans).await)
+    }
+
+    /// Deletes the strays on `disk`: the `misplaced` shards that are present on their own disks. Returns their number.
+    async fn delete_strays(&self, disk: &Arc<Disk>, topology: &Topology, misplaced: &[(Stripe, u8)]) -> u64 {
+        let there = self.store.shards().are_at_slots(topology, misplaced).await;
+        // A slot may have moved back to this disk in the meantime, and the other disk may then delete its copy. So the
+        // table is checked again under the lock, and rebuild and repair wait for the lock before they rely on a local
+        // shard. The change of the table causes another full pass, which finds the strays that are skipped.
+        let _deleting = self.stray_deletion.begin().await;
+        let now = self.store.cluster().topology();
+        let is_unchanged = |stripe: &Stripe| {
+            let group = stripe.group(topology);
+            topology.group(group) == now.group(group)
+        };
+        let strays = misplaced.iter().zip(there).filter(|((stripe, _), there)| *there && is_unchanged(stripe));
+        let strays: Vec<ShardIdentity> = strays.map(|((stripe, index), _)| stripe.identity(*index)).collect();
+        if !strays.is_empty() {
+            CoveragePoint::StrayDeleted.note();
+        }
+        delete_shards(disk, strays).await
+    }
+}
+
+/// Examines one page of the inventory of `disk`, with one lookup in the write index for each write.
+fn examine(view: &dyn View, topology: &Topology, disk: DiskId, page: &[InventoryEntry]) -> meta::Result<Findings> {
+    let (_, epoch_min) = query::intent_epochs(view)?;
+    let (mut manifests, mut findings) = (Manifests::of(view), Findings::default());
+    for shards in page.chunk_by(|left, right| left.identity.write_id == right.identity.write_id) {
+        let last = &shards[shards.len() - 1];
+        let write_id = WriteId(last.identity.write_id);
+        match manifests.find(write_id) {
+            Ok(Some(segment)) => findings.misplaced.extend(misplaced(topology, disk, segment, shards)),
+            // The write index lacks the write, so nothing references it.
+            Ok(None) => {
+                let over = IntentEpoch(last.entry.intent_epoch) < epoch_min || Bug::ActiveWritesCollected.is_injected();
+                let pinned = query::pinned_write(view, write_id)?.is_some() && !Bug::PinsIgnored.is_injected();
+                if over && !pinned {
+                    findings.orphans.extend(shards.iter().map(|shard| shard.identity));
+                }
+            }
+            // A manifest that cannot be decoded must not keep the orphans of other writes.
+            Err(error @ (meta::Error::Record { .. } | meta::Error::Inconsistent(_))) => {
+                findings.undecodable = Some(error);
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(findings)
+}
+
+/// Returns those `shards` of `disk` that their manifest `segment` places on other disks.
+///
+/// The placement group in a shard's header is not consulted. A stripe write that is retried can choose another group,
+/// and the shards of the earlier attempt then name a group that the manifest does not.
+fn misplaced(topology: &Topology, disk: DiskId, segment: &Segment, shards: &[InventoryEntry]) -> Vec<(Stripe, u8)> {
+    let shards = shards.iter().map(|shard| shard.identity).filter(|shard| shard.stripe < segment.stripe_count());
+    let shards = shards.map(|shard| (Stripe::of(segment, shard.stripe), shard.index));
+    shards.filter(|(stripe, index)| !stripe.locations(topology, *index).contains(&disk)).collect()
+}
+
+/// Deletes `shards` and returns how many were deleted. After a failure, a later run finds them again.
+async fn delete_shards(disk: &Arc<Disk>, shards: Vec<ShardIdentity>) -> u64 {
+    let count = shards.len() as u64;
+    if count == 0 {
+        return 0;
+    }
+    match disk.delete(shards).await {
+        Ok(()) => {
+            metrics::counter!("stonecrop_orphaned_shards_deleted_total").increment(count);
+            count
+        }
+        Err(error) => {
+            tracing::debug!(%error, "cannot delete shards");
+            0
+        }
+    }
+}

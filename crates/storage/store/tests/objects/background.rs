@@ -1,0 +1,143 @@
+//! The schedules of the background tasks: what starts a search for orphans or a shard audit, and what cannot delay what.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::{Cluster, DiskCommand};
+use disk::{Disk, Shard};
+use env::{Env, SimFiles};
+use erasure::{FramedShard, ShardIdentity};
+use placement::DiskId;
+use store::bucket::NewBucket;
+use store::{Background, Maintenance, Queues, StoreConfig};
+
+use crate::node::{Node, bytes, held_by};
+
+const EPOCH: Duration = Duration::from_millis(20);
+/// The intent epochs that a test waits for a result. A loaded machine delays the epochs too.
+const PATIENCE: u64 = 200;
+const MINUTE_MILLIS: u64 = 60_000;
+
+/// Returns a node with one object, whose first intent epoch is over.
+async fn start(config: StoreConfig) -> Node {
+    let node = Node::open_with(SimFiles::new(1), 4, "2+1", config).await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    node.put("kept", bytes(1, 100_000)).await.unwrap();
+    for _ in 0..3 {
+        node.maintenance.intent_epochs().advance().await.unwrap();
+    }
+    node
+}
+
+fn short_epochs() -> StoreConfig {
+    StoreConfig { epoch_period: EPOCH, ..Node::config() }
+}
+
+/// Starts the background tasks. They get the queues of another node, so that `node` stays whole.
+async fn start_background(maintenance: &Maintenance) -> Background {
+    let queues: Queues = Node::start(3, "2+1").await.queues;
+    Background::start(maintenance, queues)
+}
+
+/// Returns a disk that has a shard.
+fn holder(cluster: &Cluster) -> Arc<Disk> {
+    cluster.topology().local_disks().find(|disk| !held_by(disk).is_empty()).unwrap().clone()
+}
+
+/// Stores a shard of an uncommitted write that started `minutes` ago, in the first intent epoch.
+async fn plant_orphan(disk: &Disk, minutes: u64) -> ShardIdentity {
+    let env = Env::real();
+    let write_id = u128::from(env.clock.now().0 - minutes * MINUTE_MILLIS) << 80 | env.random_u128() >> 48;
+    let identity = ShardIdentity { write_id, stripe: 0, index: 0 };
+    let framed = FramedShard::new(identity, bytes(2, 1000).into());
+    disk.append(Shard { framed, group: 0, epoch: u32::MAX, intent_epoch: 0 }).await.unwrap();
+    identity
+}
+
+fn is_stored(cluster: &Cluster, shard: ShardIdentity) -> bool {
+    cluster.topology().local_disks().any(|disk| held_by(disk).iter().any(|held| held.identity == shard))
+}
+
+fn epoch(cluster: &Cluster) -> u64 {
+    meta::query::intent_epochs(cluster.engine().view().as_ref()).unwrap().0.0
+}
+
+/// Returns whether `condition` comes true within `count` intent epochs.
+async fn within_epochs(cluster: &Cluster, count: u64, condition: impl Fn() -> bool) -> bool {
+    let last = epoch(cluster) + count;
+    let waiting = async {
+        while !condition() && epoch(cluster) < last {
+            tokio::time::sleep(EPOCH / 4).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), waiting).await.expect("the intent epoch advances");
+    condition()
+}
+
+async fn check_deleted(cluster: &Cluster, orphan: ShardIdentity) {
+    assert!(within_epochs(cluster, PATIENCE, || !is_stored(cluster, orphan)).await, "the orphan is still there");
+}
+
+/// Starts the background tasks, and makes their first full pass last so long that no routine pass follows during a
+/// test. Returns an old orphan that has appeared after that pass.
+async fn after_a_slow_pass(node: &Node) -> (Background, ShardIdentity) {
+    let disk = holder(&node.cluster);
+    let first = plant_orphan(&disk, 120).await;
+    let extents = disk.path().join("extents");
+    node.files.hang(&extents);
+    let background = start_background(&node.maintenance).await;
+    // The pass hangs in its deletion, and the epochs advance nevertheless.
+    within_epochs(&node.cluster, 25, || false).await;
+    node.files.release(&extents);
+    check_deleted(&node.cluster, first).await;
+    within_epochs(&node.cluster, 10, || false).await;
+    let orphan = plant_orphan(&disk, 120).await;
+    assert!(!within_epochs(&node.cluster, 10, || !is_stored(&node.cluster, orphan)).await, "no pass is due");
+    (background, orphan)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_epoch_covers_the_last_hour_and_a_full_run_covers_all() {
+    let node = start(Node::config()).await;
+    let disk = holder(&node.cluster);
+    let (old, recent) = (plant_orphan(&disk, 65).await, plant_orphan(&disk, 55).await);
+    assert_eq!(node.maintenance.garbage_collector().run_recent().await.unwrap().orphaned_shards, 1);
+    assert!(is_stored(&node.cluster, old) && !is_stored(&node.cluster, recent));
+    assert_eq!(node.maintenance.garbage_collector().run().await.unwrap().orphaned_shards, 1);
+    assert!(!is_stored(&node.cluster, old));
+    assert!(node.maintenance.fsck().await.unwrap().is_clean());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn routine_passes_delete_old_orphans() {
+    let node = start(StoreConfig { orphan_period_max: 5 * EPOCH, ..short_epochs() }).await;
+    let background = start_background(&node.maintenance).await;
+    for _ in 0..3 {
+        check_deleted(&node.cluster, plant_orphan(&holder(&node.cluster), 120).await).await;
+    }
+    background.stop().await;
+    assert!(node.get("kept").await.unwrap() == bytes(1, 100_000));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_disk_that_returns_causes_a_full_pass() {
+    let node = start(short_epochs()).await;
+    let (background, orphan) = after_a_slow_pass(&node).await;
+    let has_orphan = holder(&node.cluster).path().to_owned();
+    node.lose(&[usize::from(has_orphan == crate::node::disk_path(0))]).await;
+    node.lose(&[]).await;
+    check_deleted(&node.cluster, orphan).await;
+    background.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slots_that_settle_cause_a_full_pass() {
+    let node = start(short_epochs()).await;
+    let (background, orphan) = after_a_slow_pass(&node).await;
+    let drained = holder(&node.cluster);
+    node.cluster.command_disk(&DiskId(drained.identity().disk_id).to_string(), DiskCommand::Drain).await.unwrap();
+    check_deleted(&node.cluster, orphan).await;
+    assert!(within_epochs(&node.cluster, 5 * PATIENCE, || held_by(&drained).is_empty()).await, "a stray is left");
+    background.stop().await;
+    assert!(node.get("kept").await.unwrap() == bytes(1, 100_000));
+}
