@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use meta::record::WriteId;
 use placement::DiskId;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::Result;
@@ -54,10 +54,12 @@ impl Background {
             maintenance.shared.store.env().spawn.task(name, Box::pin(task))
         };
         let rewriter = || maintenance.rewriter().clone();
+        let (repaired, audited) = (watch::Sender::new(()), watch::Sender::new(()));
+        let (repairs, audits) = (repaired.subscribe(), audited.subscribe());
         let tasks = vec![
             spawn("repair on read", Box::pin(repair_on_read(maintenance.clone(), faults))),
-            spawn("repair", Box::pin(repair(maintenance.clone()))),
-            spawn("census", Box::pin(audit(maintenance.clone()))),
+            spawn("repair", Box::pin(repair(maintenance.clone(), repaired, audits))),
+            spawn("census", Box::pin(audit(maintenance.clone(), audited, repairs))),
             spawn("scrub", Box::pin(scrub(maintenance.clone()))),
             spawn("discard", Box::pin(discard(maintenance.clone(), discarded))),
             spawn("free", Box::pin(free(maintenance.clone()))),
@@ -101,30 +103,22 @@ async fn repair_on_read(maintenance: Maintenance, mut faults: mpsc::Receiver<Fau
     }
 }
 
-/// Processes the repair index and the slots that await shards, periodically and whenever the topology changes.
-async fn repair(maintenance: Maintenance) {
+/// Processes the repair index and the slots that await shards: periodically, on request, whenever the topology changes,
+/// and after the `audits` that expect missing shards. Announces the end of each round through `repaired`.
+async fn repair(maintenance: Maintenance, repaired: watch::Sender<()>, mut audits: watch::Receiver<()>) {
     let mut topologies = maintenance.shared.store.cluster().subscribe();
     let mut paused = maintenance.shared.store.cluster().subscribe_paused_work();
     let mut requests = maintenance.shared.heal_requests.subscribe();
-    let mut counted = disks_to_count(&maintenance);
     loop {
         log_failure("repair", maintenance.repairer().run().await);
         log_failure("rebuild", maintenance.rebuilder().run().await);
-        if maintenance.shard_auditor().is_outdated() {
-            log_failure("census", maintenance.shard_auditor().run().await);
-        }
+        repaired.send_replace(());
         tokio::select! {
             () = maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD) => {}
             Ok(()) = paused.changed() => {}
-            Ok(()) = requests.changed() => log_failure("census", maintenance.shard_auditor().run().await),
-            Ok(()) = topologies.changed() => {
-                let now = disks_to_count(&maintenance);
-                if now != counted {
-                    // Audit the shards, because a disk that has returned may have lost some.
-                    log_failure("census", maintenance.shard_auditor().run().await);
-                    counted = now;
-                }
-            }
+            Ok(()) = requests.changed() => {}
+            Ok(()) = topologies.changed() => {}
+            Ok(()) = audits.changed() => {}
         }
     }
 }
@@ -147,10 +141,34 @@ fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>
     (disks, topology.emptied())
 }
 
-async fn audit(maintenance: Maintenance) {
+/// Runs all shard audits: at the start, periodically, on request, when the disks change, and when one of the `repairs`
+/// finds the last audit outdated. An audit can take hours, so no other task waits for one.
+async fn audit(maintenance: Maintenance, audited: watch::Sender<()>, mut repairs: watch::Receiver<()>) {
+    let store = &maintenance.shared.store;
+    let mut topologies = store.cluster().subscribe();
+    let mut requests = maintenance.shared.heal_requests.subscribe();
+    // Other audits wake no repair. One that keeps failing stays outdated, and the two tasks would spin.
+    let mut wakes_repair = false;
     loop {
+        let counted = disks_to_count(&maintenance);
+        requests.mark_unchanged();
         log_failure("census", maintenance.shard_auditor().run().await);
-        maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().audit_period).await;
+        // Only a round of repairs that has seen this audit's reports can show that it is outdated.
+        repairs.mark_unchanged();
+        if wakes_repair {
+            audited.send_replace(());
+        }
+        let mut period = store.env().clock.sleep(store.config().audit_period);
+        wakes_repair = loop {
+            tokio::select! {
+                biased;
+                Ok(()) = requests.changed() => break true,
+                // A disk that has returned may have lost shards.
+                Ok(()) = topologies.changed() => if disks_to_count(&maintenance) != counted { break true },
+                () = &mut period => break false,
+                Ok(()) = repairs.changed() => if maintenance.shard_auditor().is_outdated() { break false },
+            }
+        };
     }
 }
 

@@ -1,17 +1,20 @@
-//! The schedules of the background tasks: what starts a search for orphans or a shard audit, and what cannot delay what.
+//! What starts a search for orphans or a shard audit in the background, and which tasks they must not delay.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Cluster, DiskCommand};
 use disk::{Disk, Shard};
-use env::{Env, SimFiles};
+use env::{Env, Failure, SimFiles};
 use erasure::{FramedShard, ShardIdentity};
+use meta::command::ReportMissing;
+use meta::record::WriteId;
+use meta::{Command, query};
 use placement::DiskId;
 use store::bucket::NewBucket;
 use store::{Background, Maintenance, Queues, StoreConfig};
 
-use crate::node::{Node, bytes, held_by};
+use crate::node::{Node, bytes, disk_path, held_by};
 
 const EPOCH: Duration = Duration::from_millis(20);
 /// The intent epochs that a test waits for a result. A loaded machine delays the epochs too.
@@ -59,7 +62,7 @@ fn is_stored(cluster: &Cluster, shard: ShardIdentity) -> bool {
 }
 
 fn epoch(cluster: &Cluster) -> u64 {
-    meta::query::intent_epochs(cluster.engine().view().as_ref()).unwrap().0.0
+    query::intent_epochs(cluster.engine().view().as_ref()).unwrap().0.0
 }
 
 /// Returns whether `condition` comes true within `count` intent epochs.
@@ -124,7 +127,7 @@ async fn a_disk_that_returns_causes_a_full_pass() {
     let node = start(short_epochs()).await;
     let (background, orphan) = after_a_slow_pass(&node).await;
     let has_orphan = holder(&node.cluster).path().to_owned();
-    node.lose(&[usize::from(has_orphan == crate::node::disk_path(0))]).await;
+    node.lose(&[usize::from(has_orphan == disk_path(0))]).await;
     node.lose(&[]).await;
     check_deleted(&node.cluster, orphan).await;
     background.stop().await;
@@ -140,4 +143,64 @@ async fn slots_that_settle_cause_a_full_pass() {
     assert!(within_epochs(&node.cluster, 5 * PATIENCE, || held_by(&drained).is_empty()).await, "a stray is left");
     background.stop().await;
     assert!(node.get("kept").await.unwrap() == bytes(1, 100_000));
+}
+
+/// Waits until `condition` holds.
+async fn wait_until(what: &str, condition: impl Fn() -> bool) {
+    let waiting = async {
+        while !condition() {
+            tokio::time::sleep(EPOCH / 4).await;
+        }
+    };
+    assert!(tokio::time::timeout(Duration::from_secs(60), waiting).await.is_ok(), "timeout: {what}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_heal_request_and_a_disk_that_returns_each_cause_an_audit() {
+    let node = start(Node::config()).await;
+    let background = start_background(&node.maintenance).await;
+    wait_until("the first audit", || node.maintenance.status().audit.is_some()).await;
+    let lose_shard = async || {
+        let disk = holder(&node.cluster);
+        let shard = held_by(&disk)[0].identity;
+        disk.delete(vec![shard]).await.unwrap();
+        shard
+    };
+    let shard = lose_shard().await;
+    node.maintenance.begin_heal_everywhere().await.unwrap();
+    wait_until("the repair after a heal request", || is_stored(&node.cluster, shard)).await;
+    wait_until("the audit after the repair", || node.maintenance.status().audit.unwrap().1.lost == 0).await;
+
+    let shard = lose_shard().await;
+    node.lose(&[3]).await;
+    node.lose(&[]).await;
+    wait_until("the repair after a disk has returned", || is_stored(&node.cluster, shard)).await;
+    background.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn repair_does_not_wait_for_an_audit() {
+    // At this rate, an audit never finishes moving handoff shards. Stripes without a spare shard are not throttled.
+    let node = start(StoreConfig { repair_rate: Some(1), ..Node::config() }).await;
+    let topology = node.cluster.topology();
+    let home = topology.local_disks().find(|disk| disk.path() != disk_path(0) && !held_by(disk).is_empty()).unwrap();
+    let kept = held_by(home)[0].identity;
+    // The disk fails while a write of many stripes uses it, so a shard is handed off.
+    node.files.fail_path(&disk_path(0).join("extents"), Failure::Io);
+    node.put("handed-off", bytes(2, 3_000_000)).await.unwrap();
+    node.files.heal_path(&disk_path(0).join("extents"));
+    node.lose(&[0]).await;
+    node.lose(&[]).await;
+    let background = start_background(&node.maintenance).await;
+    for _ in 0..2 {
+        home.delete(vec![kept]).await.unwrap();
+        let report = ReportMissing { write_id: WriteId(kept.write_id), stripes: [(0, [kept.index].into())].into() };
+        node.cluster.consensus().propose(Command::ReportMissing(report)).await.unwrap().unwrap();
+        node.maintenance.begin_heal_everywhere().await.unwrap();
+        let is_repaired = || query::repair_queue(node.cluster.engine().view().as_ref(), None, 1).unwrap().is_empty();
+        wait_until("the repair", is_repaired).await;
+        assert!(is_stored(&node.cluster, kept));
+    }
+    assert_eq!(node.maintenance.status().audit, None, "the audit is still running");
+    background.stop().await;
 }
