@@ -9,7 +9,7 @@
 //! | [`Action::Follow`], [`Action::Pin`] | `store::epochs::follow_epoch` and `apply::internal::pin_write` |
 //! | [`Action::GiveUp`] | the coordinator stops without a response; `drop_void_pins` then unpins |
 //! | [`Action::Advance`] | `apply::internal::advance_intent_epoch`, proposed only by the leader |
-//! | [`Action::OrphanLook`], [`Action::OrphanDelete`] | `store::garbage::orphaned_writes`, and the deletion at any later time |
+//! | [`Action::OrphanLook`], [`Action::OrphanDelete`] | `store::maintenance::orphans::examine`, and the deletion at any later time |
 //! | [`Action::Read`], [`Action::ReadEnd`] | a reader loads a manifest and fetches its shards |
 //! | [`Action::FreeLook`], [`Action::FreeDelete`] | `store::garbage::free_retired`, and `apply::internal::free_retired` |
 //!
@@ -164,7 +164,7 @@ impl Commit {
         }
     }
 
-    /// Models `orphaned_writes`: returns whether the write is unreferenced and can never be committed.
+    /// Models `examine`: returns whether the write is unreferenced and can never be committed.
     fn is_orphan(&self, state: &State, write: usize, epoch: u8) -> bool {
         let is_over = epoch < state.epoch_min + u8::from(self.is(Mutation::CollectEpochMin));
         let is_pinned = has(state.pinned, write) && !self.is(Mutation::CollectPinned);

@@ -7,7 +7,7 @@ const PERIOD: u128 = 16;
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 
-/// A fault in the memory of the process, or in a short-lived file. It happens only with the `probes` feature, once it is enabled.
+/// A fault in memory or in a short-lived file. It happens only with the `probes` feature, once it is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mishap {
     /// A bit of the rewriter's copy flips before the checksums of its shards are computed.

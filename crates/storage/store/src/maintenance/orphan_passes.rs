@@ -45,8 +45,8 @@ async fn run_passes(search: &OrphanSearch, is_requested: &AtomicBool) {
     }
 }
 
-/// Requests a pass after each change that may have left garbage. It also runs during a pass, so that it sees a disk that
-/// leaves and returns meanwhile.
+/// Requests a pass after each change that may have left garbage. It also runs during a pass, so that it sees a disk
+/// that leaves and returns meanwhile.
 async fn watch_topology(search: &OrphanSearch, is_requested: &AtomicBool) {
     let mut topologies = search.store.cluster().subscribe();
     let mut before = Conditions::of(&search.store.cluster().topology());

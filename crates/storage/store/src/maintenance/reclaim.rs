@@ -3,9 +3,9 @@
 //!
 //! Usually the command that removes the last reference to a write knows that it is the last, and retires the write. If
 //! the bucket has been copied since the write, only a scan of all references can tell. [`UnreferencedScan`] performs
-//! that scan. A mistake here would delete live data. The scan therefore aborts at the first unreadable record or damaged
-//! run. If its records do not add up to the summaries of their trees, or the metadata finds a reference to a write that
-//! the scan reported as unreferenced, this process never scans again.
+//! that scan. A mistake here would delete live data. The scan therefore aborts at the first unreadable record or
+//! damaged run. If its records do not add up to the summaries of their trees, or the metadata finds a reference to a
+//! write that the scan reported as unreferenced, this process never scans again.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -231,4 +231,29 @@ impl Reclaimer {
 /// Returns the minimum interval between garbage collection scans while space is not short.
 fn interval_min(store: &Store) -> Duration {
     store.config().epoch_period / 10
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::{Cluster, ClusterConfig};
+    use env::{Env, Files, SimFiles};
+    use meta::TreeId;
+
+    use super::*;
+    use crate::store::StoreConfig;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_wrong_sum_stops_all_further_scans_and_a_read_error_does_not() {
+        let files = SimFiles::new(1);
+        files.create_directories(Path::new("/disk")).unwrap();
+        let env = Env { files: Arc::new(files), ..Env::real() };
+        let cluster = Arc::new(Cluster::open(&env, ClusterConfig::new(vec!["/disk".into()])).await.unwrap());
+        let (_, maintenance, _) = Store::open(env, cluster.clone(), StoreConfig::default()).await.unwrap();
+        let reclaimer = maintenance.reclaimer();
+        reclaimer.note_failure(meta::Error::Storage("a page is unreadable".into()).into());
+        assert!(!reclaimer.is_faulty());
+        reclaimer.note_failure(meta::Error::Miscounted { tree: TreeId::Catalog }.into());
+        assert!(reclaimer.is_faulty());
+        cluster.close().await.unwrap();
+    }
 }

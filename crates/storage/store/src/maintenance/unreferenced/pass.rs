@@ -98,8 +98,8 @@ impl Pass {
     }
 }
 
-/// Checks up to `limit` candidates from `from` on, and adds those that no run has to `unreferenced`. Stops at the end of
-/// the merge's range, and when the batch is full. Returns the first candidate that was not checked.
+/// Checks up to `limit` candidates from `from` on, and adds those that no run has to `unreferenced`. Stops at the end
+/// of the merge's range, and when the batch is full. Returns the first candidate that was not checked.
 fn sweep(
     view: &dyn View,
     from: Reference,

@@ -46,8 +46,8 @@ fn collect(files: &SimFiles, from: u128, run_length: usize, ids: &[u128]) -> Run
     runs
 }
 
-/// Looks up all numbers from `from` to the end of the merge's range, or to just above `ids`. Returns where the next pass
-/// starts. Panics at the first wrong answer.
+/// Looks up all numbers from `from` to the end of the merge's range, or to just above `ids`. Returns where the next
+/// pass starts. Panics at the first wrong answer.
 fn check_merge(merge: &mut Merge, from: u128, ids: &[u128]) -> Result<Option<u128>, DamagedRun> {
     let expected: BTreeSet<u128> = ids.iter().copied().collect();
     for id in from..expected.last().map_or(0, |last| last + 2) {
