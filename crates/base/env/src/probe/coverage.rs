@@ -88,7 +88,20 @@ impl CoveragePoint {
     /// Records that this coverage point was reached.
     #[cfg(feature = "probes")]
     pub fn note(self) {
-        REACHED[self as usize].store(true, std::sync::atomic::Ordering::Relaxed);
+        if !IS_IGNORING.get() {
+            REACHED[self as usize].store(true, std::sync::atomic::Ordering::Relaxed);
+        }
+    }
+
+    /// Runs `work` without recording the coverage points that it reaches, because its results are discarded. `work`
+    /// must not unwind.
+    pub fn ignoring<T>(work: impl FnOnce() -> T) -> T {
+        #[cfg(feature = "probes")]
+        let was_ignoring = IS_IGNORING.replace(true);
+        let result = work();
+        #[cfg(feature = "probes")]
+        IS_IGNORING.set(was_ignoring);
+        result
     }
 
     /// Does nothing, because coverage is recorded only with the `probes` feature.
@@ -106,3 +119,8 @@ impl CoveragePoint {
 #[cfg(feature = "probes")]
 static REACHED: [std::sync::atomic::AtomicBool; CoveragePoint::ALL.len()] =
     [const { std::sync::atomic::AtomicBool::new(false) }; CoveragePoint::ALL.len()];
+
+#[cfg(feature = "probes")]
+thread_local! {
+    static IS_IGNORING: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}

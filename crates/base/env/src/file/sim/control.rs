@@ -95,6 +95,16 @@ impl SimFiles {
         self.shared.state.lock().faults.hang(prefix);
     }
 
+    /// Calls `hook` with the file's path before each later read. The hook runs on the reading thread and holds no lock,
+    /// so it can delay reads and observe their overlap.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the file system already has a hook.
+    pub fn before_reads(&self, hook: impl Fn(&Path) + Send + Sync + 'static) {
+        assert!(self.shared.before_read.set(Box::new(hook)).is_ok(), "a file system has one read hook");
+    }
+
     /// Undoes [`SimFiles::hang`].
     pub fn release(&self, prefix: &Path) {
         self.shared.state.lock().faults.release(prefix);

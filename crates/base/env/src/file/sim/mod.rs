@@ -20,7 +20,7 @@ pub use faults::Failure;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::io::Errno;
@@ -47,7 +47,11 @@ pub struct SimFiles {
 struct Shared {
     state: Mutex<State>,
     released: Condvar,
+    before_read: OnceLock<ReadHook>,
 }
+
+/// A function that runs before each read, with the path of the file.
+type ReadHook = Box<dyn Fn(&Path) + Send + Sync>;
 
 struct State {
     names: Names,
@@ -89,7 +93,8 @@ impl SimFiles {
             start: 0,
             rotational: BTreeMap::new(),
         };
-        Self { shared: Arc::new(Shared { state: Mutex::new(state), released: Condvar::new() }), start: 0 }
+        let shared = Shared { state: Mutex::new(state), released: Condvar::new(), before_read: OnceLock::new() };
+        Self { shared: Arc::new(shared), start: 0 }
     }
 
     /// Counts a file system call on `path`, blocks while the path hangs, and returns the failure to inject, if any.
@@ -223,6 +228,9 @@ impl Drop for SimFileLock {
 
 impl File for SimFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        if let Some(hook) = self.files.shared.before_read.get() {
+            hook(&self.path);
+        }
         let _state = self.files.enter(&self.path, Call::Look)?;
         self.contents.lock().read(buffer, offset)
     }
