@@ -57,4 +57,4 @@ pub use params::{Params, ParamsHash, Schema, TreeKey};
 pub use root::RootRef;
 pub use store::{PageSink, PageStore, Written};
 pub use summary::{Summarize, Summary};
-pub use tree::{Edit, Tree};
+pub use tree::{Edit, Progress, Tree};

@@ -11,7 +11,7 @@ use crate::edit;
 use crate::error::{Error, Result};
 use crate::page::{Link, Page, Stored};
 use crate::params::Schema;
-use crate::path::{read_child, read_page};
+use crate::path::{Path, read_child, read_page};
 use crate::range;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore, Written};
@@ -32,6 +32,17 @@ pub struct Edit<'a> {
     pub key: &'a [u8],
     /// The new value of the key, at most 8 MiB.
     pub value: Option<&'a [u8]>,
+}
+
+/// The position of [`Tree::apply_observed`], which rewrites one level after another, each in key order.
+#[derive(Clone, Copy)]
+pub struct Progress<'a> {
+    /// The level that is being rewritten. Leaves have level 0.
+    pub level: u8,
+    /// The number of the level's edits that are already merged.
+    pub merged_count: usize,
+    /// Returns the key of the level's edit with the given index, if there is one.
+    pub key: &'a dyn Fn(usize) -> Option<&'a [u8]>,
 }
 
 impl Tree {
@@ -153,8 +164,35 @@ impl Tree {
     ///
     /// `Unsorted`, `KeyTooLong` or `ValueTooLong` for invalid edits, and any error from the page store or the sink.
     pub fn apply(&self, edits: &[Edit<'_>], sink: &mut dyn PageSink) -> Result<(Self, Written)> {
-        let (root, written) = edit::apply(&self.schema, &self.pages, &self.root, edits, sink)?;
+        self.apply_observed(edits, sink, &mut |_| {})
+    }
+
+    /// Works like [`Tree::apply`], and calls `observe` before it moves to the next old page. The caller can prefetch
+    /// the pages of later edits with [`Tree::load_path`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Tree::apply`].
+    pub fn apply_observed(
+        &self,
+        edits: &[Edit<'_>],
+        sink: &mut dyn PageSink,
+        observe: &mut dyn FnMut(&Progress<'_>),
+    ) -> Result<(Self, Written)> {
+        let (root, written) = edit::apply(&self.schema, &self.pages, &self.root, edits, sink, observe)?;
         Ok((self.at(root), written))
+    }
+
+    /// Reads the pages from the root down to the page of `level` that would hold `key`, so that the store caches them.
+    ///
+    /// # Errors
+    ///
+    /// Any error from the page store.
+    pub fn load_path(&self, key: &[u8], level: u8) -> Result<()> {
+        if self.root.is_empty() || self.root.level < level {
+            return Ok(());
+        }
+        Path::new(Arc::clone(&self.pages), &self.root, level)?.seek(key)
     }
 
     fn at(&self, root: RootRef) -> Self {

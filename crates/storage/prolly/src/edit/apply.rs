@@ -10,7 +10,7 @@ use crate::params::Schema;
 use crate::path::Path;
 use crate::root::RootRef;
 use crate::store::{PageSink, PageStore, Written};
-use crate::tree::Edit;
+use crate::tree::{Edit, Progress};
 
 /// The result of recutting a level, that is, of dividing its edited records into pages again.
 enum Outcome {
@@ -33,6 +33,7 @@ pub(crate) fn apply(
     root: &RootRef,
     edits: &[Edit<'_>],
     sink: &mut dyn PageSink,
+    observe: &mut dyn FnMut(&Progress<'_>),
 ) -> Result<(RootRef, Written)> {
     check_edits(edits)?;
     if edits.is_empty() {
@@ -41,7 +42,7 @@ pub(crate) fn apply(
     let mut output = Output::new(schema, sink);
     let mut outcome = match root.is_empty() {
         true => fill_empty(edits, &mut output)?,
-        false => recut_level(OldLevel { pages, root, level: 0 }, edits, &mut output)?,
+        false => recut_level(OldLevel { pages, root, level: 0 }, edits, &mut output, observe)?,
     };
     let mut level = 0;
     let new_root = loop {
@@ -50,7 +51,7 @@ pub(crate) fn apply(
             Outcome::Unchanged => break *root,
             Outcome::Empty => break RootRef::empty(schema.params_hash()),
             Outcome::Root(child) => break output.root(level - 2, Some(child)),
-            Outcome::Edits(edits) => recut_level(OldLevel { pages, root, level }, &edits, &mut output)?,
+            Outcome::Edits(edits) => recut_level(OldLevel { pages, root, level }, &edits, &mut output, observe)?,
             Outcome::Children(children) => grow(level, children, &mut output)?,
         };
     };
@@ -99,7 +100,15 @@ fn grow(level: u8, mut children: Vec<Child>, output: &mut Output<'_>) -> Result<
 }
 
 /// Divides the parts of a tree level that `edits` touch into pages again.
-fn recut_level<E: LevelEdit>(old: OldLevel<'_>, edits: &[E], output: &mut Output<'_>) -> Result<Outcome> {
+fn recut_level<E: LevelEdit>(
+    old: OldLevel<'_>,
+    edits: &[E],
+    output: &mut Output<'_>,
+    observe: &mut dyn FnMut(&Progress<'_>),
+) -> Result<Outcome> {
+    let key = |index: usize| edits.get(index).map(LevelEdit::key);
+    let mut report =
+        |rest: &[E]| observe(&Progress { level: old.level, merged_count: edits.len() - rest.len(), key: &key });
     let mut changes = Changes::new(
         old,
         #[cfg(test)]
@@ -110,6 +119,7 @@ fn recut_level<E: LevelEdit>(old: OldLevel<'_>, edits: &[E], output: &mut Output
     let mut left_path = None;
     let mut rest = edits;
     while let Some(first) = rest.first() {
+        report(rest);
         seek_chunk(&mut run, &mut path, first.key())?;
         rest = pull_edited(&mut run, &mut path, rest, output)?;
         loop {
@@ -118,6 +128,7 @@ fn recut_level<E: LevelEdit>(old: OldLevel<'_>, edits: &[E], output: &mut Output
                 if run.is_long() && run.left_stands() {
                     changes.push(run.settle(output)?);
                 }
+                report(rest);
                 path.advance()?;
                 rest = pull_edited(&mut run, &mut path, rest, output)?;
             } else if !run.left_stands() {
