@@ -17,13 +17,15 @@ mod log;
 mod mirror;
 mod overlay;
 mod packs;
+mod prefetch;
+mod read_meter;
 mod roots;
 #[cfg(test)]
 mod sim;
 
 pub use engine::{
-    Agreement, Durable, EffectsMark, FetchedSnapshot, MetaConfig, MetaEngine, MetaScrub, MetaSpace, MirrorHealth,
-    Opened, PageRequest, PageSource, PagesFuture, SnapshotHeader,
+    Agreement, Committed, Durable, EffectsMark, FetchedSnapshot, MetaConfig, MetaEngine, MetaScrub, MetaSpace,
+    MirrorHealth, Opened, PageRequest, PageSource, PagesFuture, PrefetchCounts, SnapshotHeader,
 };
 pub use error::{Error, Result};
 pub use log::{Done, LogEntry, LogId, LogState, MetaLog};

@@ -14,6 +14,7 @@ use prolly::{PackId, SealedPack};
 
 use crate::error::{Error, Result};
 use crate::mirror::{Mirror, Mirrors, change_each};
+use crate::read_meter::ReadMeter;
 use crate::roots::{ListedPack, PackDigest, PackList};
 
 /// Maximum number of pack files kept open for reading.
@@ -29,12 +30,17 @@ pub(crate) struct MirroredPacks {
     sealed: Arc<Mutex<PackList>>,
     /// Whether some data in the packs is damaged in every mirror's copy.
     damaged: AtomicBool,
+    meter: ReadMeter,
 }
 
 impl MirroredPacks {
-    pub(crate) fn new(mirrors: Arc<Mirrors>) -> Self {
+    pub(crate) fn new(mirrors: Arc<Mirrors>, meter: ReadMeter) -> Self {
         let damaged = mirrors.in_service().iter().any(|mirror| mirror.is_marked_damaged());
-        Self { mirrors, open: Mutex::default(), sealed: Arc::default(), damaged: AtomicBool::new(damaged) }
+        Self { mirrors, open: Mutex::default(), sealed: Arc::default(), damaged: AtomicBool::new(damaged), meter }
+    }
+
+    pub(crate) fn meter(&self) -> &ReadMeter {
+        &self.meter
     }
 
     /// Returns whether some data was found damaged in every copy. The flag survives restarts.
@@ -137,7 +143,8 @@ impl PackStorage for MirroredPacks {
     fn read(&self, pack: PackId, copy: usize, offset: u64, length: usize) -> io::Result<Bytes> {
         let mirror = self.mirrors.all().get(copy).cloned().ok_or(io::ErrorKind::NotFound)?;
         let mut bytes = vec![0; length];
-        self.reader(&mirror, pack)?.read_exact_at(&mut bytes, offset)?;
+        let file = self.reader(&mirror, pack)?;
+        self.meter.measure(length, || file.read_exact_at(&mut bytes, offset))?;
         Ok(bytes.into())
     }
 

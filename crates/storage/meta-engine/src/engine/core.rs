@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
-use env::{Bug, Clock, CoveragePoint};
+use env::{Bug, CoveragePoint, Env};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 
@@ -18,6 +18,7 @@ use crate::log::MetaLog;
 use crate::mirror::Mirrors;
 use crate::overlay::Overlay;
 use crate::packs::MirroredPacks;
+use crate::prefetch::Prefetcher;
 
 /// The active overlay may grow to the size of the trees divided by this number. The ratio determines the write
 /// amplification of a flush: for scattered keys it is 18 at 1 % and 8 at 10 %.
@@ -37,6 +38,9 @@ pub(super) struct Core {
     /// The value of [`MetaLog::appended_bytes`] when the overlay was last frozen for a flush. It is not part of the
     /// applier, whose lock is held during disk reads, because health checks read it.
     frozen_log_bytes: AtomicU64,
+    /// Whether the last flush failed. The frozen overlay then remains, and waiting for space is pointless. It changes
+    /// under the applier's lock, but every proposal reads it without that lock.
+    flush_failed: AtomicBool,
     /// Whether the last flush failed for lack of space.
     pub(super) flush_lacked_space: AtomicBool,
     /// A notification for the task that applies log entries. It waits while the active overlay is full and the frozen
@@ -47,6 +51,7 @@ pub(super) struct Core {
     pub(super) snapshots: SnapshotSource,
     /// The snapshot being fetched from another node.
     pub(super) fetching: Fetching,
+    pub(super) prefetcher: Arc<Prefetcher>,
 }
 
 /// The newest metadata state, to which log entries are applied. Only the holder of its lock may change it.
@@ -56,8 +61,6 @@ pub(super) struct Applier {
     pub(super) command_count: usize,
     /// Whether a flush has been requested since the overlay was last frozen.
     pub(super) flush_requested: bool,
-    /// Whether the last flush failed. The frozen overlay then remains, and waiting for space is pointless.
-    pub(super) flush_failed: bool,
     /// Samples of the effects hash, for comparison with other nodes.
     pub(super) effects: EffectsMarks,
 }
@@ -65,7 +68,7 @@ pub(super) struct Applier {
 impl Applier {
     pub(super) fn new(layers: Layers) -> Self {
         let effects = EffectsMarks::default();
-        let mut applier = Self { layers, command_count: 0, flush_requested: false, flush_failed: false, effects };
+        let mut applier = Self { layers, command_count: 0, flush_requested: false, effects };
         applier.note_effects();
         applier
     }
@@ -86,7 +89,7 @@ impl Applier {
 
     /// Returns whether further commands must wait for the flush in progress.
     fn must_wait(&self, config: &MetaConfig) -> bool {
-        self.is_full(config) && self.layers.frozen.is_some() && !self.flush_failed
+        self.is_full(config) && self.layers.frozen.is_some()
     }
 
     /// Returns whether a flush is due, either to free memory or to bound the log replay after a restart.
@@ -104,7 +107,7 @@ impl Core {
         log: Arc<MetaLog>,
         applier: Applier,
         durable: Durable,
-        clock: &Arc<dyn Clock>,
+        env: &Env,
     ) -> Self {
         let (mirrors, storage) = storage;
         Self {
@@ -115,11 +118,13 @@ impl Core {
             current: ArcSwap::from_pointee(applier.layers.clone()),
             applier: Mutex::new(applier),
             frozen_log_bytes: AtomicU64::new(0),
+            flush_failed: AtomicBool::new(false),
             flush_lacked_space: AtomicBool::new(false),
             space: Notify::new(),
             durable: watch::Sender::new(durable),
-            snapshots: SnapshotSource::new(clock.clone()),
-            fetching: Fetching::new(clock.clone()),
+            snapshots: SnapshotSource::new(env.clock.clone()),
+            fetching: Fetching::new(env.clock.clone()),
+            prefetcher: Arc::new(Prefetcher::new(env.spawn.clone(), config.prefetch_threads, config.page_cache_bytes)),
         }
     }
 
@@ -139,12 +144,16 @@ impl Core {
             let mut freed = std::pin::pin!(self.space.notified());
             // Register before checking, so that a flush that ends in between is not missed.
             freed.as_mut().enable();
-            if !self.applier.lock().must_wait(&self.config) {
+            if !self.applier.lock().must_wait(&self.config) || self.has_flush_failed() {
                 return;
             }
             CoveragePoint::FlushAwaited.note();
             freed.await;
         }
+    }
+
+    pub(super) fn has_flush_failed(&self) -> bool {
+        self.flush_failed.load(Ordering::Acquire)
     }
 
     /// Returns whether any mirror in service has space for fewer than [`SHORT_SEGMENTS`] log segments.
@@ -191,7 +200,7 @@ impl Core {
         if Bug::FlushDropsChanges.is_injected() {
             applier.layers.active = Overlay::default();
         }
-        applier.flush_failed = false;
+        self.flush_failed.store(false, Ordering::Release);
         self.publish(&applier);
         drop(applier);
         self.space.notify_waiters();
@@ -215,7 +224,7 @@ impl Core {
         applier.layers.frozen = None;
         applier.command_count = 0;
         self.frozen_log_bytes.store(self.log.appended_bytes(), Ordering::Relaxed);
-        applier.flush_failed = false;
+        self.flush_failed.store(false, Ordering::Release);
         self.publish(&applier);
         drop(applier);
         self.space.notify_waiters();
@@ -224,7 +233,9 @@ impl Core {
 
     /// Records a failed flush and wakes the tasks that wait for space.
     pub(super) fn note_failure(&self) {
-        self.applier.lock().flush_failed = true;
+        let applier = self.applier.lock();
+        self.flush_failed.store(true, Ordering::Release);
+        drop(applier);
         self.space.notify_waiters();
     }
 }

@@ -11,20 +11,34 @@ use prolly::mark::Live;
 use prolly::{Edit, Hash, Location, PackId, PackWriter, Packs, Page, PageSink, RootRef, SealedPack, Tree};
 
 use super::base::{Base, Ground, roots_of};
+use super::fold_prefetch::FoldPrefetch;
 use crate::error::Result;
 use crate::overlay::{Change, Overlay, TreeOverlay};
 use crate::packs::MirroredPacks;
+use crate::prefetch::Prefetcher;
 use crate::roots::PackList;
 
 /// Returns the trees of `base` with the changes of `overlay` applied. The new packs are durable on return, but no root
 /// record references them yet.
-pub(super) fn fold(base: &Base, overlay: &Overlay, storage: &MirroredPacks) -> Result<Base> {
+pub(super) fn fold(
+    base: &Arc<Base>,
+    overlay: &Overlay,
+    storage: &MirroredPacks,
+    prefetcher: &Arc<Prefetcher>,
+) -> Result<Base> {
     let ground = base.ground();
     let mut once = Once { writer: ground.packs.writer(), pages: BTreeMap::new(), blobs: BTreeMap::new() };
     let mut forest_edits = Vec::new();
-    for (id, changes) in overlay.trees() {
-        let below = changes.underlay.of(*id).map_or_else(|| Ok(ground.empty_tree()), |below| base.tree(below))?;
-        let (tree, _) = below.apply(&edits_of(changes), &mut once)?;
+    let mut prefetch = FoldPrefetch::new(prefetcher, base, overlay);
+    for (number, (id, changes)) in overlay.trees().enumerate() {
+        prefetch.reach_tree(number);
+        let edits = edits_of(changes);
+        let (tree, _) = match changes.underlay.of(*id) {
+            Some(below) => base
+                .tree(below)?
+                .apply_observed(&edits, &mut once, &mut |progress| prefetch.reach_edit(number, below, progress))?,
+            None => ground.empty_tree().apply(&edits, &mut once)?,
+        };
         forest_edits.push((id.encode(), encoded_root(&tree)));
     }
     let (forest, _) = base.forest().apply(&as_edits(&forest_edits), &mut once)?;

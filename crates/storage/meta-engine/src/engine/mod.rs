@@ -14,6 +14,9 @@
 //! pack, and writes a root record that references them. Only then do the new trees replace the frozen overlay. A
 //! restart loads the newest root record and replays the log from there.
 //!
+//! Apply and the flush read their pages one after the other. While those reads wait for a disk, other threads prefetch
+//! the pages that come next (`committed`, `fold_prefetch`).
+//!
 //! A node that needs entries that no log retains fetches another node's newest snapshot page by page
 //! (`snapshot_source`, `snapshot_fetch`). The worker then replaces the whole state with it (`snapshot_install`).
 //! Formats: `docs/formats/root-record.md`, `metadata-mirror.md`, `pack.md`.
@@ -30,9 +33,11 @@ mod base;
 mod collector;
 #[cfg(test)]
 mod collector_tests;
+mod committed;
 mod core;
 mod effects;
 mod fold;
+mod fold_prefetch;
 mod layers;
 mod layers_diff;
 mod mirrored;
@@ -42,6 +47,8 @@ mod pass;
 #[cfg(test)]
 mod pass_tests;
 mod peer_restore;
+#[cfg(test)]
+mod prefetch_tests;
 #[cfg(test)]
 mod removal_tests;
 mod scrub;
@@ -59,6 +66,7 @@ mod worker;
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Env, UnixMillis, Worker};
@@ -69,6 +77,8 @@ use prolly::PackId;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use self::agreement::{Agreement, EffectsMark};
+use self::committed::CommandPosition;
+pub use self::committed::{Committed, PrefetchCounts};
 use self::core::{Applier, Core};
 use self::effects::{EffectsHash, EntryEffects};
 pub use self::scrub::MetaScrub;
@@ -79,6 +89,7 @@ pub use self::space::MetaSpace;
 use self::worker::Job;
 use crate::error::{Error, Result};
 use crate::log::{LogId, MetaLog};
+use crate::prefetch::{Lookahead, Priority};
 
 /// Capacity of the job queue of the metadata engine's background worker.
 const JOBS_MAX: usize = 64;
@@ -112,6 +123,11 @@ pub struct MetaConfig {
     pub replay_bytes_max: u64,
     /// Memory for the cache of decoded tree pages, in bytes.
     pub page_cache_bytes: usize,
+    /// Number of threads that prefetch pages for apply and for flushes. Zero disables prefetching.
+    pub prefetch_threads: usize,
+    /// A read of a pack that takes this long has waited for a disk, and only such reads start prefetching. The kernel's
+    /// cache serves a page in a few microseconds, and an NVMe disk in about 80.
+    pub slow_read_min: Duration,
     /// Maximum size of a pack, in bytes.
     pub pack_bytes_max: u32,
     /// Minimum growth of the packs, in bytes, that triggers garbage collection.
@@ -141,6 +157,8 @@ impl Default for MetaConfig {
             replay_commands_max: 40_000,
             replay_bytes_max: 64 << 20,
             page_cache_bytes: 64 << 20,
+            prefetch_threads: 16,
+            slow_read_min: Duration::from_micros(50),
             pack_bytes_max: 256 << 20,
             collect_bytes_min: 32 << 20,
             collect_step_pages: 1 << 16,
@@ -189,6 +207,8 @@ pub struct MetaEngine {
     worker: Mutex<Option<Worker>>,
     /// The pack that the metadata scrub verified last.
     scrubbed: Mutex<PackId>,
+    /// The prefetch jobs that are ahead of apply.
+    lookahead: Mutex<Lookahead<CommandPosition>>,
 }
 
 impl MetaEngine {
@@ -206,6 +226,7 @@ impl MetaEngine {
         let worker = worker::Worker::new(core.clone(), receiver, start);
         let worker = env.spawn.worker("meta-worker".to_owned(), Box::pin(worker.run()));
         let log = core.log.clone();
+        let lookahead = Mutex::new(Lookahead::new(core.prefetcher.clone(), Priority::Apply));
         Ok(Opened {
             engine: Arc::new(Self {
                 env: env.clone(),
@@ -213,6 +234,7 @@ impl MetaEngine {
                 jobs,
                 worker: Mutex::new(Some(worker)),
                 scrubbed: Mutex::new(PackId(0)),
+                lookahead,
             }),
             log,
         })
@@ -224,7 +246,7 @@ impl MetaEngine {
         let current = self.core.current();
         if current.is_dear() {
             let mut applier = self.core.lock();
-            if !applier.flush_requested && !applier.flush_failed {
+            if !applier.flush_requested && !self.core.has_flush_failed() {
                 self.request_flush(&mut applier);
             }
         }
@@ -279,7 +301,7 @@ impl MetaEngine {
         &self,
         id: LogId,
         steps: &[S],
-        decide: impl Fn(&dyn View, &S) -> meta::Result<(T, Edits)>,
+        mut decide: impl FnMut(&dyn View, &S) -> meta::Result<(T, Edits)>,
     ) -> Result<Vec<T>> {
         let mut applier = self.core.lock();
         // Apply the edits to a copy of the metadata state, so that an error leaves the state unchanged.
@@ -345,8 +367,12 @@ impl MetaEngine {
         if !self.core.mirrors.any_in_service() || !self.core.log.admits() {
             return false;
         }
+        // The caller is on the reactor, and apply holds the applier's lock during its disk reads.
+        if !self.core.has_flush_failed() {
+            return true;
+        }
         let mut applier = self.core.lock();
-        let is_stuck = applier.flush_failed && applier.is_full(&self.core.config);
+        let is_stuck = self.core.has_flush_failed() && applier.is_full(&self.core.config);
         if is_stuck && !applier.flush_requested {
             self.request_flush(&mut applier);
         }
@@ -405,7 +431,8 @@ impl MetaEngine {
         self.core.log.reread_at()
     }
 
-    /// Stops the worker and the log's writers. Call [`MetaEngine::flush`] first for a quick restart.
+    /// Stops the worker, the prefetching threads and the log's writers. Call [`MetaEngine::flush`] first for a quick
+    /// restart.
     pub async fn close(&self) {
         // A failed send is ignored: the job channel is closed only once the worker has ended.
         let _ = self.jobs.send(Job::Close).await;
@@ -413,6 +440,7 @@ impl MetaEngine {
         if let Some(worker) = worker {
             worker.join().await;
         }
+        self.core.prefetcher.close().await;
         self.core.log.close().await;
     }
 }

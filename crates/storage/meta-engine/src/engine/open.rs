@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use env::{Bug, Clock, Env};
+use env::{Bug, Env};
 use meta::RecordSummaries;
 use meta::level::{self, FeatureLevel};
 use prolly::{PackId, Packs, PacksConfig, Params, Schema, SealedPack, TreeKey};
@@ -19,6 +19,7 @@ use crate::error::{Error, Result, causes};
 use crate::log::{LogConfig, LogId, MetaLog};
 use crate::mirror::{Mirror, Mirrors};
 use crate::packs::MirroredPacks;
+use crate::read_meter::ReadMeter;
 use crate::roots::{PackList, RootRecord, read_records};
 
 /// Context for deriving the tree key from the lineage id. All nodes and forks thus choose the same page boundaries.
@@ -43,18 +44,14 @@ pub(super) async fn open(env: &Env, candidates: &[PathBuf], config: MetaConfig) 
         env.blocking(move || Mirrors::open(&mirrors_env, &candidates, config.mirror_count, config.lineage_id)).await?;
     let mirrors = Arc::new(mirrors);
     let log = MetaLog::open(env, &mirrors, log_config(&config)).await?;
-    let clock = env.clock.clone();
-    env.blocking(move || open_state(mirrors, log, config, &clock)).await
+    let state_env = env.clone();
+    env.blocking(move || open_state(mirrors, log, config, &state_env)).await
 }
 
 /// Loads the newest usable state and checks that the log continues from it. Blocks.
-fn open_state(
-    mirrors: Arc<Mirrors>,
-    log: MetaLog,
-    config: MetaConfig,
-    clock: &Arc<dyn Clock>,
-) -> Result<(Core, Start)> {
-    let storage = Arc::new(MirroredPacks::new(mirrors.clone()));
+fn open_state(mirrors: Arc<Mirrors>, log: MetaLog, config: MetaConfig, env: &Env) -> Result<(Core, Start)> {
+    let meter = ReadMeter::new(env.clock.clone(), config.slow_read_min);
+    let storage = Arc::new(MirroredPacks::new(mirrors.clone(), meter));
     let found = read_all(&mirrors, config.highest_level)?;
     let mut records: Vec<&RootRecord> = found.iter().flat_map(|found| &found.records).collect();
     records.sort_by_key(|record| std::cmp::Reverse((record.number, record.applied)));
@@ -80,7 +77,7 @@ fn open_state(
     let durable = Durable { newest: applied(&start.newest), purgeable: applied(&start.previous) };
     let marks = chosen.record.as_ref().map_or_else(Marks::empty, Marks::of_record);
     let layers = Layers::of_base(Arc::new(chosen.base), marks);
-    let core = Core::new(config, (mirrors, storage), Arc::new(log), Applier::new(layers), durable, clock);
+    let core = Core::new(config, (mirrors, storage), Arc::new(log), Applier::new(layers), durable, env);
     if let Some(record) = start.newest.clone() {
         core.snapshots.set_newest(record, core.current().base.clone());
     }

@@ -143,7 +143,7 @@ impl Worker {
             return Ok(());
         }
         give_way().await;
-        let folded = Arc::new(fold(&base, &frozen.overlay, &self.core.storage)?);
+        let folded = Arc::new(fold(&base, &frozen.overlay, &self.core.storage, &self.core.prefetcher)?);
         give_way().await;
         self.write_record(&folded, &frozen.marks)?;
         give_way().await;
