@@ -380,6 +380,9 @@ fn meta_config() -> MetaConfig {
         replay_commands_max: 50,
         collect_bytes_min: 256 << 10,
         collect_step_pages: 2,
+        // A simulated read takes no time. Counting each as slow lets prefetching run after restarts and snapshots.
+        slow_read_min: Duration::ZERO,
+        prefetch_threads: 2,
         log_segment_bytes: 256 << 10,
         log_cache_bytes: 64 << 10,
         ..MetaConfig::default()

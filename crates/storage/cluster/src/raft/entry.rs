@@ -121,6 +121,12 @@ impl Batch {
     }
 }
 
+impl AsRef<[Command]> for BatchContent {
+    fn as_ref(&self) -> &[Command] {
+        &self.commands
+    }
+}
+
 impl BatchContent {
     /// Returns the log index and the time with which the batch's commands in entry `index` are applied.
     pub(crate) fn stamp(&self, index: u64) -> LogStamp {

@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -50,11 +51,24 @@ pub(crate) struct LogStore {
 #[derive(Clone, Default)]
 pub(crate) struct Recent {
     entries: Arc<Mutex<BTreeMap<u64, Entry>>>,
+    /// The index of the last entry that is known to be committed.
+    committed: Arc<AtomicU64>,
 }
 
 impl Recent {
-    fn insert(&self, entry: Entry) {
+    pub(super) fn insert(&self, entry: Entry) {
         self.entries.lock().insert(entry.log_id.index, entry);
+    }
+
+    pub(super) fn note_committed(&self, index: u64) {
+        self.committed.fetch_max(index, Ordering::AcqRel);
+    }
+
+    /// Returns the first result of `select` among the committed entries from `index` on.
+    pub(super) fn find_committed<T>(&self, index: u64, select: impl Fn(&Entry) -> Option<T>) -> Option<T> {
+        let committed = self.committed.load(Ordering::Acquire);
+        let entries = self.entries.lock();
+        entries.range(index..).take_while(|(index, _)| **index <= committed).find_map(|(_, entry)| select(entry))
     }
 
     fn truncate(&self, index: u64) {
@@ -200,6 +214,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId<u64>>) -> StorageResult<()> {
         let committed = committed.as_ref().map(entry::log_id);
         self.log.save_committed(committed);
+        self.recent.note_committed(committed.map_or(0, |id| id.index));
         Ok(())
     }
 

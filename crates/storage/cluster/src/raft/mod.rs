@@ -11,6 +11,7 @@
 
 mod admission;
 mod append;
+mod backlog;
 mod batcher;
 mod consensus;
 mod entry;

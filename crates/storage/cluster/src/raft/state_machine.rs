@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use env::{Bug, Env};
 use meta::Command;
-use meta_engine::{MetaEngine, PageSource, SnapshotHeader};
+use meta_engine::{Committed, MetaEngine, PageSource, SnapshotHeader};
 use openraft::storage::RaftStateMachine;
 use openraft::{
     AnyError, BasicNode, EntryPayload, ErrorSubject, ErrorVerb, LogId, OptionalSend, RaftSnapshotBuilder, Snapshot,
@@ -12,6 +12,7 @@ use openraft::{
 };
 use tokio::sync::watch;
 
+use super::backlog::Backlog;
 use super::entry::{self, BatchOutcomes, Entry, StateSnapshot, Types};
 use super::log_store::{Recent, failure, invalid};
 
@@ -56,7 +57,7 @@ impl StateMachine {
         entry::decode_membership(&bytes).map_err(|error| invalid(ErrorSubject::StateMachine, ErrorVerb::Read, &error))
     }
 
-    async fn apply_entry(&self, entry: Entry) -> StorageResult<BatchOutcomes> {
+    async fn apply_entry(&self, entry: Entry, backlog: Backlog) -> StorageResult<BatchOutcomes> {
         let id = entry::log_id(&entry.log_id);
         match entry.payload {
             EntryPayload::Blank => {
@@ -76,7 +77,8 @@ impl StateMachine {
                 if Bug::ClockInState.is_injected() {
                     stamp.time = self.env.clock.now();
                 }
-                let applied = move || engine.apply_stamped(id, stamp, &content.commands);
+                let committed = Committed { stamp, commands: content };
+                let applied = move || engine.apply_committed(id, &committed, &|index| backlog.first_from(index));
                 let outcomes = self.env.blocking(applied).await;
                 let outcomes =
                     outcomes.map_err(|error| failure(ErrorSubject::Apply(entry.log_id), ErrorVerb::Write, error))?;
@@ -146,9 +148,10 @@ impl RaftStateMachine<Types> for StateMachine {
         // await.
         let entries: Vec<Entry> = entries.into_iter().collect();
         let mut responses = Vec::with_capacity(entries.len());
+        let backlog = Backlog::new(&entries, self.recent.clone());
         for entry in entries {
             let index = entry.log_id.index;
-            responses.push(self.apply_entry(entry).await?);
+            responses.push(self.apply_entry(entry, backlog.clone()).await?);
             self.recent.release(index);
             self.progress.applied.send_replace(index);
         }
