@@ -74,6 +74,7 @@ pub use health::speed::{DiskSpeed, LinkSpeed};
 pub use health::status::{HealthState, HealthStatus, UnreadableObjects, too_few};
 pub use health::{DiskHealth, Health};
 pub use membership::recovery::{LogState, StoppedNode};
+pub use meta_engine::PrefetchCounts;
 pub use node_queries::{Queries, QueryHandler, Topic};
 pub use paused_work::{PausedWork, Work};
 pub use placement::{FaultTolerance, Losses};

@@ -331,6 +331,19 @@ const STORAGE: &[Metric] = &[
     ),
     (
         Counter,
+        "stonecrop_metadata_slow_reads_total",
+        &[],
+        "Reads of metadata pages that waited for a disk: they took at least 50 microseconds.",
+    ),
+    (
+        Counter,
+        "stonecrop_metadata_prefetches_total",
+        &[],
+        "Prefetch jobs. Each reads the metadata pages of one command, or of four keys of a flush. They run only while \
+         writes wait for such pages.",
+    ),
+    (
+        Counter,
         "stonecrop_hedged_reads_total",
         &[],
         "Hedged reads: additional shards of a stripe were read because some were slow.",

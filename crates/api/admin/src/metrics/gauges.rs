@@ -29,6 +29,8 @@ pub(super) fn set_all(seen: &Observation) {
         set("stonecrop_metadata_bytes", metadata.stored_bytes);
         set("stonecrop_metadata_free_bytes", metadata.spare_bytes.unwrap_or(0));
     }
+    metrics::counter!("stonecrop_metadata_slow_reads_total").absolute(seen.prefetch.slow_reads);
+    metrics::counter!("stonecrop_metadata_prefetches_total").absolute(seen.prefetch.jobs);
     if let Some(holdings) = &seen.holdings {
         let usage = holdings.usage();
         set("stonecrop_capacity_used_bytes", holdings.overview.capacity.used);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::{Health, HealthStatus, MetadataReport, Overview, UnreadableObjects};
+use cluster::{Health, HealthStatus, MetadataReport, Overview, PrefetchCounts, UnreadableObjects};
 use env::{Clock, Env, ProcessUsage};
 use store::bucket::{Bucket, Usage};
 use store::{Freshness, RewriteReport, Status};
@@ -27,6 +27,7 @@ pub(super) struct Observation {
     pub(super) health_status: HealthStatus,
     pub(super) health: Health,
     pub(super) metadata: Option<MetadataReport>,
+    pub(super) prefetch: PrefetchCounts,
     pub(super) process: Option<ProcessUsage>,
     /// The disks of this node that respond.
     pub(super) disks: Vec<DiskSpace>,
@@ -114,6 +115,7 @@ impl Observer {
             health_status,
             health: cluster.health(),
             metadata: cluster.mirrors().reports().remove(&cluster.node()),
+            prefetch: cluster.engine().prefetch_counts(),
             process: self.env.blocking(ProcessUsage::read).await,
             disks,
             holdings,
