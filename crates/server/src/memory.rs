@@ -23,6 +23,9 @@ const SHARD_CACHE: u64 = 64 * MIB;
 /// Without `--memory`, the read cache grows until the server uses the machine's memory divided by this number.
 const MACHINE_SHARE: u64 = 4;
 
+/// The kernel is expected to cache metadata up to the machine's memory divided by this number.
+const CACHED_METADATA_SHARE: u64 = 2;
+
 /// The minimum memory that a server needs. `test_memory.py` tests it in a control group.
 pub(crate) const MINIMUM: u64 = 256 * MIB;
 
@@ -48,6 +51,8 @@ pub(crate) struct Memory {
     usual: u64,
     /// Additional memory for the read cache.
     spare: u64,
+    /// The memory of the machine or of the control group, whichever is less.
+    available: Option<u64>,
 }
 
 /// The memory that the system reports, in bytes.
@@ -74,7 +79,7 @@ impl Memory {
         let size = wanted.unwrap_or(usual).min(system.allowed.unwrap_or(u64::MAX)).max(MINIMUM);
         let there = [system.allowed, system.installed].into_iter().flatten().min();
         let share = there.filter(|_| wanted.is_none()).unwrap_or_default() / MACHINE_SHARE;
-        Self { size, usual, spare: share.saturating_sub(size) }
+        Self { size, usual, spare: share.saturating_sub(size), available: there }
     }
 
     /// Returns the total memory budget, in bytes.
@@ -112,6 +117,7 @@ impl Memory {
         ] {
             *part = self.share(*part);
         }
+        config.cached_metadata_bytes_max = self.available.map_or(u64::MAX, |bytes| bytes / CACHED_METADATA_SHARE);
         config.disk_index_bytes = self.share_above(INDEX_MIN, config.disk_index_bytes);
         // Disk queues do not grow beyond their default size, because longer ones would only add latency.
         let queue = self.share(config.disk_queue_bytes as usize);
@@ -145,6 +151,7 @@ mod tests {
                 assert_eq!(memory.total(), size);
                 let mut config = ClusterConfig::new(Vec::new());
                 memory.limit_cluster(&mut config);
+                assert_eq!(config.cached_metadata_bytes_max, 32 << 30);
                 let limits = memory.limit_clients(Limits::default());
                 let bodies = memory.share(128 << 20);
                 let meta = &config.meta;

@@ -83,6 +83,7 @@ fn node(node: NodeOverview) -> Node {
         bytes: report.stored_bytes,
         free_bytes: report.spare_bytes,
         stalled: report.is_stalled,
+        seek_bound: report.is_seek_bound,
     });
     Node { id, address, rack, votes, state: state.to_owned().into(), clock_offset_seconds, metadata }
 }

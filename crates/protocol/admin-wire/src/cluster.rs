@@ -163,6 +163,9 @@ pub struct NodeMetadata {
     pub free_bytes: Option<u64>,
     /// Whether the node cannot read the current metadata, and therefore serves no requests.
     pub stalled: bool,
+    /// Whether a mirror is on a hard disk and too large for the node's memory, so that seeks limit scattered writes.
+    #[serde(default)]
+    pub seek_bound: bool,
 }
 
 words! {

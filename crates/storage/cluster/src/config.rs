@@ -103,6 +103,8 @@ pub struct ClusterConfig {
     pub maintenance: Maintenance,
     /// Settings of the metadata engine.
     pub meta: MetaConfig,
+    /// The size up to which the kernel's cache is expected to hold a metadata mirror, in bytes.
+    pub cached_metadata_bytes_max: u64,
     /// Timeout for committing a metadata command.
     pub propose_deadline: Duration,
     /// Interval between disk checks.
@@ -129,6 +131,7 @@ impl ClusterConfig {
             disk_index_bytes: 128 << 20,
             maintenance: Maintenance::Background,
             meta: MetaConfig::default(),
+            cached_metadata_bytes_max: u64::MAX,
             propose_deadline: Duration::from_secs(10),
             probe_interval: Duration::from_secs(2),
             log_reread_period: Duration::from_secs(3600),

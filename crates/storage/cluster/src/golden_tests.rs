@@ -105,7 +105,13 @@ fn golden_plain_calls() {
     samples.add_postcard(3, "measure-disk-answer", &Ok::<_, String>(DiskSpeed { write: 300, read: 301 }));
     let link = LinkSpeed { rate: 300, round_trip: std::time::Duration::new(1, 2) };
     samples.add_postcard(3, "measure-link-answer", &Ok::<_, String>(link));
-    let report = MetadataReport { is_stalled: true, stored_bytes: 300, spare_bytes: Some(301), mirror_count: 3 };
+    let report = MetadataReport {
+        is_stalled: true,
+        stored_bytes: 300,
+        spare_bytes: Some(301),
+        mirror_count: 3,
+        is_seek_bound: true,
+    };
     samples.add_postcard(7, "metadata-answer", &report);
     samples.add_postcard(1, "work", &b"question".to_vec());
     samples.check();

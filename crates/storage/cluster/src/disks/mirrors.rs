@@ -9,7 +9,7 @@ use env::Bug;
 use placement::{DiskId, NodeId, Profile};
 
 use super::cluster_disk::ClusterDisk;
-use super::kind::SSD;
+use super::kind::{HDD, SSD};
 use super::mirror_choice::{Candidate, CandidateSpace, choose, collection_space};
 use super::monitor::{Monitor, with_timeout};
 use super::open::meta_directory;
@@ -93,6 +93,17 @@ impl Monitor {
         others.retain(|other| listing.contains(&other.directory));
         self.release_mirrors(&chosen, &others).await;
         self.keep_space_free(&topology);
+        self.consensus.admission().set_seek_bound(self.is_seek_bound(&topology));
+    }
+
+    /// Returns whether the metadata has outgrown memory, and a mirror in service is on a hard disk.
+    fn is_seek_bound(&self, topology: &Topology) -> bool {
+        let engine = self.consensus.engine();
+        let mirrors = engine.mirrors();
+        let hard_disks = topology.disks().iter().filter(|(id, _)| self.disks.kind(**id) == Some(HDD));
+        let mut directories = hard_disks.filter_map(|(_, disk)| Some(meta_directory(disk.local()?.path())));
+        self.config.cached_metadata_bytes_max < engine.space().stored_bytes
+            && directories.any(|directory| mirrors.iter().any(|it| it.in_service && it.directory == directory))
     }
 
     /// Measures the file system of each open disk that was not checked in this round of the monitor.

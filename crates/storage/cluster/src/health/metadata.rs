@@ -45,6 +45,8 @@ pub struct MetadataReport {
     pub spare_bytes: Option<u64>,
     /// The number of the node's mirrors that are complete and in service.
     pub mirror_count: u8,
+    /// Whether a mirror is on a hard disk and too large for the node's memory, so that seeks limit scattered writes.
+    pub is_seek_bound: bool,
 }
 
 impl MetadataReport {
@@ -173,7 +175,13 @@ mod tests {
     fn a_node_is_polled_more_often_as_it_fills() {
         let cases = [(None, 2000), (Some(1 << 40), 2000), (Some(128 << 20), 512), (Some(1), 100), (Some(0), 500)];
         for (spare_bytes, millis) in cases {
-            let report = MetadataReport { is_stalled: false, stored_bytes: 0, spare_bytes, mirror_count: 3 };
+            let report = MetadataReport {
+                is_stalled: false,
+                stored_bytes: 0,
+                spare_bytes,
+                mirror_count: 3,
+                is_seek_bound: false,
+            };
             assert_eq!(report.poll_interval(), Duration::from_millis(millis), "{spare_bytes:?}");
         }
     }

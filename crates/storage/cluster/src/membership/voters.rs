@@ -103,7 +103,13 @@ mod tests {
             (None, 20, true),
         ];
         for (spare_bytes, least, expected) in cases {
-            let report = MetadataReport { is_stalled: false, stored_bytes: 100, spare_bytes, mirror_count: 3 };
+            let report = MetadataReport {
+                is_stalled: false,
+                stored_bytes: 100,
+                spare_bytes,
+                mirror_count: 3,
+                is_seek_bound: false,
+            };
             assert_eq!(has_space_for_vote(Some(&report), Some(least)), expected, "{spare_bytes:?}, {least}");
         }
     }

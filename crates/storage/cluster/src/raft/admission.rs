@@ -21,6 +21,7 @@ pub(crate) struct Admission {
     engine: Arc<MetaEngine>,
     metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>,
     is_stalled: AtomicBool,
+    is_seek_bound: AtomicBool,
     /// The report of each other node that responded to its last poll.
     others: RwLock<BTreeMap<NodeId, MetadataReport>>,
 }
@@ -31,7 +32,14 @@ impl Admission {
         engine: Arc<MetaEngine>,
         metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>,
     ) -> Self {
-        Self { node, engine, metrics, is_stalled: AtomicBool::new(false), others: RwLock::default() }
+        Self {
+            node,
+            engine,
+            metrics,
+            is_stalled: AtomicBool::new(false),
+            is_seek_bound: AtomicBool::new(false),
+            others: RwLock::default(),
+        }
     }
 
     /// Returns whether all commands must be refused, because this node's log or flush cannot proceed.
@@ -67,7 +75,18 @@ impl Admission {
         let MetaSpace { stored_bytes, spare_bytes } = self.engine.space();
         let complete = self.engine.mirrors().into_iter().filter(|mirror| mirror.in_service && mirror.complete);
         let mirror_count = u8::try_from(complete.count()).unwrap_or(u8::MAX);
-        MetadataReport { is_stalled: self.is_stalled.load(Ordering::Relaxed), stored_bytes, spare_bytes, mirror_count }
+        MetadataReport {
+            is_stalled: self.is_stalled.load(Ordering::Relaxed),
+            stored_bytes,
+            spare_bytes,
+            mirror_count,
+            is_seek_bound: self.is_seek_bound.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Records [`MetadataReport::is_seek_bound`] for this node.
+    pub(crate) fn set_seek_bound(&self, is_seek_bound: bool) {
+        self.is_seek_bound.store(is_seek_bound, Ordering::Relaxed);
     }
 
     /// Returns the reports of the other nodes and of this one.

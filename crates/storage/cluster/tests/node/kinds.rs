@@ -104,3 +104,18 @@ async fn a_disk_of_another_node_is_added_with_its_kind() {
     second.close().await.unwrap();
     first.close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mirror_on_a_hard_disk_is_reported_once_it_outgrows_memory() {
+    for (kind, memory, expected) in [("hdd", 1, true), ("hdd", 1 << 30, false), ("ssd", 1, false)] {
+        let world = World::new(97);
+        let mut config = config(1);
+        config.cached_metadata_bytes_max = memory;
+        let node = world.try_open(&config).await.unwrap();
+        node.label_disk(&disk_at(&node.topology(), 1).to_string(), kind).await.unwrap();
+        node.engine().flush().await.unwrap();
+        world.let_rounds_pass().await;
+        assert_eq!(node.mirrors().reports()[&node.node()].is_seek_bound, expected, "{kind}, {memory} bytes");
+        node.close().await.unwrap();
+    }
+}

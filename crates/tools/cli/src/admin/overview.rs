@@ -36,6 +36,8 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
         writeln!(out, "objects have {} of data; {} of capacity is available", bytes(used), bytes(available))?;
     }
     out.extend(metadata(&seen.nodes));
+    let seek_bound = seen.nodes.iter().filter(|node| node.metadata.is_some_and(|metadata| metadata.seek_bound));
+    out.extend(hard_disk_hint(&Vec::from_iter(seek_bound.map(|node| node.id))));
     classes(&mut out, seen)?;
     writeln!(out, "data placement: {}", placement(seen))?;
     work(&mut out, "repair", "STOPPED by an operator", &seen.heal)?;
@@ -65,6 +67,19 @@ fn metadata(nodes: &[Node]) -> Option<String> {
     let (free, node, size) = spaces.min()?;
     let place = if nodes.len() == 1 { String::new() } else { format!(" on node {node}, which has the least") };
     Some(format!("metadata has {} on each mirror; {} of space is left for it{place}\n", bytes(size), bytes(free)))
+}
+
+/// Formats the line about the `nodes` whose metadata is on hard disks and too large for their memory, if there are any.
+fn hard_disk_hint(nodes: &[u64]) -> Option<String> {
+    let place = match nodes {
+        [] => return None,
+        [node] => format!("node {node}"),
+        _ => format!("nodes {}", Vec::from_iter(nodes.iter().map(u64::to_string)).join(", ")),
+    };
+    Some(format!(
+        "metadata on the hard disks of {place} has outgrown memory: expect only a few hundred PUTs per second to \
+         scattered keys (add SSDs or memory)\n"
+    ))
 }
 
 /// Writes one line for each storage class, unless the cluster's erasure code already describes the only one.
@@ -185,6 +200,13 @@ fn work(out: &mut String, what: &str, paused: &str, progress: &Progress) -> Resu
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_hint_about_hard_disks_names_the_nodes() {
+        assert_eq!(hard_disk_hint(&[]), None);
+        assert!(hard_disk_hint(&[2]).unwrap().contains("of node 2 has outgrown memory"));
+        assert!(hard_disk_hint(&[1, 3]).unwrap().contains("of nodes 1, 3 has outgrown memory"));
+    }
 
     #[test]
     fn only_a_clock_that_is_off_is_mentioned() {

@@ -261,7 +261,13 @@ fn with_metadata_faults(stalled: &[u64], full: &[u64]) -> Evidence {
         let spare_bytes = Some(if full.contains(&node) { 0 } else { 1 << 30 });
         (
             NodeId(node),
-            MetadataReport { is_stalled: stalled.contains(&node), stored_bytes: 1, spare_bytes, mirror_count: 3 },
+            MetadataReport {
+                is_stalled: stalled.contains(&node),
+                stored_bytes: 1,
+                spare_bytes,
+                mirror_count: 3,
+                is_seek_bound: false,
+            },
         )
     };
     let stops_writes = full.iter().any(|node| *node < 4 && !stalled.contains(node));
