@@ -177,11 +177,43 @@ pub enum Bug {
     DropBeforeDeletions,
     /// Injected bug: a layout leaves the deletion list although its tier has not confirmed the deletion.
     TierDeleteForgotten,
+    /// Injected bug: `PackBundle` does not compare the write that it replaces.
+    PackWithoutCompare,
+    /// Injected bug: `PackBundle` accepts a write that lacks a live member.
+    LiveMembersUnchecked,
+    /// Injected bug: the replaced write of a bundle is deleted without waiting for all nodes.
+    ReplacedIsRetired,
+    /// Injected bug: a reader does not look a member up again after a failed read.
+    MemberResolvedOnce,
+    /// Injected bug: a reader takes the old offset of a member to the new write, and skips the checksum.
+    ReaderKeepsOffset,
+    /// Injected bug: a bundle is packed into a write that lacks shards.
+    PackAtQuorum,
+    /// Injected bug: repair and the shard audit skip the writes of bundles.
+    BundlesLookRetired,
+    /// Injected bug: the garbage collection scan ignores the members in snapshots and forks.
+    MemberCopiesNotWalked,
+    /// Injected bug: the garbage collection scan takes the writes of bundles for unreferenced.
+    BundlesNotWalked,
+    /// Injected bug: a bundle is packed while it still takes members.
+    OpenBundlePacked,
+    /// Injected bug: a member that died while it was being packed counts as live.
+    PackRevivesDead,
+    /// Injected bug: packing keeps the present layout of a replaced write that was rewritten.
+    PackOverlooksForward,
+    /// Injected bug: the death of the last member does not retire the write of its bundle.
+    EmptyBundleKept,
+    /// Injected bug: an append drops the reference to a member and requests no garbage collection scan.
+    AppendNotNoted,
+    /// Injected bug: a member replaces an object and leaves its body record behind.
+    OldBodyKept,
+    /// Injected bug: a sparse bundle is not rewritten while the disks are full.
+    RewriteWithoutReserve,
 }
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 85] = [
+    pub const ALL: [Self; 101] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -267,6 +299,22 @@ impl Bug {
         Self::WalkOverlooksForwards,
         Self::DropBeforeDeletions,
         Self::TierDeleteForgotten,
+        Self::PackWithoutCompare,
+        Self::LiveMembersUnchecked,
+        Self::ReplacedIsRetired,
+        Self::MemberResolvedOnce,
+        Self::ReaderKeepsOffset,
+        Self::PackAtQuorum,
+        Self::BundlesLookRetired,
+        Self::MemberCopiesNotWalked,
+        Self::BundlesNotWalked,
+        Self::OpenBundlePacked,
+        Self::PackRevivesDead,
+        Self::PackOverlooksForward,
+        Self::EmptyBundleKept,
+        Self::AppendNotNoted,
+        Self::OldBodyKept,
+        Self::RewriteWithoutReserve,
     ];
 
     /// Returns whether this bug has been injected with [`Bug::inject`].

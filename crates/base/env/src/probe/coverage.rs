@@ -45,6 +45,12 @@ pub enum CoveragePoint {
     RunSpilled,
     /// Coverage point: a garbage collection scan narrows its range, because it cannot write a run.
     ScanNarrowed,
+    /// Coverage point: waiting members are packed into a bundle.
+    BundlePacked,
+    /// Coverage point: a bundle with dead members is rewritten.
+    BundleRewritten,
+    /// Coverage point: the read of a member starts again in another write.
+    MemberReadAgain,
     /// Coverage point: compaction empties and removes an extent.
     ExtentCompacted,
     /// Coverage point: a pass moves one key range out of sparse metadata packs.
@@ -57,7 +63,7 @@ pub enum CoveragePoint {
 
 impl CoveragePoint {
     /// All coverage points.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 28] = [
         Self::LeaderResumed,
         Self::StateTakenOver,
         Self::ProposedAgain,
@@ -79,6 +85,9 @@ impl CoveragePoint {
         Self::RetiredFreed,
         Self::RunSpilled,
         Self::ScanNarrowed,
+        Self::BundlePacked,
+        Self::BundleRewritten,
+        Self::MemberReadAgain,
         Self::ExtentCompacted,
         Self::PackRangeMoved,
         Self::DiskTakenOut,

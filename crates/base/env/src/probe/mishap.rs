@@ -14,6 +14,10 @@ pub enum Mishap {
     CopyCorrupted,
     /// The scratch file of a garbage collection scan loses its second half before the runs are merged.
     ScratchTruncated,
+    /// The packer leaves a live member out of a bundle.
+    MemberOmitted,
+    /// A reader pauses between the lookup of a member and its read.
+    ReaderPaused,
 }
 
 impl Mishap {
