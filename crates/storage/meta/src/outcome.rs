@@ -270,6 +270,12 @@ pub enum Refusal {
     /// The object's storage class is not a tier, so there is nothing to restore.
     #[error("the object is not stored at a tier")]
     NotArchived,
+    /// The bundle is still open, has no live member, or has another write than the one that the packer read.
+    #[error("the bundle changed concurrently")]
+    BundleChanged,
+    /// The command needs bundles, and bundling has not begun.
+    #[error("bundling has not begun")]
+    NotBundling,
 }
 
 impl Refusal {
@@ -309,6 +315,8 @@ impl Refusal {
             | Self::PoolInUse
             | Self::NotHome
             | Self::NotArchived
+            | Self::BundleChanged
+            | Self::NotBundling
             | Self::QuotaExceeded => true,
             Self::NoSuchBucket
             | Self::InvalidName

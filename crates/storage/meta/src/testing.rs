@@ -122,6 +122,7 @@ pub fn unreferenced_writes(view: &dyn View, step_size: usize) -> Result<(Hlc, Ve
         match candidate? {
             candidate if referenced.contains(&candidate) => {}
             Reference::Write(write_id) => writes.push(write_id),
+            Reference::Member(_) => break,
         }
     }
     Ok((scan.seen(), writes))

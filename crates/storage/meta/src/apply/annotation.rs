@@ -157,7 +157,7 @@ pub(super) fn attach(
             draft.put(key.tree(), keys::annotation_body(record.modified, name), &body);
             Body::Apart
         }
-        body @ (Body::Striped(_) | Body::Apart) => body,
+        body @ (Body::Striped(_) | Body::Apart | Body::Member(_)) => body,
     };
     draft.grow(key, signed(record.size), 0);
     draft.put_annotation(key.tree(), tree_key, &record);

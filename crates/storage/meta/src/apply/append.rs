@@ -3,6 +3,8 @@
 //! Appending requires a bucket that never had versioning, because only there may a version change. Both commands are a
 //! compare-and-swap on the version that the proposer read, because the new ETag and checksum are derived from it.
 
+use env::Bug;
+
 use super::draft::{Decision, Draft, ResultKey};
 use super::object::{Subject, check_precondition, supersede, time_above};
 use super::upload::check_size;
@@ -27,7 +29,7 @@ pub(super) fn stripe_body(draft: &mut Draft<'_>, command: &StripeBody) -> Decisi
         return Ok(Reply::Done);
     }
     let current = require_base(current, base)?;
-    if current.body != Body::Apart {
+    if !matches!(current.body, Body::Apart | Body::Member(_)) {
         return Err(Refusal::BaseChanged { size: Some(current.size) }.into());
     }
     if body.segment.size != current.stored_size() {
@@ -36,6 +38,9 @@ pub(super) fn stripe_body(draft: &mut Draft<'_>, command: &StripeBody) -> Decisi
     let segment = adopt(draft, (*bucket, key), (&current, body), *intent_epoch)?;
     let key = Key::of(*bucket, &record, key, None);
     version::remove_body(draft, &key, &current);
+    if !Bug::AppendNotNoted.is_injected() {
+        version::drop_member(draft, &current);
+    }
     draft.put(key.tree(), key.current(), &ObjectRecord { body: Body::Striped(vec![segment]), ..current });
     Ok(Reply::Done)
 }
@@ -98,7 +103,9 @@ fn with_part(
     let mut segments = match &current.body {
         Body::Striped(segments) => segments.clone(),
         Body::Inline(bytes) if bytes.is_empty() => Vec::new(),
-        Body::Inline(_) | Body::Apart => return Err(Refusal::BaseChanged { size: Some(current.size) }),
+        Body::Inline(_) | Body::Apart | Body::Member(_) => {
+            return Err(Refusal::BaseChanged { size: Some(current.size) });
+        }
     };
     if object.parts.is_empty() && !segments.is_empty() {
         let checksum = object.checksum.clone().filter(|checksum| checksum.kind() == ChecksumKind::FullObject);

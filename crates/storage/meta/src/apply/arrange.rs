@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use super::draft::{Decision, Draft};
 use super::version::{self, Key};
-use super::{lifecycle, manifest};
+use super::{bundle, lifecycle, manifest};
 use crate::keys;
 use crate::query::{self, PlacedVersion};
-use crate::record::{Body, BodyRecord, Current, EventObject, UnknownFields, VersionId, VersionName, VersionRecord};
+use crate::record::{Body, Current, EventObject, VersionId, VersionName, VersionRecord};
 
 /// An object version that may get another tree key when the command rearranges the versions of its key.
 pub(super) struct Candidate {
@@ -109,12 +109,11 @@ fn put(draft: &mut Draft<'_>, key: &Key<'_>, candidate: Candidate, tree_key: Vec
             }
         }
         (Body::Inline(bytes), None) if !bytes.is_empty() => {
-            let body = BodyRecord { bytes: bytes.clone(), unknown: UnknownFields::default() };
-            draft.put(key.tree(), keys::body(key.name, object.version), &body);
-            filled.push(keys::body(key.name, object.version));
-            object.body = Body::Apart;
+            let body_key = keys::body(key.name, object.version);
+            object.body = bundle::store_body(draft, key.tree(), body_key.clone(), bytes);
+            filled.extend((object.body == Body::Apart).then_some(body_key));
         }
-        (Body::Inline(_) | Body::Apart, None) => {}
+        (Body::Inline(_) | Body::Apart | Body::Member(_), None) => {}
     }
     draft.put(key.tree(), tree_key, &object);
     Ok(filled)

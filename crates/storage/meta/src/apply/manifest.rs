@@ -264,15 +264,20 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
 
 /// Retires an unreferenced write: removes its forward, and lists its present `layout` for deletion.
 pub(super) fn retire(draft: &mut Draft<'_>, write: &Write, layout: &Segment) {
-    if write.record.layout.is_some() {
-        if Bug::RetireOverlooksForward.is_injected() {
-            return;
-        }
-        draft.remove(TreeId::Internal, write.key.clone());
+    if write.record.layout.is_some() && Bug::RetireOverlooksForward.is_injected() {
+        return;
     }
+    remove_forward(draft, write);
     // An entry of the retire list may be freed without a confirmed deletion, because orphan collection finds the
     // remaining shards. A tier has no orphan collection.
     if layout.is_at_tier() { enter_deletion(draft, layout) } else { enter_retire_list(draft, layout) }
+}
+
+/// Removes the forward of a write, if it has one.
+pub(super) fn remove_forward(draft: &mut Draft<'_>, write: &Write) {
+    if write.record.layout.is_some() {
+        draft.remove(TreeId::Internal, write.key.clone());
+    }
 }
 
 /// Moves a layout to the retire list, where it waits until no reader needs its shards.

@@ -11,6 +11,7 @@
 //!   that are unreferenced once the copies are deleted.
 //! * `pool` sets storage classes and their pools, and `layout` switches a write to a copy in another pool. `transition`
 //!   changes the storage class of a version.
+//! * `bundle` makes members of small bodies, and packs and retires them.
 //! * `replica` writes versions from another store. `shadow` tracks which keys are still only in a migration source.
 //! * `event` and `restore_events` add events to the queues that `queue` creates and trims.
 //! * `binding` binds a bucket to a site or a backup, or pairs it with a bucket of another site. `receive` writes the
@@ -21,6 +22,7 @@ mod append;
 mod arrange;
 mod binding;
 mod bucket;
+mod bundle;
 mod copy;
 mod deleted_bucket;
 mod draft;
@@ -147,6 +149,11 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::FreeLayouts(command) => layout::free(&mut draft, command),
         Command::Transition(command) => transition::transition(&mut draft, command),
         Command::RestoreObject(command) => transition::restore(&mut draft, command),
+        Command::BeginBundling(command) => bundle::begin(&mut draft, command),
+        Command::PackBundle(command) => bundle::pack(&mut draft, command),
+        Command::RetireMembers(command) => bundle::retire(&mut draft, command),
+        Command::BundleBodies(command) => bundle::bundle_bodies(&mut draft, command),
+        Command::RestoreMember(command) => bundle::restore(&mut draft, command),
     };
     let decision = decision.and_then(|reply| binding::settle(&draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));

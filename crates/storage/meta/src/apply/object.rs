@@ -8,7 +8,7 @@ use env::{Bug, UnixMillis};
 use super::draft::{Decision, Draft, ResultKey};
 use super::quota::signed;
 use super::version::{self, Key, Replaced};
-use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest};
+use super::{KEY_SIZE_MAX, annotation, bundle, check_name, event, lifecycle, lock, manifest};
 use crate::command::{
     DeleteObject, DeleteVersion, EtagCondition, NewAnnotation, ObjectDetail, Precondition, PutObject, SetObjectDetail,
 };
@@ -17,8 +17,8 @@ use crate::level;
 use crate::outcome::{InvalidManifest, ObjectDeleted, ObjectPut, Refusal, Reply};
 use crate::query;
 use crate::record::{
-    Body, BodyRecord, Etag, Governance, Hlc, ObjectRecord, RememberedReply, Segment, UnknownFields, VersionId,
-    VersionName, VersionRecord, Versioning, WriteId,
+    Body, Etag, Governance, Hlc, ObjectRecord, RememberedReply, Segment, VersionId, VersionName, VersionRecord,
+    Versioning, WriteId,
 };
 use crate::view::{BucketId, TreeId};
 
@@ -69,7 +69,7 @@ pub(super) fn put(
 pub(super) fn check_body(object: &ObjectRecord, write: WriteId) -> std::result::Result<(), InvalidManifest> {
     let size = match &object.body {
         Body::Inline(bytes) => bytes.len() as u64,
-        Body::Apart => return Err(InvalidManifest::Size),
+        Body::Apart | Body::Member(_) => return Err(InvalidManifest::Size),
         Body::Striped(segments) => match segments.as_slice() {
             [Segment { write_id, size, .. }] if *write_id == write => *size,
             _ => return Err(InvalidManifest::WriteId),
@@ -98,7 +98,7 @@ pub(super) fn replace(
     Ok(put)
 }
 
-/// Makes `object` the current version in place of `current`. An inline body moves to a separate record. Returns the
+/// Makes `object` the current version in place of `current`. An inline body moves out of the record. Returns the
 /// version that this removes, if any. The caller must release its segments and annotations ([`version::retire`]).
 pub(super) fn supersede(
     draft: &mut Draft<'_>,
@@ -114,16 +114,15 @@ pub(super) fn supersede(
     if was_noted {
         draft.remove(key.tree(), keys::null_version(key.name));
     }
-    match (&object.body, &removed) {
-        (Body::Inline(bytes), _) if !bytes.is_empty() => {
-            // Storing the new body overwrites that of `removed`, if any: both are the null version and have the same
-            // body key.
-            let body = BodyRecord { bytes: bytes.clone(), unknown: UnknownFields::default() };
-            draft.put(key.tree(), keys::body(key.name, object.version), &body);
-            object.body = Body::Apart;
-        }
-        (_, Some(removed)) => version::remove_body(draft, key, removed),
-        (_, None) => {}
+    if let Body::Inline(bytes) = &object.body
+        && !bytes.is_empty()
+    {
+        object.body = bundle::store_body(draft, key.tree(), keys::body(key.name, object.version), bytes);
+    }
+    // A new body record has overwritten that of `removed`: both are the null version and have the same body key.
+    let is_overwritten = object.body == Body::Apart || (Bug::OldBodyKept.is_injected() && object.member().is_some());
+    if let Some(removed) = removed.as_ref().filter(|_| !is_overwritten) {
+        version::remove_body(draft, key, removed);
     }
     draft.put(key.tree(), key.current(), &object);
     lifecycle::enter_current(draft, key, &object);

@@ -199,6 +199,7 @@ fn has_its_size(object: &ObjectRecord) -> bool {
     let parts = || object.parts.iter().map(|part| part.size);
     match &object.body {
         Body::Inline(bytes) => object.parts.is_empty() && bytes.len() as u64 == object.stored_size(),
+        Body::Member(_) => false,
         _ if object.parts.is_empty() => segments.eq([object.stored_size()]),
         _ => segments.eq(parts().map(stored)) && parts().sum::<u64>() == object.size,
     }

@@ -256,12 +256,21 @@ pub(super) fn own(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord, t
     object.segments().iter().try_for_each(|segment| manifest::move_name(draft, segment, key.tree(), tree_key))
 }
 
-/// Drops a removed object's references to its segments, and deletes its annotations.
+/// Drops a removed object's references to its segments or its member, and deletes its annotations.
 pub(super) fn retire(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<()> {
     for segment in object.segments() {
         manifest::drop_name(draft, segment, key.copied)?;
     }
+    drop_member(draft, object);
     annotation::retire_all(draft, key, object)
+}
+
+/// Drops an object's reference to its member, if it has one. Only a garbage collection scan can tell whether it was the
+/// last reference.
+pub(super) fn drop_member(draft: &mut Draft<'_>, object: &ObjectRecord) {
+    if object.member().is_some() {
+        draft.state.unreferenced_since = Some(draft.now());
+    }
 }
 
 /// Removes the separate body record of a removed object, if it has one.

@@ -5,6 +5,7 @@
 
 mod annotation;
 mod bucket;
+mod bundle;
 mod class;
 mod copy;
 mod event;
@@ -29,6 +30,7 @@ pub use self::bucket::{
     CONFIGURATION_SIZE_MAX, ChangeBucketConfiguration, CreateBucket, DeleteBucket, Expire, Lifecycle,
     SetBucketConfiguration, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle, StepLifecycle,
 };
+pub use self::bundle::{BeginBundling, BundleBodies, PackBundle, RestoreMember, RetireMembers};
 pub use self::class::{ClassChange, DropPool, FreeLayouts, SealPool, SetClass, SetPoolTable, SwitchLayout};
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
 pub use self::event::{Cause, Caused, EVENT_STEP_MAX, QueueCommand, Transfer};
@@ -193,6 +195,16 @@ pub enum Command {
     Transition(Transition),
     /// Returns [`Reply::Restored`](crate::Reply::Restored).
     RestoreObject(RestoreObject),
+    /// Returns [`Reply::Done`](crate::Reply::Done), also if bundling has begun already.
+    BeginBundling(BeginBundling),
+    /// Returns [`Reply::Done`](crate::Reply::Done).
+    PackBundle(Box<PackBundle>),
+    /// Returns [`Reply::Done`](crate::Reply::Done), also for members that are retired already.
+    RetireMembers(RetireMembers),
+    /// Returns [`Reply::Done`](crate::Reply::Done).
+    BundleBodies(BundleBodies),
+    /// Returns [`Reply::Done`](crate::Reply::Done), also if the member waits already or is retired.
+    RestoreMember(RestoreMember),
 }
 
 /// The log position and times with which a command is applied. Identical on every replica.

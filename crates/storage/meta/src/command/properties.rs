@@ -4,7 +4,9 @@
 //! replayed: the columns that apply reads (quota, bound, event and shadow) must never change for a released command.
 
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
-use crate::level::{CLASSES, EVENTS, FIRST, FeatureLevel, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES};
+use crate::level::{
+    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES,
+};
 use crate::record::{EventKind, WriteId};
 use crate::view::BucketId;
 
@@ -266,6 +268,16 @@ fn properties(command: &Command) -> Properties<'_> {
             (CLASSES,       Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::RestoreObject(_) =>
             (CLASSES,       Once,  NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Unaffected),
+
+        // Bundles. Their commands may use the reserve, because packing frees metadata space.
+        C::BeginBundling(_) | C::RetireMembers(_) =>
+            (BUNDLES,       Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::PackBundle(_) =>
+            (BUNDLES,       Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::BundleBodies(_) =>
+            (BUNDLES,       Retry, NoAdds, Exempt,  Allowed, NoCause, Quiet,   Plain,    Unaffected),
+        C::RestoreMember(_) =>
+            (BUNDLES,       Retry, Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
 
         // Cluster state.
         C::SetTable(_) | C::SetDocument(_) =>

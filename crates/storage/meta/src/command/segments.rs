@@ -25,6 +25,7 @@ impl Command {
                 std::iter::once(&mut put.put.object).chain(annotations).flat_map(segments_of).collect()
             }
             Self::SwitchLayout(switch) => vec![&mut switch.layout],
+            Self::PackBundle(pack) => vec![&mut pack.segment],
             Self::Caused(caused) => caused.command.segments_mut(),
             Self::CreateBucket(_)
             | Self::DeleteBucket(_)
@@ -78,7 +79,11 @@ impl Command {
             | Self::DropPool(_)
             | Self::FreeLayouts(_)
             | Self::Transition(_)
-            | Self::RestoreObject(_) => Vec::new(),
+            | Self::RestoreObject(_)
+            | Self::BeginBundling(_)
+            | Self::RetireMembers(_)
+            | Self::BundleBodies(_)
+            | Self::RestoreMember(_) => Vec::new(),
         }
     }
 }
@@ -92,6 +97,6 @@ fn received_segments(received: &mut Received) -> Vec<&mut Segment> {
 fn segments_of(record: &mut ObjectRecord) -> Vec<&mut Segment> {
     match &mut record.body {
         Body::Striped(segments) => segments.iter_mut().collect(),
-        Body::Inline(_) | Body::Apart => Vec::new(),
+        Body::Inline(_) | Body::Apart | Body::Member(_) => Vec::new(),
     }
 }

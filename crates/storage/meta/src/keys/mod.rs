@@ -3,6 +3,7 @@
 //! A key is a kind byte followed by components, encoded so that byte order is listing order. A variable-length
 //! component is escaped, and ends with a terminator unless it is the last.
 
+mod bundle;
 mod catalog;
 mod class;
 mod events;
@@ -16,6 +17,7 @@ mod uploads;
 
 use crate::record::{Hlc, UploadId};
 
+pub(crate) use self::bundle::{BUNDLES, WAITING, bundle, parse_bundle, parse_waiting, waiting, waiting_in};
 pub(crate) use self::catalog::{
     bucket, bucket_documents, bucket_name, buckets, configuration, fork, forks_of, parse_bucket, snapshot, snapshots_of,
 };
@@ -30,7 +32,7 @@ pub(crate) use self::internal::{
     retired_segments, state, upload_result, usage, write, write_result, writes,
 };
 pub(crate) use self::objects::{
-    annotation, annotation_body, annotation_prefix, body, is_annotation, is_object, is_version, names_writes,
+    annotation, annotation_body, annotation_prefix, bodies, body, is_annotation, is_object, is_version, names_writes,
     naming_ranges, null_version, object, objects_start, parse_annotation, parse_object, parse_version, version,
     version_prefix, versions_of,
 };

@@ -42,6 +42,11 @@ pub(crate) fn body(key: &str, version: Option<VersionId>) -> Vec<u8> {
     tree_key
 }
 
+/// Returns the tree key range of the bodies of small objects.
+pub(crate) fn bodies() -> Range<Vec<u8>> {
+    vec![BODY]..vec![BODY + 1]
+}
+
 /// Returns whether a tree key belongs to a current object.
 pub(crate) fn is_object(key: &[u8]) -> bool {
     key.first() == Some(&OBJECT)

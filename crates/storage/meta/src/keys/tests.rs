@@ -203,6 +203,8 @@ fn golden_keys() {
         (class(StorageClass::Glacier), "4f0006".to_owned()),
         (pool(PoolId(0x102)), "4f010102".to_owned()),
         (deletion(DeletionId { pool: PoolId(3), index: 4, layout: WriteId(5) }), format!("610003{:016x}{:032x}", 4, 5)),
+        (bundle(crate::record::BundleId(0x102)), "64 0000000000000102".to_owned()),
+        (waiting(crate::record::MemberId(0x10203)), "65 0000000000010203".to_owned()),
         (fence(GroupId(7)), "45 00000007".to_owned()),
         (write_result(write), format!("46 00 {write_hex}")),
         (upload_result(BucketId(3), id), "46 01 0000000000000003 0123456789abcdef 0002".to_owned()),

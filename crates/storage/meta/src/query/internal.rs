@@ -151,7 +151,7 @@ pub fn write_record(view: &dyn View, write_id: WriteId) -> Result<Option<WriteRe
 }
 
 /// Returns the bucket and key of the version or annotation that last referenced this write, or the write of this
-/// layout. Returns `None` for a part, a retired segment or an unknown id.
+/// layout. Returns `None` for a part, a bundle, a retired segment or an unknown id.
 ///
 /// # Errors
 ///
@@ -275,7 +275,7 @@ pub(super) fn read_segments(view: &dyn View, owner: &WriteRecord) -> Result<Vec<
     let segments = match owner.tree {
         TreeId::Objects(_) => read(view, owner.tree, &owner.key)?.map(|object: ObjectRecord| match object.body {
             Body::Striped(segments) => segments,
-            Body::Inline(_) | Body::Apart => Vec::new(),
+            Body::Inline(_) | Body::Apart | Body::Member(_) => Vec::new(),
         }),
         TreeId::Uploads(_) => read(view, owner.tree, &owner.key)?.map(|part: PartRecord| vec![part.segment]),
         TreeId::Internal => read(view, owner.tree, &owner.key)?.map(|retired: RetiredRecord| vec![retired.segment]),

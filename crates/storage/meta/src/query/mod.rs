@@ -2,6 +2,7 @@
 
 mod annotation;
 mod bucket;
+mod bundle;
 mod changes;
 mod class;
 mod events;
@@ -37,6 +38,11 @@ pub use bucket::{
     Bucket, BucketPage, bucket, bucket_by_id, bucket_configuration, draining_buckets, forks, list_buckets,
     list_buckets_and_deleted, nearest_relatives, snapshots,
 };
+pub use bundle::{
+    MemberPlace, PackedPlace, UnbundledBody, bundle, bundle_layout, bundles, bundling, member_place, packed_body,
+    unbundled_bodies, waiting_bundles, waiting_members,
+};
+pub(crate) use bundle::{is_unbundled, waiting_member};
 pub use changes::{ChangePage, ChangedKey, KeySelection, changed_keys, differ, is_same_key};
 pub use class::{Classes, classes, pool_table};
 pub(crate) use events::{entries, horizon};
@@ -54,6 +60,7 @@ pub use list_objects::{ListObjects, ObjectEntry, ObjectPage, list_objects};
 pub use list_uploads::{ListUploads, UploadEntry, UploadPage, list_uploads};
 pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, list_versions};
 pub use manifests::Manifests;
+pub(crate) use object::with_body_at;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};
 pub use pair::{has_receipt, receipt_count, version_fingerprint};
 pub use reference::{Reference, candidates};

@@ -8,7 +8,8 @@ use crate::record::{Body, BodyRecord, ObjectRecord};
 use crate::summary::Summary;
 use crate::view::{BucketId, TreeId, View, read};
 
-/// Returns the current version of `key`, with a small body loaded. The body is [`Body::Inline`] or [`Body::Striped`].
+/// Returns the current version of `key`, with the body loaded if it is in the bucket's tree. The body is never
+/// [`Body::Apart`].
 ///
 /// # Errors
 ///
@@ -25,7 +26,7 @@ pub(super) fn with_body(view: &dyn View, bucket: BucketId, key: &str, object: Ob
 }
 
 /// Loads the body of an object or annotation from `tree_key`, if it is stored in a separate record.
-pub(super) fn with_body_at(
+pub(crate) fn with_body_at(
     view: &dyn View,
     tree: TreeId,
     tree_key: &[u8],

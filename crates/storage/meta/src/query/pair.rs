@@ -8,7 +8,7 @@ use env::Bug;
 use super::{PlacedVersion, annotations, placed_version};
 use crate::error::Result;
 use crate::keys;
-use crate::record::{MarkerRecord, ObjectRecord, Record, VersionName, VersionRecord};
+use crate::record::{Body, MarkerRecord, ObjectRecord, Record, VersionName, VersionRecord};
 use crate::view::{BucketId, TreeId, View};
 
 /// Returns a hash of a version's position, record and annotations, excluding its data, `noncurrent_since` and
@@ -28,7 +28,9 @@ pub fn version_fingerprint(view: &dyn View, bucket: BucketId, key: &str, name: V
         VersionRecord::Marker(marker) => add(&MarkerRecord { noncurrent_since: None, ..marker }.encode()),
         VersionRecord::Object(object) => {
             let all = if 0 < object.annotations { annotations(view, bucket, (key, name))? } else { Vec::new() };
-            add(&ObjectRecord { noncurrent_since: None, transitioned_to: None, ..object }.encode());
+            // The conversion of a body into a member does not change the version.
+            let body = if object.member().is_some() { Body::Apart } else { object.body };
+            add(&ObjectRecord { body, noncurrent_since: None, transitioned_to: None, ..object }.encode());
             for (name, annotation) in all {
                 add(name.as_bytes());
                 add(&annotation.encode());

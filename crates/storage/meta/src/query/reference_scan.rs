@@ -3,6 +3,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::{Bound, Range};
 
+use env::Bug;
+
 use super::reference::{Reference, references_of};
 use super::{draining_buckets, nearest_relatives};
 use crate::error::{Error, Result};
@@ -85,6 +87,9 @@ impl ReferenceScan {
                 if let Some(value) = after {
                     progress.added = progress.added.plus(&summarize(&key, &value));
                     references_of(stretch.tree, &key, &value, found)?;
+                    if Bug::MemberCopiesNotWalked.is_injected() && stretch.relative.is_some() {
+                        found.pop_if(|reference| matches!(reference, Reference::Member(_)));
+                    }
                 }
             }
             stretch.check_sums(view, progress)?;

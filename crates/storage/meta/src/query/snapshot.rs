@@ -8,7 +8,7 @@ use super::bucket::{Bucket, require};
 use super::{decode_version, scan};
 use crate::error::Result;
 use crate::keys;
-use crate::record::{Body, Hlc, SnapshotRecord, StateRecord, WriteId};
+use crate::record::{Body, Hlc, MemberId, SnapshotRecord, StateRecord, WriteId};
 use crate::view::{BucketId, TreeId, View, decode, read};
 
 /// A snapshot.
@@ -94,6 +94,7 @@ pub fn exclusive_bytes(
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum BodyId {
     Write(WriteId),
+    Member(MemberId),
     /// A body stored in the metadata, identified by its timestamp and size.
     Small(Hlc, u64),
 }
@@ -106,6 +107,7 @@ fn bodies(tree: TreeId, key: &[u8], value: Option<Bytes>) -> Result<Vec<(BodyId,
         Body::Striped(segments) => {
             segments.iter().map(|segment| (BodyId::Write(segment.write_id), segment.size)).collect()
         }
+        Body::Member(member) => vec![(BodyId::Member(*member), object.size)],
         Body::Inline(_) | Body::Apart => vec![(BodyId::Small(object.modified, object.size), object.size)],
     })
 }

@@ -7,7 +7,7 @@ use env::{Bug, UnixMillis};
 use placement::{Epoch, GroupId, PoolId};
 use serde::{Deserialize, Serialize};
 
-use super::{Hlc, Record, Segment, StorageClass, UnknownFields, WriteId};
+use super::{BundleId, Bundling, Hlc, Record, Segment, StorageClass, UnknownFields, WriteId};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::CodecError;
 use crate::keys;
@@ -35,7 +35,7 @@ pub struct StateRecord {
     pub upload_results: u64,
     /// The feature level: which commands, rules and formats are in use; see [`level`].
     pub level: FeatureLevel,
-    /// The time of the last command that may have left a write unreferenced without retiring it; `None` once a garbage
+    /// The time of the last command that may have left a write or a member unreferenced; `None` once a garbage
     /// collection scan has covered that command.
     pub unreferenced_since: Option<Hlc>,
     /// The first write whose manifest may still be only in the record that references it, as was the case before
@@ -45,6 +45,8 @@ pub struct StateRecord {
     pub snapshots: u64,
     /// The pool that was opened last.
     pub last_pool: PoolId,
+    /// The counter and the totals of members; `None` until bundling begins.
+    pub bundling: Option<Bundling>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
@@ -71,6 +73,7 @@ impl Default for StateRecord {
             ungathered: None,
             snapshots: 0,
             last_pool: PoolId::FIRST,
+            bundling: None,
             unknown: UnknownFields::default(),
         }
     }
@@ -122,8 +125,8 @@ pub struct PinnedWrite {
 pub struct WriteRecord {
     /// The tree of the record that last referenced the write.
     pub tree: TreeId,
-    /// The key of the record that last referenced the write: an object, an annotation, a part or a retired segment.
-    /// For a later layout, it is the key of the forward.
+    /// The key of the record that last referenced the write: an object, an annotation, a part, a bundle or a retired
+    /// segment. For a later layout, it is the key of the forward.
     pub key: Bytes,
     /// The write's manifest. `None` if only the referencing record has it: for writes from before
     /// [`level::OWN_MANIFESTS`], for retired writes and for forwards.
@@ -163,18 +166,26 @@ impl WriteRecord {
 
     /// Returns whether the entry is on the retire list or on a deletion list, so that its shards are to be deleted.
     pub fn is_retired(&self) -> bool {
-        self.tree == TreeId::Internal && self.rewritten_write().is_none()
+        !self.is_referenced() && self.rewritten_write().is_none()
     }
 
     /// Returns whether repair, rebuilding and the shard audit maintain the shards of the entry.
     pub fn is_maintained(&self) -> bool {
+        if Bug::BundlesLookRetired.is_injected() && self.bundle().is_some() {
+            return false;
+        }
         if Bug::LayoutsLookRetired.is_injected() { self.is_referenced() } else { !self.is_retired() }
     }
 
-    /// Returns whether the entry is that of a write that objects or parts may reference. That is false for a retired
-    /// entry, and for the entry of a later layout.
+    /// Returns whether the entry is that of a write that objects, parts or a bundle may reference. That is false for a
+    /// retired entry, and for the entry of a later layout.
     pub fn is_referenced(&self) -> bool {
-        self.tree != TreeId::Internal
+        self.tree != TreeId::Internal || self.bundle().is_some()
+    }
+
+    /// Returns the bundle whose members the write holds, if it is the write of a bundle.
+    pub fn bundle(&self) -> Option<BundleId> {
+        keys::parse_bundle(&self.key).filter(|_| self.tree == TreeId::Internal)
     }
 
     /// Returns the write whose bytes the layout holds, if the entry is that of a later layout.
@@ -226,6 +237,7 @@ impl Record for StateRecord {
         fields.option(8, self.ungathered.as_ref());
         fields.option(9, Some(&self.snapshots).filter(|count| **count != 0));
         fields.option(10, self.has_pools().then_some(&self.last_pool));
+        fields.option(11, self.bundling.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -252,6 +264,7 @@ impl Record for StateRecord {
             Some(PoolId::FIRST) => return Err(CodecError::NotCanonical("pool 0 as the last pool")),
             pool => pool.unwrap_or_default(),
         };
+        let bundling = fields.option(11)?;
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             clock,
@@ -265,6 +278,7 @@ impl Record for StateRecord {
             ungathered,
             snapshots,
             last_pool,
+            bundling,
             unknown,
         })
     }

@@ -5,6 +5,7 @@
 
 mod binding;
 mod bucket;
+mod bundle;
 mod checksum;
 mod class;
 mod coding;
@@ -37,6 +38,9 @@ pub(crate) use binding::ReceiptRecord;
 pub(crate) use bucket::LIFECYCLE_RULES;
 pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord};
 pub use bucket::{BucketRecord, ConfigurationKind, LIFECYCLE_DOCUMENT, Versioning};
+pub use bundle::{
+    BUNDLE_WIDTH, BundleId, BundleRecord, Bundling, MEMBER_CHECKSUM_SIZE, MemberId, PackedMember, UNBUNDLED_SIZE_MAX,
+};
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumKind};
 pub use class::{ClassRecord, DeletionId, DiskPool, Medium, POOLS_MAX, PoolRecord, PoolState, StorageClass, TierPool};
 pub use coding::{Coding, TierLayout};

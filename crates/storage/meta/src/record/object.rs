@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::{
-    Checksum, EncryptionRecord, Etag, Hlc, Record, Segment, StorageClass, UnknownFields, VersionId, VersionLock,
+    Checksum, EncryptionRecord, Etag, Hlc, MemberId, Record, Segment, StorageClass, UnknownFields, VersionId,
+    VersionLock,
 };
 use crate::codec::{Collection, FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
@@ -67,6 +68,8 @@ pub enum Body {
     Apart,
     /// The data is on the disks, as consecutive segments. A multipart object has one segment per part, in part order.
     Striped(Vec<Segment>),
+    /// The data is a member of a bundle. Only apply creates this body, so commands that carry it are refused.
+    Member(MemberId),
 }
 
 /// One part of a multipart object.
@@ -120,6 +123,7 @@ const NONCURRENT_SINCE: u8 = 20;
 const WAS_WHOLE: u8 = 40;
 const ANNOTATIONS: u8 = 41;
 const TRANSITIONED_TO: u8 = 42;
+const MEMBER: u8 = 43;
 
 impl Record for ObjectRecord {
     const KIND: u8 = 0x10;
@@ -139,6 +143,7 @@ impl Record for ObjectRecord {
             Body::Inline(bytes) => fields.bytes(INLINE, bytes),
             Body::Striped(segments) => fields.value(STRIPED, segments),
             Body::Apart => fields.bytes(APART, &[]),
+            Body::Member(_) => {}
         }
         fields.option(VERSION, self.version.as_ref());
         fields.option(ACL, self.acl.as_ref());
@@ -151,6 +156,7 @@ impl Record for ObjectRecord {
             fields.value(ANNOTATIONS, &self.annotations);
         }
         fields.option(TRANSITIONED_TO, self.transitioned_to.as_ref());
+        fields.option(MEMBER, self.member().map(|member| member.0).as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -162,10 +168,10 @@ impl Record for ObjectRecord {
         let tags = fields.collection(TAGS)?;
         let parts = fields.collection(PARTS)?;
         let body = match (fields.bytes(INLINE)?, fields.option(STRIPED)?, fields.bytes(APART)?) {
-            (Some(bytes), None, None) => Body::Inline(encoded.slice_ref(bytes)),
-            (None, Some(segments), None) => Body::Striped(segments),
-            (None, None, Some([])) => Body::Apart,
-            (None, None, None) => return Err(CodecError::Missing(INLINE)),
+            (Some(bytes), None, None) => Some(Body::Inline(encoded.slice_ref(bytes))),
+            (None, Some(segments), None) => Some(Body::Striped(segments)),
+            (None, None, Some([])) => Some(Body::Apart),
+            (None, None, None) => None,
             _ => return Err(CodecError::Invalid("body")),
         };
         let version = fields.option(VERSION)?;
@@ -180,6 +186,12 @@ impl Record for ObjectRecord {
             Some(count) => count,
         };
         let ObjectHead { size, modified, etag, storage_class, checksum, transitioned_to } = head.finish(&mut fields)?;
+        let body = match (body, fields.option(MEMBER)?) {
+            (Some(body), None) => body,
+            (None, Some(number)) => Body::Member(MemberId(number)),
+            (None, None) => return Err(CodecError::Missing(INLINE)),
+            (Some(_), Some(_)) => return Err(CodecError::Invalid("body")),
+        };
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             size,
@@ -261,7 +273,7 @@ fn effective_class(specified: Option<&str>, transitioned_to: Option<StorageClass
     transitioned_to.unwrap_or_else(|| StorageClass::of(specified))
 }
 
-/// The body of a small object.
+/// The body of a small object, or of a member that waits to be packed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BodyRecord {
     /// The bytes of the small object's body; as many as the object's record says.
@@ -334,8 +346,16 @@ impl ObjectRecord {
     /// Returns the segments of a striped body; empty for any other body.
     pub fn segments(&self) -> &[Segment] {
         match &self.body {
-            Body::Inline(_) | Body::Apart => &[],
+            Body::Inline(_) | Body::Apart | Body::Member(_) => &[],
             Body::Striped(segments) => segments,
+        }
+    }
+
+    /// Returns the member that holds the body, if the body is one.
+    pub fn member(&self) -> Option<MemberId> {
+        match self.body {
+            Body::Member(member) => Some(member),
+            Body::Inline(_) | Body::Apart | Body::Striped(_) => None,
         }
     }
 }

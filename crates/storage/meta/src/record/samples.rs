@@ -110,6 +110,7 @@ pub(crate) fn object() -> impl Strategy<Value = ObjectRecord> {
         vec(any::<u8>(), 0..300).prop_map(|bytes| Body::Inline(bytes.into())),
         vec(segment(), 0..3).prop_map(Body::Striped),
         Just(Body::Apart),
+        any::<u64>().prop_map(|number| Body::Member(super::MemberId(number))),
     ];
     let head = (any::<u64>(), hlc(), etag(), option::of(any::<String>()), option::of(checksum()));
     let body = (body, option::of(version_id()));

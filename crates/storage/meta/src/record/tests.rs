@@ -102,6 +102,13 @@ proptest! {
     }
 
     #[test]
+    fn bundles_are_canonical(members: std::collections::BTreeMap<u8, (u32, bool)>, since: Option<u64>, added: [u8; 3], damage in Damage::any()) {
+        let members = members.into_iter().map(|(position, (size, is_dead))| (position, PackedMember { size, is_dead }));
+        let (dead_since, unknown) = (since.map(UnixMillis), UnknownFields::default());
+        check(&BundleRecord { write_id: WriteId(7), members: members.collect(), dead_since, unknown }, &added, damage);
+    }
+
+    #[test]
     fn parts_are_canonical(record in uploaded_part(), added: [u8; 3], damage in Damage::any()) {
         check(&record, &added, damage);
         prop_assert_eq!(PartRecord::decode_size(&record.encode()), Ok((record.size(), record.modified)));
@@ -163,7 +170,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_bytes_never_panic(bytes: Vec<u8>, kind in prop::sample::select(vec![0x02, 0x10, 0x20, 0x21, 0x41, 0x46])) {
+    fn arbitrary_bytes_never_panic(bytes: Vec<u8>, kind in prop::sample::select(vec![0x02, 0x10, 0x20, 0x21, 0x41, 0x46, 0x64])) {
         let mut framed = vec![kind, 1];
         framed.extend_from_slice(&bytes);
         for bytes in [Bytes::from(bytes), Bytes::from(framed)] {
@@ -452,6 +459,7 @@ fn golden_records() {
     check_golden(&document, "4901 07 0102 080123456789abcdef 0176");
     let state = StateRecord {
         last_pool: placement::PoolId::FIRST,
+        bundling: None,
         clock: time,
         next_bucket: 1,
         intent_epoch: IntentEpoch(3),

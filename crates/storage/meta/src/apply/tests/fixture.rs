@@ -17,9 +17,9 @@ use crate::level::{self, FeatureLevel};
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::query;
 use crate::record::{
-    Body, Coding, Etag, Hlc, IntentEpoch, ObjectRecord, PartRecord, PinnedWrite, Record, RetiredRecord, Segment,
-    StateRecord, StripeSlot, UnknownFields, UploadId, UploadRecord, VersionId, VersionName, VersionRecord, WriteId,
-    WriteRecord,
+    Body, BundleId, Coding, Etag, Hlc, IntentEpoch, ObjectRecord, PartRecord, PinnedWrite, Record, RetiredRecord,
+    Segment, StateRecord, StripeSlot, UnknownFields, UploadId, UploadRecord, VersionId, VersionName, VersionRecord,
+    WriteId, WriteRecord,
 };
 use crate::testing::MemoryView;
 use crate::view::{BucketId, Edit, TreeId, View};
@@ -237,7 +237,7 @@ pub(super) fn segment(write_id: WriteId, size: u64) -> Segment {
     }
 }
 
-fn put_object(bucket: BucketId, key: &str, write_id: WriteId, size: u64, body: Body) -> PutObject {
+pub(super) fn put_object(bucket: BucketId, key: &str, write_id: WriteId, size: u64, body: Body) -> PutObject {
     let object = ObjectRecord::plain(size, Etag::Md5(write_id.0.to_be_bytes()), body);
     let precondition = Precondition::default();
     PutObject { bucket, key: key.to_owned(), object, precondition, write_id, intent_epoch: IntentEpoch(0) }
@@ -316,6 +316,13 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
 
     let (mut referenced, mut repairs) = (BTreeSet::new(), BTreeSet::new());
     let names = names(view);
+    for (bundle, record) in query::bundles(view, BundleId(0), usize::MAX).unwrap() {
+        let entry = &index[&record.write_id];
+        assert_eq!(entry.bundle(), Some(bundle));
+        referenced.insert(record.write_id);
+        repairs.extend(missing_of(entry.manifest.as_ref().unwrap()));
+    }
+    assert!(index.iter().all(|(write_id, entry)| entry.bundle().is_none() || referenced.contains(write_id)));
     let mut counts: BTreeMap<WriteId, usize> = BTreeMap::new();
     names.iter().for_each(|name| *counts.entry(name.segment.write_id).or_default() += 1);
     for Name { tree, key, segment, is_snapshot, copied } in names {

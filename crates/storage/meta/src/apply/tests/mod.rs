@@ -2,6 +2,8 @@
 
 mod annotation;
 mod bucket;
+mod bundle;
+mod bundle_history;
 mod encryption;
 mod expiry;
 mod fixture;

@@ -617,7 +617,7 @@ fn content(object: &ObjectRecord) -> (Option<&'static str>, Vec<WriteId>) {
     match &object.body {
         Body::Inline(bytes) => (BODIES.into_iter().find(|body| body.as_bytes() == bytes), Vec::new()),
         Body::Striped(segments) => (None, writes(segments)),
-        Body::Apart => panic!("a body is missing"),
+        Body::Apart | Body::Member(_) => panic!("a body is missing"),
     }
 }
 
