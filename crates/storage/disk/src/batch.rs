@@ -18,6 +18,8 @@ static ZEROS: [u8; BATCH_UNIT] = [0; BATCH_UNIT];
 /// An operation for the disk's writer.
 pub(crate) enum Task {
     Put(Shard),
+    /// A shard that replaces more than its own size, and may therefore use half of the reserve.
+    PutInReserve(Shard),
     Delete(Vec<ShardIdentity>),
     /// Compaction: rewrites a shard if its current record is still the one at `source`.
     Move {
@@ -49,6 +51,7 @@ pub(crate) struct Job {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Shard,
+    ShardInReserve,
     Copy,
     Tombstone,
 }
@@ -61,6 +64,7 @@ impl Task {
         let tombstone_size = Layout::tombstone().size as u64;
         match self {
             Self::Put(shard) => Some((shard_size(shard), Purpose::Shard)),
+            Self::PutInReserve(shard) => Some((shard_size(shard), Purpose::ShardInReserve)),
             Self::Move { shard, .. } => Some((shard_size(shard), Purpose::Copy)),
             Self::Delete(identities) => Some((identities.len() as u64 * tombstone_size, Purpose::Tombstone)),
             Self::MoveTombstone { .. } => Some((tombstone_size, Purpose::Tombstone)),
@@ -107,7 +111,7 @@ impl Batch {
             Ok(entry.is_some_and(|entry| entry.state == state && entry.position == source))
         };
         match task {
-            Task::Put(shard) => {
+            Task::Put(shard) | Task::PutInReserve(shard) => {
                 self.add_shard(shard);
                 self.appends += 1;
                 self.appended_bytes += shard.framed.payload().len() as u64;

@@ -94,7 +94,7 @@ impl Writer {
     /// Returns the allocated bytes that a record must leave free, so that tombstones still fit on a full disk.
     fn margin(&self, purpose: Purpose) -> u64 {
         match purpose {
-            Purpose::Shard | Purpose::Copy => self.device.sizes.margin,
+            Purpose::Shard | Purpose::ShardInReserve | Purpose::Copy => self.device.sizes.margin,
             Purpose::Tombstone => 0,
         }
     }
@@ -280,15 +280,17 @@ impl Writer {
 impl Device {
     /// Refuses to allocate extent space for a new shard if that would use the reserved free space.
     fn admit(&self, growth: u64, purpose: Purpose) -> Result<()> {
-        if purpose != Purpose::Shard {
-            return Ok(());
-        }
+        let kept_free = match purpose {
+            Purpose::Shard => self.reserve(),
+            Purpose::ShardInReserve => self.reserve() / 2,
+            Purpose::Copy | Purpose::Tombstone => return Ok(()),
+        };
         let space = self.files.space(&self.directory);
         let space = space.map_err(|error| self.io_error("statfs", self.directory.clone(), error))?;
-        if space.available < growth + self.reserve() {
+        if space.available < growth + kept_free {
             return Err(self.refuse());
         }
-        self.set_full(false);
+        self.set_full(space.available < growth + self.reserve());
         Ok(())
     }
 

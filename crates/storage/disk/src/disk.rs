@@ -188,6 +188,17 @@ impl Disk {
         self.outcome(waiting).await
     }
 
+    /// Stores `shard` as [`Disk::append`] does, but may use half of the reserve. The caller must delete larger shards
+    /// afterwards.
+    ///
+    /// # Errors
+    ///
+    /// As [`Disk::append`].
+    pub async fn append_in_reserve(&self, shard: Shard) -> Result<()> {
+        let waiting = self.submit(Task::PutInReserve(shard)).await?;
+        self.outcome(waiting).await
+    }
+
     /// Stores `shards`, each as [`Disk::append`] does. On an error some may be stored.
     ///
     /// # Errors
@@ -229,7 +240,7 @@ impl Disk {
     async fn submit(&self, task: Task) -> Result<oneshot::Receiver<Result<()>>> {
         self.device.health.require_service()?;
         let size = match &task {
-            Task::Put(shard) => shard.framed.payload().len(),
+            Task::Put(shard) | Task::PutInReserve(shard) => shard.framed.payload().len(),
             _ => 0,
         };
         if PAYLOAD_SIZE_MAX < size {

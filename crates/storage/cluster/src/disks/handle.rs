@@ -54,6 +54,8 @@ pub enum Destination {
     Slot,
     /// The disk is a handoff target for an unavailable disk. The manifest records the substitution.
     Substitute,
+    /// Like `Slot`, but the shard may use half of the disk's reserve. It is sent from feature level 7 on.
+    SlotInReserve,
 }
 
 /// A handle of a local or remote disk. Clones refer to the same disk.
@@ -83,7 +85,7 @@ impl DiskHandle {
     /// `Full`, `StaleEpoch`, `Unavailable` (the shard may be stored nevertheless).
     pub async fn append(&self, shard: Shard, destination: Destination) -> Result<(), ShardError> {
         match self {
-            Self::Local(disk) => Ok(disk.append(shard).await?),
+            Self::Local(disk) => append(disk, shard, destination).await,
             Self::Remote(disk) => disk.append(shard, destination).await,
         }
     }
@@ -122,6 +124,14 @@ impl DiskHandle {
             Self::Local(disk) => delete_writes(disk, writes).await,
             Self::Remote(disk) => disk.delete_writes(writes).await,
         }
+    }
+}
+
+/// See [`DiskHandle::append`].
+pub(crate) async fn append(disk: &Disk, shard: Shard, destination: Destination) -> Result<(), ShardError> {
+    match destination {
+        Destination::Slot | Destination::Substitute => Ok(disk.append(shard).await?),
+        Destination::SlotInReserve => Ok(disk.append_in_reserve(shard).await?),
     }
 }
 

@@ -140,9 +140,18 @@ mod tests {
             intent_epoch: 301,
             destination,
         };
-        let destinations =
-            golden::variants!(Destination { Slot: [Destination::Slot], Substitute: [Destination::Substitute] });
-        destinations.into_iter().for_each(|(name, to)| samples.add_postcard(1, &format!("append-{name}"), &append(to)));
+        let destinations = golden::variants!(Destination {
+            Slot: [Destination::Slot],
+            Substitute: [Destination::Substitute],
+            SlotInReserve: [Destination::SlotInReserve]
+        });
+        for (name, to) in destinations {
+            samples.add_postcard(
+                if to == Destination::SlotInReserve { 7 } else { 1 },
+                &format!("append-{name}"),
+                &append(to),
+            );
+        }
         samples.add_postcard(1, "read", &Read { disk: DiskId(9), shard: shard.into(), start: 300, end: 70_000 });
         samples.add_postcard(1, "lookup", &Lookup { disk: DiskId(9), shards: vec![shard.into()] });
         samples.add_postcard(1, "delete", &Delete { disk: DiskId(9), writes: vec![1 << 100] });

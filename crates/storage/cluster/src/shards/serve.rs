@@ -62,7 +62,7 @@ impl ShardService {
             let framed = self.frame(head.shard.into(), payload, body).await?;
             let Append { group, epoch, intent_epoch, .. } = head;
             let shard = Shard { framed, group: group.0, epoch: epoch.0, intent_epoch };
-            Ok::<(), ShardError>(disk.append(shard).await?)
+            handle::append(&disk, shard, head.destination).await
         };
         Some(reply_with(work.await))
     }
@@ -172,7 +172,7 @@ fn check_epoch(topology: &Topology, head: &Append) -> Outcome<()> {
     let group = table.group(head.group).and_then(|_| table.group(table.resolve(stripe, head.group, head.epoch)));
     let Some(row) = group else { return Ok(()) };
     let holder = row.slots.get(usize::from(shard.index)).and_then(|slot| slot.write_target());
-    let is_stale = head.destination == Destination::Slot && head.epoch < row.epoch && holder != Some(head.disk);
+    let is_stale = head.destination != Destination::Substitute && head.epoch < row.epoch && holder != Some(head.disk);
     if is_stale { Err(ShardError::StaleEpoch { epoch: row.epoch }) } else { Ok(()) }
 }
 

@@ -137,6 +137,19 @@ impl Topology {
         row_for(table, &groups.complete, stripe).ok_or_else(|| no_group(&with_full_disks()))
     }
 
+    /// Like [`Topology::choose_complete`], but falls back to the groups that have full disks.
+    ///
+    /// # Errors
+    ///
+    /// [`NoGroup`] when no group qualifies.
+    pub fn choose_complete_or_full(&self, pool: PoolId, stripe: StripeId) -> Result<(GroupId, &Group), NoGroup> {
+        self.choose_complete(pool, stripe).or_else(|reason| {
+            let table = self.table_of(pool).ok_or(reason)?;
+            let groups = self.groups_with(table, table.profile().shards(), takes_shards_unless_full);
+            row_for(table, &groups, stripe).ok_or(NoGroup::TooFewDisks)
+        })
+    }
+
     /// Returns the groups of `table` in which the disks of at least `slots` slots pass the test `takes`.
     fn groups_with(&self, table: &Table, slots: usize, takes: impl Fn(&ClusterDisk) -> bool) -> WritableGroups {
         table.writable_groups(slots, |disk| self.cluster_disks.get(&disk).is_some_and(&takes))
