@@ -17,6 +17,7 @@ use crate::metadata::Metadata;
 use crate::read::decrypt::decrypt_small;
 use crate::read::download::Download;
 use crate::read::get::ObjectBody;
+use crate::read::member_cache::MemberCache;
 use crate::read::sources::Sources;
 use crate::shards::Shards;
 use crate::tier::Tiers;
@@ -28,6 +29,7 @@ pub(crate) struct BodyStore {
     pub(crate) metadata: Arc<Metadata>,
     pub(crate) shards: Shards,
     pub(crate) tiers: Tiers,
+    pub(crate) members: MemberCache,
     pub(crate) budget: MemoryBudget,
     pub(crate) etags: EtagHasher,
     /// Size of the data shards of a full stripe, in bytes.
@@ -64,13 +66,8 @@ impl BodyStore {
         reading: ActiveRead,
     ) -> Result<ObjectBody> {
         match &record.body {
-            Body::Inline(bytes) => {
-                let bytes = match keys {
-                    Some(keys) => inline_range(&decrypt_small(keys, bytes)?, &range)?,
-                    None => inline_range(bytes, &range)?,
-                };
-                return Ok(Box::pin(stream::iter((!bytes.is_empty()).then_some(Ok(bytes)))));
-            }
+            Body::Inline(bytes) => return open_small(bytes, keys, &range),
+            Body::Member(member) => return open_small(&self.read_member(*member).await?, keys, &range),
             Body::Striped(_) => {}
             Body::Apart => {
                 return Err(Error::Unavailable {
@@ -85,6 +82,15 @@ impl BodyStore {
         self.follow_forwards(&mut sources).await?;
         Ok(Box::pin(Download::begin(self.clone(), sources, range, reading).await?))
     }
+}
+
+/// Returns `range` of a small body whose stored bytes are `stored`.
+fn open_small(stored: &Bytes, keys: Option<&[DataKey]>, range: &Range<u64>) -> Result<ObjectBody> {
+    let bytes = match keys {
+        Some(keys) => inline_range(&decrypt_small(keys, stored)?, range)?,
+        None => inline_range(stored, range)?,
+    };
+    Ok(Box::pin(stream::iter((!bytes.is_empty()).then_some(Ok(bytes)))))
 }
 
 fn inline_range(bytes: &Bytes, range: &Range<u64>) -> Result<Bytes> {

@@ -375,6 +375,8 @@ impl From<Refusal> for Error {
             | Refusal::LayoutChanged
             | Refusal::NotHome
             | Refusal::Incomplete
+            | Refusal::BundleChanged
+            | Refusal::NotBundling
             | Refusal::StillNamed(_) => Self::Unavailable { reason: refusal.to_string() },
             Refusal::InvalidManifest(_) => {
                 tracing::error!(%refusal, "the metadata service rejected a manifest that this node created");

@@ -18,10 +18,11 @@ use crate::error::Result;
 use crate::events::Events;
 use crate::keys::ObjectKeys;
 use crate::list::Listings;
-use crate::maintenance::{Maintenance, Queues, RewriteHints, remove_scratch_files};
+use crate::maintenance::{BundleConfig, Maintenance, Queues, RewriteHints, remove_scratch_files};
 use crate::metadata::Metadata;
 use crate::multipart::upload::Uploads;
 use crate::object_settings::ObjectSettings;
+use crate::read::member_cache::MemberCache;
 use crate::replication::Scans;
 use crate::shadow::{ShadowState, Shadows};
 use crate::shards::Shards;
@@ -70,6 +71,8 @@ pub struct StoreConfig {
     pub rewrite_pause_min: Duration,
     /// The time after which a closed pool is sealed although requests may still write to it. Their commits then fail.
     pub seal_delay_max: Duration,
+    /// The settings for bundles of small objects.
+    pub bundles: BundleConfig,
     /// The default snapshot schedule, for buckets that have none of their own. It does not apply to forks.
     pub snapshots: Option<Schedule>,
     /// The age at which a backup is overdue, if the operator has set one.
@@ -103,6 +106,7 @@ impl Default for StoreConfig {
             repair_rate: None,
             rewrite_pause_min: Duration::from_secs(5),
             seal_delay_max: Duration::from_secs(3600),
+            bundles: BundleConfig::default(),
             snapshots: None,
             backup_age_max: None,
             scan_step_size: 4096,
@@ -151,6 +155,7 @@ impl Store {
             etags: EtagHasher::new(env.spawn.as_ref(), config.etag_threads),
             tiers: Tiers::new(&env, cluster.clone(), &config, keys.clone()),
             shards: Shards::new(env, cluster.clone(), &config, fault_sender),
+            members: MemberCache::new(config.cache_size_max),
             shard_unit: config.shard_unit,
             discards,
         };

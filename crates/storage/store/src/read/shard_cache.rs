@@ -37,6 +37,8 @@ struct State {
     kept: LruCache<ShardIdentity, Kept>,
     /// The total size of the cached shard data, in bytes.
     size: usize,
+    /// The part of the cache's memory that the cache of members uses, in bytes.
+    lent: usize,
     now: Turn,
 }
 
@@ -54,7 +56,7 @@ struct Kept {
 impl ShardCache {
     /// Creates a cache of up to `size_max` bytes. A size of 0 disables it.
     pub(crate) fn new(size_max: usize) -> Self {
-        let state = State { noted: LruCache::new(NOTES_MAX), kept: LruCache::unbounded(), size: 0, now: 0 };
+        let state = State { noted: LruCache::new(NOTES_MAX), kept: LruCache::unbounded(), size: 0, lent: 0, now: 0 };
         Self { size_max, state: Mutex::new(state) }
     }
 
@@ -91,13 +93,21 @@ impl ShardCache {
         // Free the evicted entries outside the lock.
         drop(dropped);
     }
+
+    /// Leaves `size` bytes of the cache's memory to the cache of members, and evicts entries as necessary.
+    pub(crate) fn lend(&self, size: usize) {
+        let (mut state, mut dropped) = (self.state.lock(), Vec::new());
+        state.lent = size;
+        state.make_space(self.size_max, 0, Turn::MAX, &mut dropped);
+        drop(state);
+    }
 }
 
 impl State {
     /// Evicts entries that have not been read since `read_before` until `size` more bytes fit. Returns whether they
     /// fit.
     fn make_space(&mut self, size_max: usize, size: usize, read_before: Turn, dropped: &mut Vec<Kept>) -> bool {
-        while size_max < self.size + size {
+        while size_max < self.size + self.lent + size {
             let Some((&oldest, kept)) = self.kept.peek_lru() else { return false };
             if read_before <= kept.read_at {
                 return false;
@@ -194,6 +204,14 @@ mod tests {
         assert_eq!(cache.find(&shard(1), &(60..62)).as_deref(), Some(&[10, 11][..]));
         assert_eq!(cache.find(&shard(1), &(50..150)), Some(bytes));
         assert!(cache.find(&shard(1), &(49..60)).is_none() && cache.find(&shard(1), &(149..151)).is_none());
+    }
+
+    #[test]
+    fn lent_memory_is_taken_from_the_oldest_entries() {
+        let cache = cache(100);
+        read_often(&cache, 2, &(0..100));
+        cache.lend(25 * (SIZE + OVERHEAD));
+        assert_eq!((read(&cache, 25..100), cache.state.lock().kept.len()), (75, 75));
     }
 
     #[test]

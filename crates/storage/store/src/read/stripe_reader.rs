@@ -69,7 +69,11 @@ struct StripeRead<'a> {
 
 impl<'a> StripeRead<'a> {
     fn new(shards: &'a Shards, stripe: &'a Stripe, range: &StripeRange, cache_use: CacheUse) -> Self {
+        // The cache holds whole blocks. Without it, exactly the range is fetched.
         let blocks = |bytes: &Range<usize>| {
+            if cache_use == CacheUse::Bypass {
+                return bytes.clone();
+            }
             let start = bytes.start / BLOCK_SIZE * BLOCK_SIZE;
             start..(bytes.end.div_ceil(BLOCK_SIZE) * BLOCK_SIZE).min(range.shard_size)
         };

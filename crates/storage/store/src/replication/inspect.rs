@@ -6,7 +6,8 @@ use bytes::Bytes;
 use encryption::{Envelope, Method};
 use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
-use meta::record::{EncryptionRecord, ObjectRecord, Segment, VersionRecord, WriteId};
+use meta::query::PackedPlace;
+use meta::record::{EncryptionRecord, MemberId, ObjectRecord, Segment, VersionRecord, WriteId};
 use meta::{BucketId, View, query};
 use replication_wire::readability::{Cause, Depth, Inspection, Position};
 use replication_wire::{Name, Piece};
@@ -38,6 +39,8 @@ pub(super) type StoredPieces = BTreeMap<Piece, StoredPiece>;
 pub(super) struct StoredPiece {
     pub(super) record: ObjectRecord,
     pub(super) layouts: Vec<Segment>,
+    /// The member that holds the body and its location, if it is in a bundle.
+    pub(super) member: Option<(MemberId, PackedPlace)>,
 }
 
 /// A part of a version's data to inspect.
@@ -55,6 +58,7 @@ enum Place {
     /// A stripe on disks, and the size of its shards.
     Disks(Stripe, usize),
     Tier(TierRange),
+    Member(MemberId, Box<PackedPlace>),
 }
 
 impl Sample {
@@ -71,6 +75,12 @@ impl Sample {
             Place::Disks(Stripe::of(layout, number), Layout::of(layout).shard_size(number))
         };
         Self { name, write_id, layout_id: layout.write_id, place }
+    }
+
+    /// Selects the packed member that is the body of the version `name`.
+    pub(crate) fn of_member(name: Name, (member, place): (MemberId, PackedPlace)) -> Self {
+        let (write_id, layout_id) = (place.write_id, place.layout.write_id);
+        Self { name, write_id, layout_id, place: Place::Member(member, Box::new(place)) }
     }
 
     /// Returns the number of stripes as which the sample counts in a page.
@@ -150,20 +160,23 @@ impl Records<'_> {
 
     /// Returns the first cause for each version that has an unreadable sample.
     async fn inspect_samples(self, samples: &[Sample], depth: Depth) -> Result<BTreeMap<Name, Cause>> {
-        let (mut stripes, mut ranges) = (Vec::new(), Vec::new());
+        let (mut stripes, mut ranges, mut members) = (Vec::new(), Vec::new(), Vec::new());
         for sample in samples {
             match &sample.place {
                 Place::Disks(stripe, shard_size) => stripes.push((stripe, *shard_size)),
                 Place::Tier(range) => ranges.push(range),
+                Place::Member(member, place) => members.push((*member, &**place)),
             }
         }
         let mut on_disks = self.inspect_stripes(&stripes, depth).await?.into_iter();
         let at_tiers = Box::pin(tier::inspect(self.store.bodies(), ranges, depth)).await?;
+        let mut in_bundles = Box::pin(self.inspect_members(&members, depth)).await?.into_iter();
         let mut unreadable = Vec::new();
         for sample in samples {
             let cause = match sample.place {
                 Place::Disks(..) => on_disks.next().flatten(),
                 Place::Tier(_) => at_tiers.get(&sample.layout_id).copied(),
+                Place::Member(..) => in_bundles.next().flatten(),
             };
             unreadable.extend(cause.map(|cause| (sample, cause)));
         }
@@ -171,7 +184,11 @@ impl Records<'_> {
     }
 
     /// Returns for each stripe why it cannot be read, or `None` if it can. Each comes with the size of its shards.
-    async fn inspect_stripes(self, stripes: &[(&Stripe, usize)], depth: Depth) -> Result<Vec<Option<Cause>>> {
+    pub(super) async fn inspect_stripes(
+        self,
+        stripes: &[(&Stripe, usize)],
+        depth: Depth,
+    ) -> Result<Vec<Option<Cause>>> {
         let mut shards = Vec::new();
         for &(stripe, _) in stripes {
             self.store.shards().wait_for_pool(stripe.pool()).await;
@@ -281,7 +298,8 @@ pub(super) fn stored_pieces(
     records.push((Piece::Body, object));
     for (piece, record) in records {
         let layouts = record.segments().iter().map(|segment| layouts.resolve(segment)).collect::<meta::Result<_>>()?;
-        pieces.insert(piece, StoredPiece { record, layouts });
+        let member = query::packed_body(view, &record)?;
+        pieces.insert(piece, StoredPiece { record, layouts, member });
     }
     Ok(pieces)
 }
@@ -314,11 +332,14 @@ fn select(versions: &[(Name, StoredPieces)], position: &Position, depth: Depth) 
     for (name, pieces) in versions {
         let skipped = position.partial.as_ref().filter(|(partial, _)| partial == name).map_or(0, |(_, count)| *count);
         let samples = pieces.values().flat_map(samples_of);
-        for ((write_id, layout, number), count) in samples.zip(0..).filter(|(_, count)| skipped <= *count) {
+        for (subject, count) in samples.zip(0..).filter(|(_, count)| skipped <= *count) {
             if left == 0 {
                 return (selected, Some((name.clone(), count)));
             }
-            let sample = Sample::new(name.clone(), write_id, layout, number);
+            let sample = match subject {
+                Subject::Numbered(write_id, layout, number) => Sample::new(name.clone(), write_id, layout, number),
+                Subject::Member(member) => Sample::of_member(name.clone(), member.clone()),
+            };
             left = left.saturating_sub(sample.cost(depth));
             selected.push(sample);
         }
@@ -326,8 +347,17 @@ fn select(versions: &[(Name, StoredPieces)], position: &Position, depth: Depth) 
     (selected, None)
 }
 
-/// Returns the write, the present layout and the number of each sample of `piece`.
-fn samples_of(piece: &StoredPiece) -> impl Iterator<Item = (WriteId, &Segment, u32)> {
+/// The data for a [`Sample`]. It is cheap to skip.
+enum Subject<'a> {
+    /// A write, its present layout, and the number of the sample in it.
+    Numbered(WriteId, &'a Segment, u32),
+    Member(&'a (MemberId, PackedPlace)),
+}
+
+/// Returns the subjects of all samples of `piece`.
+fn samples_of(piece: &StoredPiece) -> impl Iterator<Item = Subject<'_>> {
     let writes = piece.record.segments().iter().map(|segment| segment.write_id).zip(&piece.layouts);
-    writes.flat_map(|(write_id, layout)| (0..Sample::count(layout)).map(move |number| (write_id, layout, number)))
+    let numbered =
+        |(write_id, layout)| (0..Sample::count(layout)).map(move |it| Subject::Numbered(write_id, layout, it));
+    writes.flat_map(numbered).chain(piece.member.iter().map(Subject::Member))
 }

@@ -9,6 +9,7 @@ pub(crate) mod backup_term;
 mod convert;
 mod inspect;
 mod lead;
+mod members;
 mod pair;
 mod payload;
 mod receive;

@@ -193,7 +193,7 @@ impl<'a> PieceWriter<'a> {
         for part in &record.parts {
             match self.write(encryptor.as_ref(), (class, Some(part.number)), part.size, part.checksum.clone()).await? {
                 Body::Striped(segment) => segments.extend(segment),
-                Body::Inline(_) | Body::Apart => unreachable!("parts are never inline"),
+                Body::Inline(_) | Body::Apart | Body::Member(_) => unreachable!("parts are never inline"),
             }
         }
         record.body = Body::Striped(segments);

@@ -89,6 +89,14 @@ impl Records<'_> {
     async fn repair_piece(self, bucket: &Bucket, piece: &StoredPiece, copy: &GoodCopy) -> Result<()> {
         let original = &piece.record;
         let keys = self.store.keys().part_encryptor(original.encryption.as_ref(), bucket.origin, None).await?;
+        if let Some((member, place)) = &piece.member {
+            let plain = self.read_copy(copy, 0..original.size).await?;
+            let stored = match &keys {
+                Some(keys) => keys.for_segment(name_of(original, 0))?.encrypt_small(&plain),
+                None => plain.into(),
+            };
+            return self.repair_member(*member, place, stored).await;
+        }
         let mut start = 0;
         for (position, (segment, layout)) in original.segments().iter().zip(&piece.layouts).enumerate() {
             let size = original.parts.get(position).map_or(original.size, |part| part.size);

@@ -216,10 +216,20 @@ impl Shards {
         targets_in(topology, group, stripe)
     }
 
-    /// Like [`Shards::choose_targets`], but picks only among the groups in which every slot accepts shards.
-    pub(crate) fn choose_complete_targets(&self, ticket: &WriteTicket, number: u32) -> Result<ShardTargets> {
+    /// Like [`Shards::choose_targets`], but picks only among the groups in which every slot accepts shards
+    /// for `destination`.
+    pub(crate) fn choose_complete_targets(
+        &self,
+        ticket: &WriteTicket,
+        number: u32,
+        destination: Destination,
+    ) -> Result<ShardTargets> {
         let (topology, stripe) = (self.cluster.topology(), StripeId { write_id: ticket.write_id.0, number });
-        let chosen = topology.choose_complete(ticket.pool, stripe).map(|(group, _)| group);
+        let chosen = match destination {
+            Destination::SlotInReserve => topology.choose_complete_or_full(ticket.pool, stripe),
+            Destination::Slot | Destination::Substitute => topology.choose_complete(ticket.pool, stripe),
+        };
+        let chosen = chosen.map(|(group, _)| group);
         let group = chosen.map_err(|reason| no_group(&topology, ticket.pool, reason, ticket.geometry.shard_count()))?;
         targets_in(topology, group, stripe)
     }

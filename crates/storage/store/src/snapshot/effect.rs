@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use encryption::{Envelope, Method};
+use meta::query::PlacedVersion;
 use meta::query::{Annotations, VersionKey};
-use meta::record::{ObjectRecord, VersionName, VersionRecord, Versioning};
+use meta::record::{Body, ObjectRecord, VersionName, VersionRecord, Versioning};
 use meta::{View, query};
 
 use super::Snapshots;
@@ -122,7 +123,7 @@ impl Snapshots<'_> {
             let page = query::changed_versions(view, sides, [after.as_ref(), None], VERSION_COUNT_MAX)?;
             let next = page.rest.and(page.changes.keys().next_back().map(format_cursor));
             let mut effects = Vec::new();
-            for ((key, name), found) in page.changes {
+            for ((key, name), found) in page.changes.into_iter().filter(|(_, found)| !is_conversion(found)) {
                 let [before, after] = found.map(|version| version.map(|version| version.record));
                 if is_versioned && before.as_ref().zip(after.as_ref()).is_some_and(|(old, new)| !is_same(old, new)) {
                     let kind = EffectKind::DeleteVersion(name);
@@ -253,6 +254,17 @@ fn set_attributes(before: Option<&ObjectRecord>, after: &ObjectRecord) -> Vec<At
     in_place.flatten().chain(acl.map(Attribute::Acl)).collect()
 }
 
+/// Returns whether two states of a version differ only in that its small body has become a member in one or both.
+fn is_conversion(found: &[Option<PlacedVersion>; 2]) -> bool {
+    let [Some(before), Some(after)] = found else { return false };
+    let (VersionRecord::Object(old), VersionRecord::Object(new)) = (&before.record, &after.record) else {
+        return false;
+    };
+    let is_small = |object: &ObjectRecord| matches!(object.body, Body::Apart | Body::Member(_));
+    let is_rest_equal = before.place == after.place && *new == ObjectRecord { body: new.body.clone(), ..old.clone() };
+    is_small(old) && is_small(new) && is_rest_equal && new.annotations == 0
+}
+
 fn new_object(
     view: &dyn View,
     source: BucketId,
@@ -263,7 +275,8 @@ fn new_object(
     Ok(NewObject {
         sets: Vec::new(),
         envelopes: envelopes(view, source, key, &object)?,
-        striped: (!object.segments().is_empty() || 0 < object.annotations).then(|| (source, object.version.into())),
+        striped: (!object.segments().is_empty() || object.member().is_some() || 0 < object.annotations)
+            .then(|| (source, object.version.into())),
         encryption: envelope_of(&object).map(|envelope| envelope.method),
         replaces: replaced.map(|replaced| replaced.etag.to_string()),
         storage_class: class_name(object.class()),

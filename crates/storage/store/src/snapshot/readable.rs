@@ -109,6 +109,8 @@ fn sample(view: &dyn View, versions: &[(String, (BucketId, VersionName))]) -> me
         let found = query::version_without_body(view, *bucket, key, *version)?;
         let Some(object) = found.and_then(VersionRecord::object) else { continue };
         let (annotations, mut seen) = (annotations(view, *bucket, key, &object)?, BTreeSet::new());
+        let member = query::packed_body(view, &object)?;
+        samples.extend(member.map(|member| Sample::of_member(Name { key: key.clone(), id: None }, member)));
         for segment in std::iter::once(&object).chain(&annotations).flat_map(ObjectRecord::segments) {
             let layout = layouts.resolve(segment)?;
             let sample = |number| Sample::new(Name { key: key.clone(), id: None }, segment.write_id, &layout, number);

@@ -81,10 +81,13 @@ impl Store {
             return Err(Error::TooManyParts);
         }
         let encryptor = self.keys().part_encryptor(record.encryption.as_ref(), bucket.origin, None).await?;
-        if let RecordBody::Inline(bytes) = &record.body
-            && !bytes.is_empty()
-        {
-            self.stripe_body(bucket.id, key, (&record, bytes), encryptor.as_ref()).await?;
+        let small = match &record.body {
+            RecordBody::Inline(bytes) => bytes.clone(),
+            RecordBody::Member(member) => self.bodies().read_member(*member).await?,
+            RecordBody::Apart | RecordBody::Striped(_) => Bytes::new(),
+        };
+        if !small.is_empty() {
+            self.stripe_body(bucket.id, key, (&record, &small), encryptor.as_ref()).await?;
         }
         self.append_part(bucket, key, (&record, encryptor.as_ref()), &request, body).await
     }
@@ -105,7 +108,7 @@ impl Store {
         })
     }
 
-    /// Moves an inline body into a segment. It is encrypted with the same keys and name, which gives the same
+    /// Moves a small body into a segment. It is encrypted with the same keys and name, which gives the same
     /// ciphertext.
     async fn stripe_body(
         &self,

@@ -1,4 +1,4 @@
-//! Writes complete stripes, which have every shard on its slot's disk. The rewriter's layouts consist of such stripes.
+//! Writes complete stripes, which have every shard on its slot's disk. Rewritten layouts and bundles consist of them.
 //!
 //! Unlike a client's write, this one waits for slow disks. It uses no hedging and no handoff disks.
 
@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cluster::Destination;
-use env::Bug;
+use env::{Bug, Env};
 use erasure::FramedShard;
 use futures_util::future::join_all;
 use meta::record::{DiskPool, Segment};
+use twox_hash::XxHash3_128;
 
 use crate::error::{Error, Result};
 use crate::layout;
@@ -18,6 +19,9 @@ use crate::write::manifest::manifest;
 use crate::write::shard_targets::ShardTargets;
 use crate::write::stripe_data::StripeData;
 use crate::write::stripe_writer::{ATTEMPTS_MAX, FramedStripe, WrittenStripe, wait_for_table, write_stripe};
+
+/// Up to this size in bytes, a stripe is hashed on the reactor, in less than 100 µs.
+const INLINE_HASH_SIZE_MAX: usize = 1 << 20;
 
 /// A stripe all of whose shards are durable in their slots.
 #[derive(Clone, Debug)]
@@ -35,7 +39,7 @@ pub(crate) async fn write_complete_stripe(
     ticket: &WriteTicket,
     number: u32,
     data: Vec<Bytes>,
-    pool: &DiskPool,
+    (pool, destination): (&DiskPool, Destination),
 ) -> Result<CompleteStripe> {
     let (buffers, data_count) = (shards.env().buffers.clone(), ticket.geometry.data_count());
     let is_compressed = pool.is_compressed;
@@ -43,13 +47,13 @@ pub(crate) async fn write_complete_stripe(
         let stripe = StripeData::join(&buffers, &data, data_count);
         if is_compressed { stripe.compress(&buffers, data_count) } else { stripe }
     };
-    if Bug::SwitchAtQuorum.is_injected() {
+    if Bug::SwitchAtQuorum.is_injected() || Bug::PackAtQuorum.is_injected() {
         return write_stripe(shards, ticket, number, data).await.map(CompleteStripe);
     }
-    let mut targets = shards.choose_complete_targets(ticket, number)?;
+    let mut targets = shards.choose_complete_targets(ticket, number, destination)?;
     let FramedStripe { shards: framed, stored_size } = FramedStripe::encode(shards, ticket, number, data).await?;
     for _ in 0..ATTEMPTS_MAX {
-        let faults = append_to_slots(shards, ticket, &targets, &framed).await?;
+        let faults = append_to_slots(shards, ticket, &targets, &framed, destination).await?;
         if faults.is_empty() {
             let (group, epoch, holders) = (targets.group, targets.epoch, targets.holders());
             let (missing, overrides) = (BTreeSet::new(), BTreeMap::new());
@@ -61,7 +65,7 @@ pub(crate) async fn write_complete_stripe(
         });
         let version = versions.max().ok_or_else(|| failure(&faults, framed.len()))?;
         wait_for_table(shards, ticket, version).await;
-        targets = shards.choose_complete_targets(ticket, number)?;
+        targets = shards.choose_complete_targets(ticket, number, destination)?;
     }
     Err(Error::Unavailable { reason: "data placement changed repeatedly during the write".to_owned() })
 }
@@ -72,11 +76,13 @@ async fn append_to_slots(
     ticket: &WriteTicket,
     targets: &ShardTargets,
     framed: &[FramedShard],
+    destination: Destination,
 ) -> Result<Vec<AppendFault>> {
+    let holders = &targets.holders();
     let append = |index: u8| async move {
-        let disk = targets.write_target(index).ok_or(AppendFault::Unavailable)?;
+        let disk = holders[usize::from(index)].ok_or(AppendFault::Unavailable)?;
         let shard = targets.shard(ticket, framed[usize::from(index)].clone());
-        shards.append(disk, shard, Destination::Slot, Effort::Normal).await
+        shards.append(disk, shard, destination, Effort::Normal).await
     };
     tokio::select! {
         biased;
@@ -110,4 +116,15 @@ pub(crate) fn complete_segment(
     stripes: &[CompleteStripe],
 ) -> Segment {
     manifest(ticket, size, shard_size, stripes.iter().map(|stripe| &stripe.0))
+}
+
+/// Returns the hash of consecutive `pieces`, by which a stripe that was read back is compared with its source.
+pub(crate) async fn hash(env: &Env, pieces: Vec<Bytes>) -> u128 {
+    let size: usize = pieces.iter().map(Bytes::len).sum();
+    let hash = move || {
+        let mut hasher = XxHash3_128::new();
+        pieces.iter().for_each(|piece| hasher.write(piece));
+        hasher.finish_128()
+    };
+    if size <= INLINE_HASH_SIZE_MAX { hash() } else { env.blocking(hash).await }
 }
