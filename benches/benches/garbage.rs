@@ -97,7 +97,7 @@ impl Node {
                 self.env.clock.sleep(LOOK_PERIOD).await;
             }
         };
-        let scan = async { assert!(0 < self.maintenance.reclaimer().run().await.unwrap()) };
+        let scan = async { assert!(0 < self.maintenance.reclaimer().run().await.unwrap().writes) };
         let scan = tokio::select! {
             seconds = cpu_seconds(scan) => seconds,
             never = watch_memory => never,

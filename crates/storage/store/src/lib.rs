@@ -77,10 +77,11 @@ pub use error::{Error, Result};
 pub use etag::Etag;
 pub use keys::{ObjectEncryption, ObjectKeys};
 pub use maintenance::{
-    Background, BackupAges, ClassReport, Freshness, FsckReport, HealReport, LostVersion, LostVersions, Maintenance,
-    NodeWork, PoolReport, Problem, Queues, RebalanceReport, RepairProgress, RewriteReport, Rewriter, ScrubProgress,
-    ScrubReport, ShardAudit, ShardAuditReport, ShardWork, Status, Tally, UnreadableWrite, VersionCursor, Waiting,
-    WorkReport,
+    Background, BackupAges, BundleConfig, BundleReport, BundleSelection, ClassReport, Conversion, ConversionCursor,
+    Freshness, FsckReport, HealReport, LostVersion, LostVersions, Maintenance, NodeWork, Packer, PoolReport, Problem,
+    Queues, RebalanceReport, Reclaimed, RepairProgress, Retired, RewriteReport, Rewriter, Rewritten, ScrubProgress,
+    ScrubReport, ShardAudit, ShardAuditReport, ShardWork, Status, Tally, Unbundled, UnreadableWrite, VersionCursor,
+    Waiting, WorkReport,
 };
 pub use meta::record::PoolState;
 pub use object::{Attributes, Object, PartSummary};

@@ -56,6 +56,7 @@ impl Background {
         let rewriter = || maintenance.rewriter().clone();
         let (repaired, audited) = (watch::Sender::new(()), watch::Sender::new(()));
         let (repairs, audits) = (repaired.subscribe(), audited.subscribe());
+        let packer = || maintenance.packer().clone();
         let tasks = vec![
             spawn("repair on read", Box::pin(repair_on_read(maintenance.clone(), faults))),
             spawn("repair", Box::pin(repair(maintenance.clone(), repaired, audits))),
@@ -64,6 +65,7 @@ impl Background {
             spawn("discard", Box::pin(discard(maintenance.clone(), discarded))),
             spawn("free", Box::pin(free(maintenance.clone()))),
             spawn("reclaim", Box::pin(reclaim(maintenance.clone()))),
+            spawn("requested reclaim", Box::pin(maintenance.clone().serve_reclaim_requests())),
             spawn("lifecycle", Box::pin(lifecycle(maintenance.clone()))),
             spawn("collect", Box::pin(collect(maintenance.clone()))),
             spawn("orphans", Box::pin(orphan_passes::run(maintenance.garbage_collector().orphans.clone()))),
@@ -79,6 +81,10 @@ impl Background {
             spawn("tier deletions", Box::pin(rewriter().run_tier_deletions())),
             spawn("tier audit", Box::pin(rewriter().run_tier_audits())),
             spawn("tier findings", Box::pin(rewriter().run_tier_findings())),
+            spawn("pack", Box::pin(packer().run_packing())),
+            spawn("rewrite bundles", Box::pin(packer().run_rewriting())),
+            spawn("return metadata space", Box::pin(packer().run_space_return())),
+            spawn("count small objects", Box::pin(packer().run_counts())),
         ];
         Self { tasks, cancelled }
     }
@@ -254,18 +260,10 @@ async fn free(maintenance: Maintenance) {
 }
 
 async fn reclaim(maintenance: Maintenance) {
-    let mut requests = maintenance.reclaimer().requests.subscribe();
     loop {
-        tokio::select! {
-            () = maintenance.shared.store.env().clock.sleep(maintenance.reclaimer().period()) => {
-                if maintenance.shared.store.cluster().is_leader() {
-                    log_failure("reclaim", maintenance.reclaimer().run_if_due().await);
-                }
-            }
-            Ok(()) = requests.changed() => {
-                let request = *requests.borrow_and_update();
-                log_failure("reclaim", maintenance.reclaimer().carry_out(request).await);
-            }
+        maintenance.shared.store.env().clock.sleep(maintenance.reclaimer().period()).await;
+        if maintenance.shared.store.cluster().is_leader() {
+            log_failure("reclaim", maintenance.reclaimer().run_if_due().await);
         }
     }
 }

@@ -16,7 +16,7 @@ use meta::record::WriteId;
 
 use crate::error::{Error, Result};
 use crate::maintenance::Maintenance;
-use crate::maintenance::lost_versions::describe_write;
+use crate::maintenance::lost_versions::{describe_write, is_member_unreadable};
 use crate::shards::Stripe;
 
 /// Page size for reading the repair index, and the maximum number of pages.
@@ -117,12 +117,23 @@ pub(super) async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet
 /// Counts the objects that reference `writes`, and returns the names of the first ones.
 fn objects_of(view: &dyn View, writes: &[WriteId]) -> meta::Result<(usize, Vec<String>)> {
     let (mut objects, mut names) = (BTreeSet::new(), BTreeSet::new());
+    let mut further_members = 0;
     for &write_id in writes {
+        further_members += unreadable_members(view, write_id)?.saturating_sub(1);
         // Count objects rather than writes, because the parts of an object are separate writes.
         let object = query::object_of(view, write_id)?.ok_or(write_id);
         if objects.insert(object) && objects.len() <= NAMES_MAX {
             names.insert(describe_write(view, write_id)?);
         }
     }
-    Ok((objects.len(), names.into_iter().collect()))
+    Ok((objects.len() + further_members, names.into_iter().collect()))
+}
+
+/// Counts the live members that `layout` cannot deliver. Returns 0 unless it is the layout of a bundle.
+fn unreadable_members(view: &dyn View, layout: WriteId) -> meta::Result<usize> {
+    let Some(write_id) = query::write_of_layout(view, layout)? else { return Ok(0) };
+    let Some(bundle) = query::write_entry(view, write_id)?.and_then(|entry| entry.bundle()) else { return Ok(0) };
+    let Some(record) = query::bundle(view, bundle)? else { return Ok(0) };
+    let layout = query::bundle_layout(view, &record)?;
+    Ok(record.live_ranges().filter(|(_, range)| is_member_unreadable(&layout, range)).count())
 }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 
 use meta::query::{self, Annotations, ListVersions, VersionEntry};
 use meta::record::{Segment, VersionName, VersionRecord, WriteId};
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::read::layouts::PresentLayouts;
+use crate::read::member::needs_lost_shard;
 use crate::tier::{self, TierRange};
 
 /// Versions and buckets that one page of the scan for lost versions reads.
@@ -111,7 +113,13 @@ impl Maintenance {
             }
         }
         if !lost.is_empty() {
-            let name = move |view: &dyn View| scan(view, after, page_size, &mut |write| Ok(lost.contains(&write)));
+            let name = move |view: &dyn View| {
+                let mut is_lost = |data: &Data| {
+                    let is_hit = |(layout, range): &(Segment, Range<u64>)| is_member_unreadable(layout, range);
+                    Ok(lost.contains(&data.write_id) && data.member.as_ref().is_none_or(is_hit))
+                };
+                scan(view, after, page_size, &mut is_lost)
+            };
             (page.versions, _) = store.metadata().query_on(reading, name).await?;
         }
         Ok(page)
@@ -128,7 +136,7 @@ struct Suspects {
 
 fn suspects(view: &dyn View, after: VersionCursor, page_size: usize) -> meta::Result<Suspects> {
     let (mut layouts, mut found) = (PresentLayouts::of(view)?, Suspects::default());
-    let mut note = |write_id| {
+    let mut note = |&Data { write_id, .. }: &Data| {
         match layouts.find(write_id)? {
             Some(layout) if layout.is_at_tier() => found.at_tiers.extend([(write_id, TierRange::new(&layout, 0))]),
             layout => found.lost.extend(layout.filter(is_unreadable).map(|_| write_id)),
@@ -139,12 +147,27 @@ fn suspects(view: &dyn View, after: VersionCursor, page_size: usize) -> meta::Re
     Ok(Suspects { next, ..found })
 }
 
-fn is_unreadable(manifest: &Segment) -> bool {
+/// Returns whether a stripe of `manifest` is known to lack more shards than its parity.
+pub(super) fn is_unreadable(manifest: &Segment) -> bool {
     manifest.exceptions.keys().any(|stripe| manifest.spare_shards(*stripe) < 0)
 }
 
-/// A predicate that selects the writes to search for, by the ids that records have.
-type IsWanted<'a> = &'a mut dyn FnMut(WriteId) -> meta::Result<bool>;
+/// Returns whether the member at `range` needs a shard that an unreadable stripe of `layout` lacks.
+pub(super) fn is_member_unreadable(layout: &Segment, range: &Range<u64>) -> bool {
+    let is_missing = |stripe, index| layout.exceptions.get(&stripe).is_some_and(|it| it.missing.contains(&index));
+    needs_lost_shard(layout, range, |stripe, index| layout.spare_shards(stripe) < 0 && is_missing(stripe, index))
+}
+
+/// A write that a version needs.
+pub(super) struct Data {
+    /// The id that the record or the bundle has for the write.
+    pub(super) write_id: WriteId,
+    /// The write's present layout and the range that the version needs, if it is the write of a bundle.
+    pub(super) member: Option<(Segment, Range<u64>)>,
+}
+
+/// A predicate that selects the data to search for.
+type IsWanted<'a> = &'a mut dyn FnMut(&Data) -> meta::Result<bool>;
 
 /// Reads one page of versions after `cursor`, and returns those that reference a wanted write.
 pub(super) fn scan_page(view: &dyn View, cursor: VersionCursor, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
@@ -171,10 +194,13 @@ fn scan(view: &dyn View, mut cursor: VersionCursor, page_size: usize, is_wanted:
     Ok((found, Some(cursor)))
 }
 
-/// Describes the object version or upload that references a write, without scanning all versions. `id` is the id of the
-/// write or of its present layout.
+/// Describes the object version, upload or bundle that references a write, without scanning all versions. `id` is the
+/// id of the write or of its present layout.
 pub(super) fn describe_write(view: &dyn View, id: WriteId) -> meta::Result<String> {
     let write_id = query::write_of_layout(view, id)?.unwrap_or(id);
+    if let Some(bundle) = query::write_entry(view, write_id)?.and_then(|entry| entry.bundle()) {
+        return Ok(format!("(small objects in bundle {})", bundle.0));
+    }
     let Some((id, key)) = query::object_of(view, write_id)? else {
         return Ok("(a part of an incomplete multipart upload)".to_owned());
     };
@@ -183,7 +209,7 @@ pub(super) fn describe_write(view: &dyn View, id: WriteId) -> meta::Result<Strin
     let request = ListVersions { prefix: &key, limit: VERSIONS_MAX, ..ListVersions::default() };
     let mut entries = query::list_versions(view, id, &request)?.entries;
     entries.retain(|entry| entry.marker().0 == key);
-    Ok(match select(view, &bucket, entries, &mut |named| Ok(named == write_id))?.first() {
+    Ok(match select(view, &bucket, entries, &mut |named| Ok(named.write_id == write_id))?.first() {
         Some(version) => version.to_string(),
         None => format!("{}/{key} (earlier data, in a snapshot, a fork or a copy)", bucket.record.name),
     })
@@ -199,8 +225,8 @@ fn select(
     let mut found = Vec::new();
     for entry in entries {
         let VersionEntry::Version { key, name, is_latest, .. } = entry else { continue };
-        for write_id in writes_of(view, bucket.id, &key, name)? {
-            if is_wanted(write_id)? {
+        for data in writes_of(view, bucket.id, &key, name)? {
+            if is_wanted(&data)? {
                 found.push(LostVersion { bucket: bucket.record.name.clone(), key, version: name, is_latest });
                 break;
             }
@@ -210,12 +236,15 @@ fn select(
 }
 
 /// Returns the writes of a version and of its annotations.
-fn writes_of(view: &dyn View, bucket: BucketId, key: &str, version: VersionName) -> meta::Result<Vec<WriteId>> {
+fn writes_of(view: &dyn View, bucket: BucketId, key: &str, version: VersionName) -> meta::Result<Vec<Data>> {
     let Some(object) = query::version_without_body(view, bucket, key, version)?.and_then(VersionRecord::object) else {
         return Ok(Vec::new());
     };
     let all = Annotations { key, version, prefix: "", after: None, limit: usize::MAX };
     let annotations = if object.annotations == 0 { Vec::new() } else { query::list_annotations(view, bucket, &all)? };
     let records = std::iter::once(&object).chain(annotations.iter().map(|(_, annotation)| annotation));
-    Ok(records.flat_map(|record| record.segments()).map(|segment| segment.write_id).collect())
+    let whole = records.flat_map(|record| record.segments()).map(|it| Data { write_id: it.write_id, member: None });
+    let member = query::packed_body(view, &object)?
+        .map(|(_, place)| Data { write_id: place.write_id, member: Some((place.layout, place.range)) });
+    Ok(whole.chain(member).collect())
 }

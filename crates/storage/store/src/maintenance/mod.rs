@@ -11,6 +11,7 @@
 //!   [`reclaim`] retires the writes that [`unreferenced`] finds.
 //! * [`expiration`] enforces lifecycle rules. [`snapshots`] takes and deletes snapshots on schedule.
 //! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
+//! * [`bundles`] packs small bodies into bundles, and rewrites the bundles that have dead members.
 //! * [`fsck`] is the full consistency check of an idle store.
 //! * [`loss`] determines whether unreadable objects are lost, and [`lost_versions`] lists them.
 //! * [`work_progress`] tracks progress, in the units of [`shard_work`]. [`status`] reports it to this process,
@@ -34,9 +35,11 @@ mod intent_epochs;
 mod orphan_passes;
 mod orphans;
 mod reclaim;
+mod reclaim_requests;
 mod snapshots;
 mod unreferenced;
 
+mod bundles;
 pub(crate) mod rewrite;
 
 mod fsck;
@@ -65,6 +68,7 @@ use intent_epochs::IntentEpochs;
 use orphans::{OrphanSearch, StrayDeletion};
 use rebuild::Rebuilder;
 use reclaim::Reclaimer;
+use reclaim_requests::ReclaimRequests;
 use repair::Repairer;
 use scrub::Scrubber;
 use shard_audit::ShardAuditor;
@@ -72,10 +76,15 @@ use work_progress::WorkProgress;
 
 pub use background::Background;
 pub use backups::BackupAges;
+pub use bundles::{
+    BundleConfig, BundleReport, BundleSelection, Conversion, ConversionCursor, Packer, Rewritten, Unbundled,
+};
 pub use cluster_status::{HealReport, NodeWork, RebalanceReport, Waiting};
 pub use fsck::{FsckReport, Problem};
 pub use lost_versions::{LostVersion, LostVersions, VersionCursor};
 pub use queues::Queues;
+pub use reclaim::Retired;
+pub use reclaim_requests::Reclaimed;
 pub use repair::RepairProgress;
 pub(crate) use rewrite::RewriteHints;
 pub use rewrite::{ClassReport, Freshness, PoolReport, RewriteReport, Rewriter, UnreadableWrite};
@@ -110,7 +119,9 @@ struct Shared {
     intent_epochs: IntentEpochs,
     expirer: Expirer,
     reclaimer: Reclaimer,
+    reclaim_requests: ReclaimRequests,
     rewriter: Rewriter,
+    packer: Packer,
 }
 
 impl Maintenance {
@@ -126,6 +137,7 @@ impl Maintenance {
             orphans: OrphanSearch { store: store.clone(), stray_deletion: stray_deletion.clone() },
         };
         let rewriter = Rewriter::new(store.clone(), progress.clone(), budget.clone(), garbage_collector.clone());
+        let packer = Packer::new(store.clone(), rewriter.clone());
         let repairer = Repairer {
             store: store.clone(),
             progress: progress.clone(),
@@ -152,6 +164,7 @@ impl Maintenance {
             },
             expirer: Expirer { store: store.clone() },
             reclaimer: Reclaimer::new(store.clone()),
+            reclaim_requests: ReclaimRequests::default(),
             heal_requests: watch::Sender::default(),
             store,
             progress,
@@ -159,6 +172,7 @@ impl Maintenance {
             garbage_collector,
             intent_epochs,
             rewriter,
+            packer,
         };
         Self { shared: Arc::new(shared) }
     }
@@ -206,6 +220,11 @@ impl Maintenance {
     /// Returns the worker that copies writes to their home pool.
     pub fn rewriter(&self) -> &Rewriter {
         &self.shared.rewriter
+    }
+
+    /// Returns the worker that packs small bodies into bundles.
+    pub fn packer(&self) -> &Packer {
+        &self.shared.packer
     }
 
     /// Runs the full consistency check. The store should be idle.

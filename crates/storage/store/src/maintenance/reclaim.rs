@@ -1,12 +1,15 @@
-//! Garbage collection after snapshot deletion: scans all references and retires unreferenced writes (mark and sweep).
+//! Garbage collection: scans all references, and retires unreferenced writes and members (mark and sweep).
 //! The scan runs on the leader, or on any node at an operator's request. Its result is valid for the whole cluster.
 //!
 //! Usually the command that removes the last reference to a write knows that it is the last, and retires the write. If
-//! the bucket has been copied since the write, only a scan of all references can tell. [`UnreferencedScan`] performs
-//! that scan. A mistake here would delete live data. The scan therefore aborts at the first unreadable record or
-//! damaged run. If its records do not add up to the summaries of their trees, or the metadata finds a reference to a
-//! write that the scan reported as unreferenced, this process never scans again.
+//! the bucket has been copied since the write, only a scan of all references can tell. The same holds for every member.
+//! [`UnreferencedScan`] performs that scan.
+//!
+//! A mistake here would delete live data. The scan therefore aborts at the first unreadable record or damaged
+//! run. If its records do not add up to the summaries of their trees, or the metadata finds a reference to a write that
+//! the scan reported as unreferenced, this process never scans again.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,11 +17,10 @@ use std::time::Duration;
 
 use cluster::{Capacity, MetadataReport};
 use env::Bug;
-use meta::command::{EndWalk, GatherManifests, RetireUnnamed};
+use meta::command::{EndWalk, GatherManifests, RetireMembers, RetireUnnamed};
 use meta::query::{self, Reference};
 use meta::{Command, Refusal, Reply};
 use parking_lot::Mutex;
-use tokio::sync::watch;
 
 use crate::error::{Error, ProposeError, Result};
 use crate::maintenance::unreferenced::{Batch, ScanError, UnreferencedScan};
@@ -41,17 +43,21 @@ const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
 /// collection scans then start early and run unthrottled.
 const SHORT_SHARE: u64 = 10;
 
-/// Timeout for a caller that waits for a requested garbage collection scan.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// The amounts that a garbage collection scan has retired.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Retired {
+    /// Writes of objects, annotations and parts.
+    pub writes: u64,
+    /// Bodies of small objects.
+    pub members: u64,
+}
 
-/// Retires unreferenced writes. Clones share their state.
+/// Retires unreferenced writes and members. Clones share their state.
 #[derive(Clone)]
 pub struct Reclaimer {
     pub(crate) store: Store,
-    /// Counts requests for a garbage collection scan. Each change of the count starts a scan immediately.
-    pub(crate) requests: Arc<watch::Sender<u64>>,
-    /// The number of the last completed scan request, and how many writes that scan retired.
-    finished: Arc<watch::Sender<(u64, u64)>>,
+    /// The lock that is held during a scan, so that a requested and a scheduled one do not run at the same time.
+    scanning: Arc<tokio::sync::Mutex<()>>,
     /// The monotonic time at which the next garbage collection scan is due, unless space is short.
     due: Arc<Mutex<Duration>>,
     is_faulty: Arc<AtomicBool>,
@@ -65,37 +71,10 @@ impl Reclaimer {
         Self {
             due: Arc::new(Mutex::new(store.env().clock.monotonic() + interval_min(&store))),
             store,
-            requests: Arc::default(),
-            finished: Arc::default(),
+            scanning: Arc::default(),
             is_faulty: Arc::default(),
             damaging: Arc::default(),
         }
-    }
-
-    /// Requests an immediate scan from this node's background task, and waits for it. Returns the number of retired
-    /// writes, or `None` after a timeout. The scan continues in that case.
-    pub async fn request(&self) -> Option<u64> {
-        let mut finished = self.finished.subscribe();
-        let mut number = 0;
-        self.requests.send_modify(|requests| {
-            *requests += 1;
-            number = *requests;
-        });
-        tokio::select! {
-            Ok(done) = finished.wait_for(|(request, _)| number <= *request) => Some(done.1),
-            () = self.store.env().clock.sleep(REQUEST_TIMEOUT) => None,
-        }
-    }
-
-    /// Runs one garbage collection scan, which satisfies all requests up to the number `request`.
-    ///
-    /// # Errors
-    ///
-    /// As [`Reclaimer::run`].
-    pub(crate) async fn carry_out(&self, request: u64) -> Result<()> {
-        let retired = self.run().await?;
-        self.finished.send_replace((request, retired));
-        Ok(())
     }
 
     /// Returns the interval between calls of [`Reclaimer::run_if_due`].
@@ -110,10 +89,14 @@ impl Reclaimer {
     }
 
     /// Calls [`Reclaimer::run`] if the interval since the last scan has passed or space is short.
-    pub(crate) async fn run_if_due(&self) -> Result<u64> {
+    pub(crate) async fn run_if_due(&self) -> Result<Retired> {
         self.gather_manifests().await?;
         let has_paused = *self.due.lock() <= self.store.env().clock.monotonic();
-        if self.may_find().await? && (has_paused || self.is_short_of_space().await) { self.run().await } else { Ok(0) }
+        if self.may_find().await? && (has_paused || self.is_short_of_space().await) {
+            self.run().await
+        } else {
+            Ok(Retired::default())
+        }
     }
 
     async fn may_find(&self) -> Result<bool> {
@@ -128,15 +111,16 @@ impl Reclaimer {
         available <= used.saturating_add(available) / SHORT_SHARE
     }
 
-    /// Retires all unreferenced writes and returns their number. Skips the scan if there cannot be any.
+    /// Retires all unreferenced writes and members. Skips the scan if there cannot be any.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read or changed, or the scan fails one of its own checks.
-    pub async fn run(&self) -> Result<u64> {
+    pub async fn run(&self) -> Result<Retired> {
+        let _turn = self.scanning.lock().await;
         self.gather_manifests().await?;
         if !self.may_find().await? {
-            return Ok(0);
+            return Ok(Retired::default());
         }
         let started = self.store.env().clock.monotonic();
         let mut scan = UnreferencedScan::new(self.store.clone(), self.damaging.lock().clone());
@@ -151,8 +135,9 @@ impl Reclaimer {
         let interval =
             (ended.saturating_sub(started) * INTERVAL_FACTOR).min(INTERVAL_MAX).max(interval_min(&self.store));
         *self.due.lock() = ended + interval;
-        metrics::counter!("stonecrop_unnamed_writes_retired_total").increment(retired);
-        tracing::info!(retired, "garbage collection finished");
+        metrics::counter!("stonecrop_unnamed_writes_retired_total").increment(retired.writes);
+        metrics::counter!("stonecrop_members_retired_total").increment(retired.members);
+        tracing::info!(retired = retired.writes, members = retired.members, "garbage collection finished");
         Ok(retired)
     }
 
@@ -169,10 +154,10 @@ impl Reclaimer {
         Ok(())
     }
 
-    /// Runs `scan` to its end, retires what it finds, and returns how many that were.
-    async fn retire_all(&self, scan: &mut UnreferencedScan) -> Result<u64> {
+    /// Runs `scan` to its end, and retires what it finds.
+    async fn retire_all(&self, scan: &mut UnreferencedScan) -> Result<Retired> {
         let clock = &self.store.env().clock;
-        let (mut retired, mut rest_factor, mut next_look) = (0, REST_FACTOR, Duration::ZERO);
+        let (mut retired, mut rest_factor, mut next_look) = (Retired::default(), REST_FACTOR, Duration::ZERO);
         loop {
             // A large scan takes hours, and space can run short meanwhile.
             if next_look <= clock.monotonic() {
@@ -183,19 +168,27 @@ impl Reclaimer {
             let Some(batch) = scan.step().await.map_err(|error| self.note_failure(error))? else { return Ok(retired) };
             self.rest_after(started, rest_factor).await;
             if !batch.references.is_empty() && !Bug::NeverWalked.is_injected() {
-                self.retire(&batch).await?;
-                retired += batch.references.len() as u64;
+                self.retire(&batch, &mut retired).await?;
             }
         }
     }
 
-    /// Retires one batch.
-    async fn retire(&self, batch: &Batch) -> Result<()> {
-        let mut writes = Vec::new();
+    /// Retires one batch, and adds it to `retired`.
+    async fn retire(&self, batch: &Batch, retired: &mut Retired) -> Result<()> {
+        let (mut writes, mut members) = (Vec::new(), BTreeSet::new());
         for reference in &batch.references {
             match *reference {
                 Reference::Write(write_id) => writes.push(write_id),
+                Reference::Member(member) => drop(members.insert(member)),
             }
+        }
+        retired.writes += writes.len() as u64;
+        retired.members += members.len() as u64;
+        if !members.is_empty() {
+            self.store.metadata().propose(Command::RetireMembers(RetireMembers { members })).await?;
+        }
+        if writes.is_empty() {
+            return Ok(());
         }
         let command = Command::RetireUnnamed(RetireUnnamed { seen: batch.seen, writes });
         match self.store.metadata().propose(command).await {

@@ -27,7 +27,7 @@ pub async fn start() -> Node {
     node
 }
 
-fn unlock(node: &Node) {
+pub fn unlock(node: &Node) {
     let env = Env::real();
     let master = MasterKey::parse(&format!("{}=", "A".repeat(43))).unwrap();
     let file = encryption::KeyFile::parse(&format!("[keys]\ntestkey = \"{}=\"", "E".repeat(42) + "A")).unwrap();

@@ -11,6 +11,7 @@
 mod annotations;
 mod append;
 mod background;
+mod bundles;
 mod class_changes;
 mod class_writes;
 mod compression;

@@ -81,7 +81,7 @@ async fn a_scan_of_many_runs_retires_the_unreferenced_writes() {
     assert_eq!(node.maintenance.fsck().await.unwrap().unnamed_writes, UNREFERENCED);
     let mut scan = Box::pin(node.maintenance.reclaimer().run());
     until_spilled(&node, &mut scan).await;
-    assert_eq!(scan.await.unwrap(), UNREFERENCED);
+    assert_eq!(scan.await.unwrap().writes, UNREFERENCED);
     check_collected(&node).await;
 }
 
@@ -100,7 +100,7 @@ async fn a_scan_gives_up_its_scratch_file_when_the_disks_fill_and_still_ends() {
     }
     let unchecked = meta::testing::unreferenced_writes(node.cluster.engine().view().as_ref(), 100).unwrap().1;
     assert_eq!(unchecked.len() as u64, UNREFERENCED, "the file is deleted before the merge");
-    assert_eq!(scan.await.unwrap(), UNREFERENCED);
+    assert_eq!(scan.await.unwrap().writes, UNREFERENCED);
     check_collected(&node).await;
 }
 
@@ -116,7 +116,7 @@ async fn a_damaged_run_ends_the_scan_and_the_next_scan_uses_another_disk() {
 
     let mut scan = Box::pin(node.maintenance.reclaimer().run());
     assert_ne!(until_spilled(&node, &mut scan).await.parent(), damaged.parent());
-    assert_eq!(scan.await.unwrap(), UNREFERENCED);
+    assert_eq!(scan.await.unwrap().writes, UNREFERENCED);
     check_collected(&node).await;
 }
 
@@ -128,7 +128,7 @@ async fn a_truncated_run_retires_nothing_that_is_referenced() {
     node.files.open(&truncated, OpenMode::ReadWrite).unwrap().set_size(17).unwrap();
     scan.await.unwrap_err();
     assert!(!node.maintenance.reclaimer().is_faulty(), "the scan has selected a referenced write");
-    assert_eq!(node.maintenance.reclaimer().run().await.unwrap(), UNREFERENCED);
+    assert_eq!(node.maintenance.reclaimer().run().await.unwrap().writes, UNREFERENCED);
     check_collected(&node).await;
 }
 
@@ -158,6 +158,6 @@ async fn a_start_deletes_the_scratch_file_of_a_killed_process() {
     assert_eq!(scratch_files(&files).len(), 1);
     let node = Node::open(files, DISK_COUNT, "2+1").await;
     assert_eq!(scratch_files(&node.files), [] as [PathBuf; 0]);
-    assert_eq!(node.maintenance.reclaimer().run().await.unwrap(), UNREFERENCED);
+    assert_eq!(node.maintenance.reclaimer().run().await.unwrap().writes, UNREFERENCED);
     check_collected(&node).await;
 }

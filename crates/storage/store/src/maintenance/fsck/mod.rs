@@ -3,6 +3,7 @@
 //! It is meant for an idle store. On a busy store, objects that are created or deleted meanwhile are reported as
 //! problems. Layouts at tiers are counted and not read.
 
+mod bundles;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,12 +17,14 @@ use meta::record::{Segment, WriteId};
 use meta::{BucketId, View};
 use serde::Serialize;
 
+use self::bundles::check_bundles;
 use self::versions::check_versions;
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::lost_versions::{VersionCursor, describe_write, scan_page};
+use crate::maintenance::lost_versions::{Data, VersionCursor, describe_write, scan_page};
 use crate::maintenance::shard_audit::SegmentScan;
 use crate::maintenance::unreferenced::UnreferencedScan;
+use crate::read::member::needs_lost_shard;
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 
@@ -51,7 +54,9 @@ pub struct FsckReport {
     pub annotations: u64,
     /// Bytes of the current and noncurrent versions of objects, without annotations.
     pub object_bytes: u64,
-    /// Manifests of objects and of parts.
+    /// Bundles of small objects.
+    pub bundles: u64,
+    /// Manifests of objects, parts and bundles.
     pub segments: u64,
     /// Writes whose data is at a tier. The check does not read them, and does not count them as manifests.
     pub tier_writes: u64,
@@ -73,12 +78,13 @@ pub struct FsckReport {
     pub lost_stripes: u64,
     /// The objects that have lost stripes, as `bucket/key`. The length of the list is limited.
     pub lost_objects: Vec<String>,
-    /// Manifests that differ between an object or annotation and the write index.
+    /// Manifests that differ between an object or annotation and the write index, and bundles whose members do not
+    /// match their checksums.
     pub inconsistent_manifests: u64,
-    /// Listed versions that a lookup by id does not find or finds with other content, or whose annotation count is
-    /// wrong.
+    /// Listed versions that a lookup by id does not find or finds with other content, whose annotation count is wrong,
+    /// or whose member is retired.
     pub inconsistent_versions: u64,
-    /// Writes that are unreferenced after the deletion of snapshots. Garbage collection deletes them eventually.
+    /// Writes and members that are unreferenced after deletions. Garbage collection deletes them eventually.
     pub unnamed_writes: u64,
     /// Stored shards that no manifest references. Garbage collection deletes them eventually.
     pub orphaned_shards: u64,
@@ -152,6 +158,9 @@ struct StripeFaults {
     unreachable: Vec<u8>,
 }
 
+/// The stripe numbers and indices of the faulty shards in the lost stripes of one layout.
+type LostShards = BTreeSet<(u32, u8)>;
+
 /// One run of the consistency check.
 pub(crate) struct Fsck {
     store: Store,
@@ -159,12 +168,12 @@ pub(crate) struct Fsck {
     /// Whether every disk of the cluster is available to this check. Otherwise no stripe counts as lost.
     has_all_disks: bool,
     /// The layouts that have a lost stripe, limited to the first `PROBLEMS_MAX`.
-    lost_layouts: BTreeSet<WriteId>,
+    lost_layouts: BTreeMap<WriteId, LostShards>,
 }
 
 impl Fsck {
     pub(crate) fn new(store: Store) -> Self {
-        Self { store, report: FsckReport::default(), has_all_disks: false, lost_layouts: BTreeSet::new() }
+        Self { store, report: FsckReport::default(), has_all_disks: false, lost_layouts: BTreeMap::new() }
     }
 
     /// Reads and verifies every shard that a manifest references, and searches for unreferenced shards.
@@ -182,6 +191,7 @@ impl Fsck {
         self.check_objects().await?;
         self.check_names().await?;
         self.check_shards().await?;
+        check_bundles(&self.store, &mut self.report).await?;
         self.count_tier_writes().await?;
         let layouts = std::mem::take(&mut self.lost_layouts);
         self.report.lost_objects = self.store.metadata().query(move |view| lost_objects(view, &layouts)).await?;
@@ -301,7 +311,8 @@ impl Fsck {
             let is_lost = !readable && self.has_all_disks && self.is_lost(&segment, number, &faults).await;
             self.report.lost_stripes += u64::from(is_lost);
             if is_lost && self.lost_layouts.len() < PROBLEMS_MAX {
-                self.lost_layouts.insert(write_id);
+                let faulty = faults.missing.iter().chain(&faults.corrupt).map(|index| (number, *index));
+                self.lost_layouts.entry(write_id).or_default().extend(faulty);
             }
             let object = self.store.metadata().query(move |view| query::object_of(view, write_id)).await?;
             let problem = Problem::Stripe {
@@ -369,14 +380,20 @@ impl Fsck {
 
 /// Describes the versions that reference the write of one of `layouts`, and the writes that no version in a bucket
 /// references.
-fn lost_objects(view: &dyn View, layouts: &BTreeSet<WriteId>) -> meta::Result<Vec<String>> {
+fn lost_objects(view: &dyn View, layouts: &BTreeMap<WriteId, LostShards>) -> meta::Result<Vec<String>> {
     let mut writes = BTreeSet::new();
-    for layout in layouts {
+    for layout in layouts.keys() {
         writes.extend(query::write_of_layout(view, *layout)?);
     }
     let (mut names, mut cursor) = (BTreeSet::new(), (!writes.is_empty()).then(VersionCursor::default));
+    let mut is_lost = |data: &Data| {
+        let Some((layout, range)) = &data.member else { return Ok(writes.contains(&data.write_id)) };
+        let is_hit =
+            |lost: &LostShards| needs_lost_shard(layout, range, |stripe, index| lost.contains(&(stripe, index)));
+        Ok(layouts.get(&layout.write_id).is_some_and(is_hit))
+    };
     while let Some(after) = cursor.take().filter(|_| names.len() < PROBLEMS_MAX) {
-        let (found, next) = scan_page(view, after, &mut |write_id| Ok(writes.contains(&write_id)))?;
+        let (found, next) = scan_page(view, after, &mut is_lost)?;
         names.extend(found.iter().map(ToString::to_string));
         cursor = next;
     }

@@ -1,7 +1,7 @@
 //! The part of the consistency check that compares versions and annotations with the listing and the write index.
 
-use meta::query::{self, Annotations, ListVersions, ListedVersion, VersionEntry};
-use meta::record::{ObjectRecord, Segment, VersionName, VersionRecord, WriteId};
+use meta::query::{self, Annotations, ListVersions, ListedVersion, MemberPlace, VersionEntry};
+use meta::record::{MEMBER_CHECKSUM_SIZE, ObjectRecord, Segment, VersionName, VersionRecord, WriteId};
 use meta::{BucketId, View};
 
 use super::{FsckReport, PAGE_SIZE, Problem, hex};
@@ -59,7 +59,9 @@ pub(super) fn check_versions(
         let VersionEntry::Version { key, name, is_latest, version: listed } = entry else { continue };
         let found = query::version_without_body(view, bucket, &key, name)?;
         let is_found = match (&found, &listed) {
-            (Some(VersionRecord::Object(object)), ListedVersion::Object(head)) => object.etag == head.etag,
+            (Some(VersionRecord::Object(object)), ListedVersion::Object(head)) => {
+                object.etag == head.etag && has_its_member(view, object)?
+            }
             (Some(VersionRecord::Marker(marker)), ListedVersion::Marker { modified }) => marker.modified == *modified,
             _ => false,
         };
@@ -83,6 +85,18 @@ pub(super) fn check_versions(
         checks.push(VersionCheck { key, name, listed, is_latest, annotations, is_found, inconsistent });
     }
     Ok((page.next, checks))
+}
+
+/// Returns whether the member of an object is live and has the object's size. It is true for any other body.
+fn has_its_member(view: &dyn View, object: &ObjectRecord) -> meta::Result<bool> {
+    let Some(member) = object.member() else { return Ok(true) };
+    Ok(match query::member_place(view, member)? {
+        Some(MemberPlace::Waiting(body)) => body.len() as u64 == object.stored_size(),
+        Some(MemberPlace::Packed(place)) => {
+            place.range.end - place.range.start == MEMBER_CHECKSUM_SIZE + object.stored_size()
+        }
+        None => false,
+    })
 }
 
 /// Lists the annotations of a version, even if its annotation count is zero.

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::Destination;
 use env::{Bug, Mishap};
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use meta::command::SwitchLayout;
@@ -14,7 +15,6 @@ use meta::record::{DiskPool, Medium, PoolState, Segment, WriteId};
 use meta::{Command, Refusal};
 use parking_lot::Mutex;
 use placement::PoolId;
-use twox_hash::XxHash3_128;
 
 use super::Rewriter;
 use super::survey::Entry;
@@ -26,7 +26,7 @@ use crate::read::compressed::slice;
 use crate::read::stored::{CacheUse, memory_size, read_range};
 use crate::shards::WriteTicket;
 use crate::tier;
-use crate::write::complete::{CompleteStripe, complete_segment, footprint, write_complete_stripe};
+use crate::write::complete::{CompleteStripe, complete_segment, footprint, hash, write_complete_stripe};
 
 /// Stripes of one write that are copied concurrently, memory permitting.
 const STRIPES_AT_ONCE: usize = 3;
@@ -36,9 +36,6 @@ const TIER_READS_AT_ONCE: usize = 2;
 
 /// Maximum number of copies of one write in a row, if the placement table changes during each of them.
 const ATTEMPTS_MAX: usize = 3;
-
-/// Up to this size in bytes, a stripe is hashed on the reactor, in less than 100 µs.
-const INLINE_HASH_SIZE_MAX: u64 = 1 << 20;
 
 /// The reason why a write was not rewritten.
 #[derive(Debug)]
@@ -183,7 +180,7 @@ impl Rewriter {
     }
 
     /// Deletes the shards of a copy that will never be adopted. After a failure, orphan collection finds them.
-    async fn discard_shards(&self, write: ActiveWrite) {
+    pub(crate) async fn discard_shards(&self, write: ActiveWrite) {
         let layout = write.write_id();
         drop(write);
         if let Err(error) = self.shared.garbage_collector.delete_discarded(layout).await {
@@ -264,12 +261,12 @@ impl DiskCopy<'_> {
     }
 
     async fn write_stripe(&self, number: u32, mut data: Vec<Bytes>) -> Result<HashedStripe> {
-        let hash = self.hash(data.clone()).await;
+        let hash = hash(self.rewriter.store().env(), data.clone()).await;
         if Mishap::CopyCorrupted.strikes(self.ticket.write_id.0) {
             flip_first_bit(&mut data);
         }
         let shards = self.rewriter.store().shards();
-        Ok((write_complete_stripe(shards, &self.ticket, number, data, self.disks).await?, hash))
+        Ok((write_complete_stripe(shards, &self.ticket, number, data, (self.disks, Destination::Slot)).await?, hash))
     }
 
     /// Reads stripe `number` of the new layout from its disks, and returns the hash of its bytes.
@@ -279,17 +276,7 @@ impl DiskCopy<'_> {
         let _memory = shared.budget.reserve_without_timeout(memory_size(new, &range)).await?;
         let pieces = read_range(shared.store.bodies(), new, range, CacheUse::Bypass).await?;
         shared.pacer.note_step_end();
-        Ok(self.hash(pieces).await)
-    }
-
-    async fn hash(&self, pieces: Vec<Bytes>) -> u128 {
-        let size: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
-        let hash = move || {
-            let mut hasher = XxHash3_128::new();
-            pieces.iter().for_each(|piece| hasher.write(piece));
-            hasher.finish_128()
-        };
-        if size <= INLINE_HASH_SIZE_MAX { hash() } else { self.rewriter.store().env().blocking(hash).await }
+        Ok(hash(shared.store.env(), pieces).await)
     }
 
     fn stripe_size(&self) -> u64 {

@@ -138,6 +138,11 @@ impl Rewriter {
         Ok(())
     }
 
+    /// Returns the pacer, which the rewriting of bundles shares.
+    pub(super) fn pacer(&self) -> &Pacer {
+        &self.shared.pacer
+    }
+
     fn store(&self) -> &Store {
         &self.shared.store
     }

@@ -29,7 +29,7 @@ const RATE_VERSION: u8 = 1;
 
 /// The delays of all copies on one node. They rest at the same time, so that clients have the node to themselves for
 /// more than half of the time.
-pub(super) struct Pacer {
+pub(crate) struct Pacer {
     clock: Arc<dyn Clock>,
     progress: Arc<WorkProgress>,
     cycle: Mutex<Cycle>,
@@ -74,7 +74,7 @@ impl Pacer {
     }
 
     /// Starts a new span of work after an idle period, which needs no rest.
-    pub(super) fn resume(&self) {
+    pub(crate) fn resume(&self) {
         let (mut cycle, now) = (self.cycle.lock(), self.clock.monotonic());
         if cycle.rest_left(now).is_zero() {
             *cycle = Cycle::starting(now);
@@ -82,7 +82,7 @@ impl Pacer {
     }
 
     /// Records the end of a step. A step that outlasts its span counts as work, so the rest begins again.
-    pub(super) fn note_step_end(&self) {
+    pub(crate) fn note_step_end(&self) {
         let (mut cycle, now) = (self.cycle.lock(), self.clock.monotonic());
         if !cycle.rest_left(now).is_zero() {
             cycle.rest_from(now);
@@ -95,7 +95,7 @@ impl Pacer {
     }
 
     /// Waits until the next step may copy `bytes`. The caller must hold no memory, because repair may need it.
-    pub(super) async fn wait_for_turn(&self, bytes: u64) {
+    pub(crate) async fn wait_for_turn(&self, bytes: u64) {
         while self.yields_to_repair() {
             self.clock.sleep(REPAIR_QUIET).await;
         }

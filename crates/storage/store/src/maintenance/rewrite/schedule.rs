@@ -1,4 +1,4 @@
-//! The background tasks of the rewriter. A store on which no class was set does no work in any of them.
+//! The background tasks of the rewriter. Each is idle until it has work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,10 +106,9 @@ impl Rewriter {
         }
     }
 
-    /// On the leader, deletes replaced layouts on disks, and seals and drops closed pools. The task continues when only
-    /// one pool is left, because the deletion list of that pool can outlast the other pools.
+    /// On the leader, deletes replaced layouts on disks, and seals and drops closed pools. The task also runs with
+    /// a single pool, because replaced bundles enter its deletion list.
     pub(crate) async fn run_pools(self) {
-        self.wait_for_classes(|classes| !classes.is_initial()).await;
         loop {
             let tended = if self.store().is_leader() { self.tend_pools().await } else { Ok(false) };
             let period = if matches!(tended, Ok(true)) { BUSY_PERIOD } else { IDLE_PERIOD };

@@ -30,7 +30,7 @@ pub(super) enum Diagnosis {
 
 /// The facts about an unreadable write.
 pub(super) struct Finding {
-    /// The bucket and the key of its object. `None` for a part of an incomplete upload.
+    /// The bucket and the key of its object. `None` for a bundle, and for a part of an incomplete upload.
     pub(super) object: Option<(BucketId, String)>,
     /// The disks that responded at the time.
     pub(super) disks: BTreeSet<DiskId>,

@@ -33,6 +33,7 @@ pub(super) struct Pass {
     phase: Phase,
 }
 
+#[expect(clippy::large_enum_variant, reason = "there is one pass at a time, and it is boxed")]
 enum Phase {
     Marking { scan: ReferenceScan, runs: Runs },
     Sweeping { merge: Merge, unreferenced: Vec<Reference> },

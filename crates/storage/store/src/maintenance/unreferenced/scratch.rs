@@ -66,8 +66,8 @@ impl ScratchFile {
     ///
     /// `StorageFull` if no directory has room; otherwise as `open(2)`.
     pub(super) fn create(space: ScratchSpace) -> io::Result<Self> {
-        let rooms = space.directories.iter().map(|directory| ((space.room)(directory), directory));
-        let (_, directory) = rooms.filter(|(room, _)| 0 < *room).max().ok_or(io::ErrorKind::StorageFull)?;
+        let choices = space.directories.iter().map(|directory| ((space.room)(directory), directory));
+        let (_, directory) = choices.filter(|(room, _)| 0 < *room).max().ok_or(io::ErrorKind::StorageFull)?;
         let file = space.files.open(&path(directory, space.id), OpenMode::CreateNew)?;
         Ok(Self { directory: directory.clone(), space, file, size: 0 })
     }
