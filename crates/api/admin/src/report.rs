@@ -13,7 +13,7 @@ use store::{HealReport, RebalanceReport, RewriteReport, ScrubReport};
 use crate::class_report;
 
 /// Builds the cluster overview, including the progress of background work. Repair and the rewrite are unknown
-/// without a quorum. The caller adds the suggested erasure code.
+/// without a quorum. The caller adds the suggested erasure code and the small objects.
 pub(crate) fn overview(
     seen: cluster::Overview,
     heal: Option<&HealReport>,
@@ -47,6 +47,7 @@ pub(crate) fn overview(
         classes: rewrite.map(|rewrite| rewrite.classes.iter().map(class_report::class).collect()),
         rewrite: rewrite.map(class_report::rewrite),
         suggestion: None,
+        small_objects: None,
     }
 }
 

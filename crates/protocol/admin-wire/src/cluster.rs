@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::bundles::SmallObjects;
 use crate::classes::{Class, Rewrite, Suggestion};
 use crate::words::words;
 use crate::work::{Progress, Unreadable};
@@ -55,6 +56,8 @@ pub struct Overview {
     pub rewrite: Option<Rewrite>,
     /// A better erasure code for `STANDARD` on the present disks. Null if there is none.
     pub suggestion: Option<Suggestion>,
+    /// The bodies of small objects. Null until bundling begins. Not reported by releases up to 0.6.1.
+    pub small_objects: Option<SmallObjects>,
 }
 
 impl Overview {

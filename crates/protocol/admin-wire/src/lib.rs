@@ -12,6 +12,7 @@ mod words;
 pub mod accounts;
 pub mod activity;
 pub mod buckets;
+pub mod bundles;
 pub mod class_change;
 pub mod classes;
 pub mod cluster;

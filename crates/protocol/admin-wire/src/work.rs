@@ -240,6 +240,20 @@ pub struct Reclaimed {
     /// running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<u64>,
+    /// The work on small objects. Absent while it is still running. Not reported by releases up to 0.6.1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub small_objects: Option<ReclaimedMembers>,
+}
+
+/// The result of garbage collection in the bundles of small objects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ReclaimedMembers {
+    /// The number of unreferenced bodies that the scan found.
+    pub bodies: u64,
+    /// The number of bundles that were rewritten without their deleted bodies.
+    pub rewritten_bundles: u64,
+    /// The number of bundles that keep deleted bodies, because they cannot be read.
+    pub unreadable_bundles: u64,
 }
 
 /// The space used by data that snapshots retain and that their buckets no longer contain.

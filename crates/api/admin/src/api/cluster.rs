@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::State;
 use store::Freshness;
 
-use super::{AdminState, ApiResult};
+use super::{AdminState, ApiResult, bundles};
 use crate::{class_report, metrics, report};
 
 /// The validity period of a join token.
@@ -27,13 +27,19 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
             tokio::join!(state.maintenance.heal_report(), rewriter.report(Freshness::LastPass), (state.warnings)());
         (heal.ok(), rewrite.ok(), warnings)
     };
-    let ((heal, rewrite, warnings), rebalance) = tokio::join!(metadata, state.maintenance.rebalance_report());
+    let small_objects = bundles::small_objects(state.maintenance.packer(), state.cluster.health().can_commit);
+    let ((heal, rewrite, warnings), rebalance, small_objects) =
+        tokio::join!(metadata, state.maintenance.rebalance_report(), small_objects);
     overview.health_status = overview.health_status.with_warnings(warnings);
     if let Some(rewrite) = &rewrite {
         overview.health_status = rewrite.add_to(overview.health_status);
     }
     let suggestion = class_report::suggestion(&state.store);
-    Ok(Json(Overview { suggestion, ..report::overview(overview, heal.as_ref(), rewrite.as_ref(), &rebalance) }))
+    Ok(Json(Overview {
+        suggestion,
+        small_objects,
+        ..report::overview(overview, heal.as_ref(), rewrite.as_ref(), &rebalance)
+    }))
 }
 
 /// Creates a token with which nodes can join the cluster for 24 hours.

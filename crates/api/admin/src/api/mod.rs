@@ -6,6 +6,7 @@
 pub(crate) mod accounts;
 mod activity;
 pub(crate) mod buckets;
+mod bundles;
 mod classes;
 pub(crate) mod cluster;
 pub(crate) mod disks;
@@ -131,6 +132,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         .routes(routes!(work::start_heal))
         .routes(routes!(work::stop_heal))
         .routes(routes!(work::reclaim))
+        .routes(routes!(bundles::convert))
         .routes(routes!(work::held))
         .routes(routes!(work::rebalance_status))
         .routes(routes!(work::pause_rebalance))

@@ -1,13 +1,14 @@
 //! Routes that report and control background work: repair, rebalancing and scrubbing.
 
 use admin_wire::work::{
-    Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed, ScrubStatus,
+    Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed,
+    ReclaimedMembers, ScrubStatus,
 };
 use axum::Json;
 use axum::extract::{Query, State};
 use cluster::Work;
 use serde::Deserialize;
-use store::VersionCursor;
+use store::{BundleSelection, VersionCursor};
 use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult};
@@ -28,6 +29,14 @@ pub(crate) struct Continuation {
     after: Option<String>,
 }
 
+impl Continuation {
+    /// Returns the cursor that `decode` finds in `after`, or the default without it.
+    pub(super) fn cursor<C: Default>(self, decode: fn(&[u8]) -> Option<C>) -> Result<C, Refused> {
+        let cursor = self.after.map_or_else(|| Some(C::default()), |text| decode(&hex::decode(text).ok()?));
+        cursor.ok_or_else(|| Refused::invalid("`after` must be the value of `next` from a previous page"))
+    }
+}
+
 /// Lists the versions of all buckets that lack more shards than their parity, or whose data at a tier is lost.
 ///
 /// Snapshots are not searched.
@@ -40,11 +49,9 @@ pub(crate) struct Continuation {
 )]
 pub(crate) async fn lost_versions(
     State(state): State<AdminState>,
-    Query(Continuation { after }): Query<Continuation>,
+    Query(query): Query<Continuation>,
 ) -> ApiResult<LostVersions> {
-    let decode = |text: String| VersionCursor::decode(&hex::decode(text).ok()?);
-    let after = after.map_or_else(|| Some(VersionCursor::default()), decode);
-    let after = after.ok_or_else(|| Refused::invalid("`after` must be the value of `next` from a previous page"))?;
+    let after = query.cursor(VersionCursor::decode)?;
     let store::LostVersions { versions, unavailable_tiers, next } = state.maintenance.lost_versions(after).await?;
     let version = |store::LostVersion { bucket, key, version, is_latest }| LostVersion {
         bucket,
@@ -73,13 +80,32 @@ pub(crate) async fn stop_heal(State(state): State<AdminState>) -> ApiResult<Done
     Ok(Json(Done {}))
 }
 
-/// Starts garbage collection of the data that only deleted snapshots referenced.
+/// The query of a request for garbage collection.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ReclaimScope {
+    /// Whether to rewrite every bundle that holds a deleted object. By default, a third of it must be deleted.
+    #[serde(default)]
+    all: bool,
+}
+
+/// Starts garbage collection of deleted small objects, and of the data that only deleted snapshots referenced.
 ///
 /// Without this request, the data is found within minutes, or within a day in large clusters. The response is sent
-/// after at most 20 seconds, and an unfinished scan continues in the background.
-#[utoipa::path(post, path = "/admin/v2/reclaim", tag = "work", responses((status = 200, body = Reclaimed)))]
-pub(crate) async fn reclaim(State(state): State<AdminState>) -> ApiResult<Reclaimed> {
-    Ok(Json(Reclaimed { writes: state.maintenance.reclaimer().request().await }))
+/// after at most 20 seconds, and unfinished work continues in the background.
+#[utoipa::path(post, path = "/admin/v2/reclaim", tag = "work", params(ReclaimScope), responses((status = 200, body = Reclaimed)))]
+pub(crate) async fn reclaim(
+    State(state): State<AdminState>,
+    Query(scope): Query<ReclaimScope>,
+) -> ApiResult<Reclaimed> {
+    let selection = if scope.all { BundleSelection::All } else { BundleSelection::Due };
+    let done = state.maintenance.reclaim(selection).await?;
+    let small_objects = done.map(|done| ReclaimedMembers {
+        bodies: done.retired.members,
+        rewritten_bundles: done.rewritten.bundles,
+        unreadable_bundles: done.rewritten.unreadable,
+    });
+    Ok(Json(Reclaimed { writes: done.map(|done| done.retired.writes), small_objects }))
 }
 
 /// Reports how much space each snapshot retains for data that its bucket no longer contains.

@@ -164,6 +164,12 @@ const CAPACITY: &[Metric] = &[
     ),
     (Gauge, "stonecrop_metadata_bytes", &[], "Size of the metadata on each of this node's mirrors, without the log."),
     (Gauge, "stonecrop_metadata_free_bytes", &[], "Space for more metadata on the fullest of this node's mirrors."),
+    (
+        Gauge,
+        "stonecrop_small_object_bytes",
+        &["state"],
+        "Bodies of small objects in the cluster: `packed` in bundles, `waiting` in the metadata, or `dead` in bundles.",
+    ),
     (Gauge, "stonecrop_disk_size_bytes", &["disk", "path"], "Size of the file system of each of this node's disks."),
     (
         Gauge,
@@ -309,6 +315,13 @@ const GARBAGE: &[Metric] = &[
         "stonecrop_unnamed_writes_retired_total",
         &[],
         "Unreferenced writes that garbage collection retired after snapshots were deleted.",
+    ),
+    (Counter, "stonecrop_members_retired_total", &[], "Bodies of deleted small objects that garbage collection found."),
+    (
+        Counter,
+        "stonecrop_bundles_packed_total",
+        &["reason"],
+        "Bundles of small objects that this node wrote: `new`, or a `rewrite` without deleted objects.",
     ),
     (
         Counter,

@@ -31,6 +31,13 @@ pub(super) fn set_all(seen: &Observation) {
     }
     metrics::counter!("stonecrop_metadata_slow_reads_total").absolute(seen.prefetch.slow_reads);
     metrics::counter!("stonecrop_metadata_prefetches_total").absolute(seen.prefetch.jobs);
+    if let Some(bundles) = &seen.bundles {
+        let states =
+            [("packed", bundles.packed_bytes), ("waiting", bundles.waiting_bytes), ("dead", bundles.dead_bytes)];
+        for (state, bytes) in states {
+            metrics::gauge!("stonecrop_small_object_bytes", "state" => state).set(number(bytes));
+        }
+    }
     if let Some(holdings) = &seen.holdings {
         let usage = holdings.usage();
         set("stonecrop_capacity_used_bytes", holdings.overview.capacity.used);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster::{Health, HealthStatus, MetadataReport, Overview, PrefetchCounts, UnreadableObjects};
 use env::{Clock, Env, ProcessUsage};
 use store::bucket::{Bucket, Usage};
-use store::{Freshness, RewriteReport, Status};
+use store::{BundleReport, Freshness, RewriteReport, Status};
 use tokio::sync::watch;
 
 use crate::api::{AdminState, buckets};
@@ -28,6 +28,7 @@ pub(super) struct Observation {
     pub(super) health: Health,
     pub(super) metadata: Option<MetadataReport>,
     pub(super) prefetch: PrefetchCounts,
+    pub(super) bundles: Option<BundleReport>,
     pub(super) process: Option<ProcessUsage>,
     /// The disks of this node that respond.
     pub(super) disks: Vec<DiskSpace>,
@@ -116,6 +117,7 @@ impl Observer {
             health: cluster.health(),
             metadata: cluster.mirrors().reports().remove(&cluster.node()),
             prefetch: cluster.engine().prefetch_counts(),
+            bundles: maintenance.packer().report().await.ok(),
             process: self.env.blocking(ProcessUsage::read).await,
             disks,
             holdings,

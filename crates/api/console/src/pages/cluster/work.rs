@@ -1,5 +1,7 @@
 //! The page for background work: repair, rebalancing, scrubbing and garbage collection.
 
+use admin_wire::bundles::SmallObjects;
+use admin_wire::cluster::Overview;
 use admin_wire::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
 use axum::response::Response;
 use http::Method;
@@ -33,19 +35,37 @@ pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Markup 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let api = request.api();
     let (heal, moves, scrubs) = (api.status("heal").await?, api.status("rebalance").await?, api.status("scrub").await?);
+    let seen: Overview = api.status("cluster").await?;
     Ok(Page::new(request, "Background work").render(html! {
         .columns id="work" data-live {
             (card("Repair", repair(request, &heal))) (card("Rebalancing", rebalance(request, &moves)))
         }
         div id="scrub" data-live { (card("Scrub", scrub(request, &scrubs))) }
+        @if let Some(small) = seen.small_objects {
+            div id="small-objects" data-live { (card("Small objects", small_objects(small))) }
+        }
         section.card.split {
             div {
                 h2 { "Garbage collection" }
-                (hint("Finds data that only deleted snapshots and forks referenced, and frees it within a day."))
+                (hint("Finds deleted small objects, and data that only deleted snapshots and forks referenced, within a day."))
             }
             (button(request, "reclaim", "Run now"))
         }
     }))
+}
+
+fn small_objects(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundled }: SmallObjects) -> Markup {
+    html! {
+        dl {
+            dt { "In bundles" } dd { (size(packed_bytes)) }
+            dt { "Waiting to be packed" } dd { (size(waiting_bytes)) }
+            dt { "Deleted, but still in bundles" } dd { (size(dead_bytes)) }
+            @if let Some(unbundled) = unbundled.filter(|unbundled| 0 < unbundled.objects) {
+                dt { "Stored in the metadata" }
+                dd { (size(unbundled.bytes)) small { code { "stonecrop admin bundle" } " moves them into bundles." } }
+            }
+        }
+    }
 }
 
 fn progress(title: &str, ShardWork { done, rate, left }: ShardWork, seconds_left: Option<u64>) -> Markup {
