@@ -5,6 +5,7 @@
 
 mod activity;
 mod buckets;
+mod bundles;
 mod class_text;
 mod classes;
 mod credentials;
@@ -86,6 +87,9 @@ pub fn run(hooks: &'static ServerHooks, arguments: &AdminArguments) -> anyhow::R
         if let AdminCommand::Heal(HealAction::Lost) = &arguments.command {
             return lost::run(&session, arguments).await;
         }
+        if let AdminCommand::Bundle = &arguments.command {
+            return bundles::convert(&session, arguments).await;
+        }
         match watch(&arguments.command).and_then(Watch::period) {
             Some(period) => follow(&session, arguments, period).await,
             None => once(&session, arguments).await,
@@ -113,7 +117,11 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
     if let Some(goal) = wait::Goal::of(command, &response)? {
         goal.reach(session).await?;
     }
-    let is_no = matches!(command, AdminCommand::SafeToStop { .. }) && !text::read::<Safety>(&response)?.safe;
+    let is_no = match command {
+        AdminCommand::SafeToStop { .. } => !text::read::<Safety>(&response)?.safe,
+        AdminCommand::Reclaim(_) => bundles::has_failed(&text::read(&response)?),
+        _ => false,
+    };
     Ok(exit::of_check(!is_no))
 }
 

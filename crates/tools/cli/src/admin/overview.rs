@@ -38,6 +38,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     out.extend(metadata(&seen.nodes));
     let seek_bound = seen.nodes.iter().filter(|node| node.metadata.is_some_and(|metadata| metadata.seek_bound));
     out.extend(hard_disk_hint(&Vec::from_iter(seek_bound.map(|node| node.id))));
+    out.extend(seen.small_objects.map(super::bundles::summary));
     classes(&mut out, seen)?;
     writeln!(out, "data placement: {}", placement(seen))?;
     work(&mut out, "repair", "STOPPED by an operator", &seen.heal)?;

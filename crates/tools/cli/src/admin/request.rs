@@ -11,8 +11,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
 use crate::arguments::{
-    AccountAction, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction, ScrubAction,
-    TableAction, UpgradeAction,
+    AccountAction, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction, ReclaimScope,
+    ScrubAction, TableAction, UpgradeAction,
 };
 
 /// The characters to escape in a signed path: all except unreserved characters (RFC 3986, section 2.3) and the slash.
@@ -76,7 +76,9 @@ impl Request {
             AdminCommand::Scrub(ScrubAction::Status(_)) => Self::get("scrub"),
             AdminCommand::Scrub(ScrubAction::Start) => Self::post("scrub/start"),
             AdminCommand::Held => Self::get("held"),
-            AdminCommand::Reclaim => Self::post("reclaim"),
+            AdminCommand::Reclaim(ReclaimScope { all: false }) => Self::post("reclaim"),
+            AdminCommand::Reclaim(ReclaimScope { all: true }) => Self::post("reclaim").with_query("all=true"),
+            AdminCommand::Bundle => Self::post("bundle"),
             AdminCommand::Upgrade(UpgradeAction::Status) => Self::get("upgrade"),
             AdminCommand::Upgrade(UpgradeAction::Finish) => Self::post("upgrade/finish"),
             AdminCommand::Trace(_) => Self::get("trace"),

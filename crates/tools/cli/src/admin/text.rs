@@ -9,7 +9,7 @@ use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{activity, buckets, class_text, overview, table, upgrade, work};
+use super::{activity, buckets, bundles, class_text, overview, table, upgrade, work};
 use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
 use crate::terminal::{Column, Table, Tone};
 
@@ -22,6 +22,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Certificates => activity::certificates(&read(response)?),
         AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(response)?.token),
         AdminCommand::Trace(_)
+        | AdminCommand::Bundle
         | AdminCommand::Speedtest(_)
         | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)
@@ -39,7 +40,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Rebalance(action) => work::rebalance(action, response)?,
         AdminCommand::Scrub(action) => work::scrub(action, response)?,
         AdminCommand::Held => work::held(&read(response)?),
-        AdminCommand::Reclaim => work::reclaimed(&read(response)?),
+        AdminCommand::Reclaim(_) => bundles::reclaimed(&read(response)?),
         AdminCommand::Table(TableAction::Show) => table::of(&read(response)?)?,
         AdminCommand::Upgrade(_) => upgrade::of(&read(response)?)?,
         AdminCommand::Bucket(BucketAction::List(_)) => buckets::list(&read(response)?),

@@ -3,8 +3,8 @@
 use std::fmt::{Error, Write};
 
 use admin_wire::work::{
-    Census, DiskScrub, HealStatus, Held, NodeWork, Ordered, RebalanceStatus, Reclaimed, Scrub, ScrubStatus, ShardWork,
-    SilentNode, WorkReport,
+    Census, DiskScrub, HealStatus, Held, NodeWork, Ordered, RebalanceStatus, Scrub, ScrubStatus, ShardWork, SilentNode,
+    WorkReport,
 };
 use env::Env;
 use serde_json::Value;
@@ -65,16 +65,6 @@ pub(super) fn held(held: &Held) -> String {
         table.text(),
         bytes(held.bytes)
     )
-}
-
-pub(super) fn reclaimed(Reclaimed { writes }: &Reclaimed) -> String {
-    match writes {
-        None => {
-            "garbage collection is running: data that no object or snapshot references will be deleted\n".to_owned()
-        }
-        Some(0) => "garbage collection found no unreferenced data\n".to_owned(),
-        Some(writes) => format!("garbage collection is deleting unreferenced data (objects and parts: {writes})\n"),
-    }
 }
 
 fn ordered(what: &str, Ordered { silent }: &Ordered) -> Result<String, Error> {

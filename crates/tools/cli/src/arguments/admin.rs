@@ -41,11 +41,22 @@ pub(crate) struct ReclaimArguments {
     /// Print the response as JSON.
     #[arg(long)]
     json: bool,
+
+    #[command(flatten)]
+    scope: ReclaimScope,
+}
+
+/// The flag that selects the bundles that garbage collection rewrites.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct ReclaimScope {
+    /// Rewrite every bundle that holds a deleted small object, not only those of which a third is deleted.
+    #[arg(long)]
+    pub(crate) all: bool,
 }
 
 impl From<ReclaimArguments> for AdminArguments {
-    fn from(ReclaimArguments { endpoint, signing, json }: ReclaimArguments) -> Self {
-        Self { endpoint, signing, json, command: AdminCommand::Reclaim }
+    fn from(ReclaimArguments { endpoint, signing, json, scope }: ReclaimArguments) -> Self {
+        Self { endpoint, signing, json, command: AdminCommand::Reclaim(scope) }
     }
 }
 
@@ -177,10 +188,16 @@ pub(crate) enum AdminCommand {
     /// Show or control scrubbing, which rereads all data to detect corruption.
     #[command(subcommand)]
     Scrub(ScrubAction),
-    /// Start garbage collection now, to free the space that only deleted snapshots used.
+    /// Start garbage collection now, to free the space of deleted snapshots and small objects.
     ///
-    /// The command waits up to 20 seconds for the scan, which then continues in the background.
-    Reclaim,
+    /// The command waits up to 20 seconds for the work, which then continues in the background. The exit code is 1 if a
+    /// bundle of small objects cannot be rewritten.
+    Reclaim(ReclaimScope),
+    /// Move small objects from the metadata into erasure-coded bundles, which take less space.
+    ///
+    /// A cluster and a large store bundle new objects by themselves. This command converts the older ones, and makes
+    /// any store bundle from now on. That cannot be undone. The command can be interrupted and run again.
+    Bundle,
     /// Show how much disk space snapshots retain for data that their buckets no longer have.
     ///
     /// The sizes exclude parity, and are upper bounds of what deleting the snapshots would free.

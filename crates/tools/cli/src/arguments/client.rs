@@ -28,9 +28,10 @@ pub(crate) enum Command {
     /// Back up buckets and identities to a directory or any S3 service, and restore them.
     #[command(subcommand)]
     Backup(Box<BackupCommand>),
-    /// Start garbage collection now, to free the space that only deleted snapshots used.
+    /// Start garbage collection now, to free the space of deleted snapshots and small objects.
     ///
-    /// The command waits up to 20 seconds for the scan, which then continues in the background.
+    /// The command waits up to 20 seconds for the work, which then continues in the background. The exit code is 1 if a
+    /// bundle of small objects cannot be rewritten.
     Reclaim(Box<ReclaimArguments>),
 }
 

@@ -22,8 +22,8 @@ pub use shell::{ServiceArguments, read_span};
 pub use text_file::read_text;
 
 pub(crate) use admin::{
-    AccountAction, AdminCommand, BucketAction, HealAction, RebalanceAction, ScrubAction, SpeedtestArguments,
-    SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
+    AccountAction, AdminCommand, BucketAction, HealAction, RebalanceAction, ReclaimScope, ScrubAction,
+    SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
 };
 pub(crate) use bench::{BenchArguments, BenchOperation};
 pub(crate) use classes::{ClassAction, ClassChange, ClassSettings, Survive};
