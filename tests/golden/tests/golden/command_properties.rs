@@ -91,6 +91,11 @@ Command::SwitchLayout level=7 segments=1
 Command::FreeLayouts level=7 replayable
 Command::Transition level=7 replayable
 Command::RestoreObject level=7 cause
+Command::BeginBundling level=7 replayable
+Command::PackBundle level=7 segments=1
+Command::RetireMembers level=7 replayable
+Command::BundleBodies level=7 replayable bound=Allowed
+Command::RestoreMember level=7 adds replayable
 ObjectDetail::Tags level=1 adds cause
 ObjectDetail::Acl level=1 adds cause
 ObjectDetail::Retention level=1 adds cause

@@ -10,8 +10,8 @@ use meta::lifecycle::{Expiration, Filter, LifecycleRule, LifecycleRules, Noncurr
 use meta::record::SnapshotKind;
 use meta::record::{
     Body, BucketLock, Checksum, ChecksumAlgorithm, ChecksumKind, ConfigurationKind, DefaultRetention, Etag, Governance,
-    GroupFence, IntentEpoch, LegalHold, ObjectRecord, Quota, Record, Retention, RetentionMode, RetentionPeriod,
-    RetiredId, UnknownFields, UploadRecord, VersionLock, VersionName, Versioning,
+    GroupFence, IntentEpoch, LegalHold, MemberId, ObjectRecord, Quota, Record, Retention, RetentionMode,
+    RetentionPeriod, RetiredId, UnknownFields, UploadRecord, VersionLock, VersionName, Versioning,
 };
 use meta::{BucketId, Command};
 use placement::{DiskId, Epoch, GroupId};
@@ -319,6 +319,11 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
         FreeLayouts: [class_commands::free()],
         Transition: [class_commands::transition()],
         RestoreObject: [class_commands::restore()],
+        BeginBundling: [crate::bundle_commands::begin()],
+        PackBundle: [crate::bundle_commands::pack()],
+        RetireMembers: [crate::bundle_commands::retire()],
+        BundleBodies: [crate::bundle_commands::convert()],
+        RestoreMember: [crate::bundle_commands::restore()],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {
@@ -384,11 +389,12 @@ fn enums_are_written_as_ever() {
         Inline: [Body::Inline(Bytes::from_static(b"body"))],
         Apart: [Body::Apart],
         Striped: [Body::Striped(vec![segment()])],
+        Member: [Body::Member(MemberId(300))],
     });
-    let etag = Etag::Md5([1; 16]);
-    bodies
-        .into_iter()
-        .for_each(|(name, body)| samples.add(1, &name, ObjectRecord::plain(4, etag.clone(), body).encode()));
+    for (name, body) in bodies {
+        let since = if matches!(body, Body::Member(_)) { 7 } else { 1 };
+        samples.add(since, &name, ObjectRecord::plain(4, Etag::Md5([1; 16]), body).encode());
+    }
     for algorithm in ChecksumAlgorithm::ALL {
         for kind in [ChecksumKind::FullObject, ChecksumKind::Composite] {
             let value = Bytes::from(vec![1; algorithm.value_size()]);

@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod bundle_commands;
 mod class_commands;
 mod command_properties;
 mod commands;

@@ -111,6 +111,8 @@ fn refusals() -> Vec<(String, Refusal)> {
         NotHome: [Refusal::NotHome],
         Incomplete: [Refusal::Incomplete],
         NotArchived: [Refusal::NotArchived],
+        BundleChanged: [Refusal::BundleChanged],
+        NotBundling: [Refusal::NotBundling],
     })
 }
 
@@ -136,7 +138,9 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::LayoutChanged
         | Refusal::NotHome
         | Refusal::Incomplete
-        | Refusal::NotArchived => 7,
+        | Refusal::NotArchived
+        | Refusal::BundleChanged
+        | Refusal::NotBundling => 7,
         _ => 1,
     }
 }

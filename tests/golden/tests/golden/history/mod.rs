@@ -5,6 +5,7 @@
 //! the hash of all replies. It ends with the state hash, which covers the hashes of all trees.
 
 mod buckets;
+mod bundles;
 mod classes;
 mod events;
 mod objects;
@@ -144,12 +145,15 @@ fn check_variety(level: u16, successes: &BTreeMap<u8, usize>) {
 }
 
 fn check(level: u16) {
-    let path = format!("logs/level-{level}.log");
-    if golden::is_recorded_now(&path) {
+    if golden::is_recorded_now(&format!("logs/level-{level}.log")) {
         record(level);
     }
-    let log = golden::read(&path);
-    let expected = String::from_utf8(golden::read(&format!("logs/level-{level}.txt"))).unwrap();
+    replay(&format!("level-{level}"));
+}
+
+fn replay(name: &str) {
+    let log = golden::read(&format!("logs/{name}.log"));
+    let expected = String::from_utf8(golden::read(&format!("logs/{name}.txt"))).unwrap();
     let found = block_on(async {
         let (mut replica, mut rest) = (Replica::new().await, log.as_slice());
         while !rest.is_empty() {
@@ -163,7 +167,7 @@ fn check(level: u16) {
     });
     let differing = found.lines().zip(expected.lines()).find(|(found, expected)| found != expected);
     let same = found == expected;
-    assert!(same, "a log of level {level} has other effects or answers: {differing:?}. {ADVICE}");
+    assert!(same, "the log {name} has other effects or answers: {differing:?}. {ADVICE}");
 }
 
 #[test]
@@ -199,4 +203,9 @@ fn a_log_of_level_6_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_7_has_the_effects_that_it_had() {
     check(7);
+}
+
+#[test]
+fn a_log_of_level_7_without_bundles_has_the_effects_that_it_had() {
+    replay("level-7-classes");
 }

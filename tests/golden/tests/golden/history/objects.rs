@@ -22,7 +22,9 @@ impl Writer {
     pub(super) fn new_object(&mut self, view: &dyn View, write_id: WriteId, is_striped: bool) -> ObjectRecord {
         let etag = Self::etag(write_id);
         if !is_striped {
-            let body = Bytes::from(vec![b'x'; usize::try_from(self.below(12)).unwrap()]);
+            // From level 7 on, some bodies are large enough to become members.
+            let base = if 7 <= self.level && self.once_in(3) { 252 } else { 0 };
+            let body = Bytes::from(vec![b'x'; base + usize::try_from(self.below(12)).unwrap()]);
             return ObjectRecord::plain(body.len() as u64, etag, Body::Inline(body));
         }
         let size = 1 + self.below(9 << 20);
@@ -208,7 +210,7 @@ impl Writer {
     pub(super) fn stripe_body(&mut self, view: &dyn View) -> Option<Command> {
         let bucket = self.plain_bucket(view);
         let (key, object) = self.object(view, &bucket)?;
-        if object.body != Body::Apart {
+        if !matches!(object.body, Body::Apart | Body::Member(_)) {
             return None;
         }
         let (base, intent_epoch) = (ObjectBase::of(&object), Self::epoch(view));

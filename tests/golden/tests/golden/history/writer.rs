@@ -136,7 +136,9 @@ impl Writer {
         let events: &[_] = if self.level < 5 { &[] } else { &super::events::MAKERS };
         let paired: &[_] = if self.level < 6 { &[] } else { &super::paired::MAKERS };
         let classes: &[_] = if self.level < 7 { &[] } else { &super::classes::MAKERS };
-        let makers = || [&MAKERS, newer, newest, replicas, events, received, paired, classes].into_iter().flatten();
+        let bundles: &[_] = if self.level < 7 { &[] } else { &super::bundles::MAKERS };
+        let makers =
+            || [&MAKERS, newer, newest, replicas, events, received, paired, classes, bundles].into_iter().flatten();
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {
