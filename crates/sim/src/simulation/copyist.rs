@@ -15,7 +15,7 @@ use store::multipart::upload::{CreateUploadRequest, ListUploadsRequest, UploadId
 use store::snapshot::{KeySelection, TakeSnapshot};
 use store::write::copy::{CopyRequest, CopySource};
 use store::write::put::{ExpectedBody, PutRequest};
-use store::{Deletion, Error, Etag, ReadConditions, Store};
+use store::{BundleSelection, Deletion, Error, Etag, ReadConditions, Store};
 
 use super::client::{read, sleep};
 use super::history::History;
@@ -81,8 +81,10 @@ impl Copyist {
             }
             let rest = self.rng.millis(1, 20);
             if self.rng.below(8) == 0 {
-                let order =
-                    self.any_machine().door.visit(|node| async move { node.maintenance.reclaimer().request().await });
+                let order = self
+                    .any_machine()
+                    .door
+                    .visit(|node| async move { node.maintenance.reclaim(BundleSelection::Due).await });
                 let _ = tokio::time::timeout(rest, order).await;
             }
             sleep(rest).await;

@@ -12,7 +12,7 @@ use meta_engine::MetaConfig;
 use parking_lot::Mutex;
 use placement::Profile;
 use store::tier::MemoryTier;
-use store::{Background, Status, Store, StoreConfig};
+use store::{Background, BundleConfig, Status, Store, StoreConfig};
 
 use super::clock::SimClock;
 use super::door::{Door, Node};
@@ -73,6 +73,8 @@ pub(super) struct Machine {
     /// How many times the machine has changed its network address.
     moves: AtomicU16,
     pub(super) disk_count: usize,
+    /// Whether the machine begins bundling although its cluster does not survive the loss of a node.
+    bundles_alone: bool,
     /// The initial erasure coding profile.
     pub(super) profile: Profile,
     /// How the machine enters the cluster. `None` until the operator assigns a role.
@@ -113,6 +115,7 @@ impl Machine {
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
             disk_count,
+            bundles_alone: !seed.is_multiple_of(4),
             profile,
             role: Mutex::new(None),
             files: Mutex::new(files),
@@ -201,6 +204,12 @@ impl Machine {
             allocated.expect("the faults have ended");
         }
         files.set_capacity(path, files.used(path) / 31 * 32);
+    }
+
+    /// Shrinks each disk until `free` bytes are left.
+    pub(super) fn leave_free(&self, free: u64) {
+        let files = self.files();
+        (0..self.disk_count).map(disk_path).for_each(|path| files.set_capacity(&path, files.used(&path) + free));
     }
 
     /// Restores the capacity of all disks.
@@ -309,10 +318,11 @@ impl Machine {
             Ok(cluster) => Arc::new(cluster),
             Err(error) => return error.into(),
         };
-        let (store, maintenance, queues) = match Store::open(env.clone(), cluster.clone(), store_config()).await {
-            Ok(opened) => opened,
-            Err(error) => return error.into(),
-        };
+        let (store, maintenance, queues) =
+            match Store::open(env.clone(), cluster.clone(), store_config(self.bundles_alone)).await {
+                Ok(opened) => opened,
+                Err(error) => return error.into(),
+            };
         let master = MasterKey::parse(MASTER_KEY).expect("the constant is a valid key");
         store.keys().unlock(Arc::new(Envelopes::new(&env, EnvelopeConfig { master, service: None, s3_key: None })));
         if let Some(tier) = self.tier.get() {
@@ -390,8 +400,10 @@ fn meta_config() -> MetaConfig {
 }
 
 /// Returns store settings with short periods, so that all background work happens in every run.
-fn store_config() -> StoreConfig {
+fn store_config(bundles_alone: bool) -> StoreConfig {
+    let metadata_size_min = if bundles_alone { 0 } else { u64::MAX };
     StoreConfig {
+        bundles: BundleConfig { last_position: 3, metadata_size_min, dead_age_max: Duration::from_secs(20) },
         epoch_period: Duration::from_millis(500),
         orphan_period_max: Duration::from_secs(5),
         audit_period: Duration::from_secs(2),

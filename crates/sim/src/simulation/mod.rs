@@ -14,6 +14,7 @@
 //!
 //! Invariant: nothing here uses the clock, the randomness or the threads of the host.
 
+mod bundles;
 mod classes;
 mod client;
 mod clock;
@@ -46,6 +47,7 @@ use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use placement::Profile;
 
+use self::bundles::SmallObjects;
 pub use self::classes::ClassChanges;
 use self::classes::ClassWorkload;
 use self::client::Client;
@@ -213,6 +215,8 @@ impl Simulation {
             Operator { machines: machines.clone(), history: history.clone(), rng: Rng::new(rng.below(u64::MAX)) };
         let upgrader = Upgrader { machines: machines.clone(), history: history.clone(), upgrading };
         let historian = Arc::new(Historian::new(machines.clone(), history.clone(), self.seed.rotate_left(32)));
+        let small = Arc::new(SmallObjects::new(machines.clone(), history.clone(), self.seed.rotate_left(24)));
+        let (storing, reading, playing) = (small.clone(), small.clone(), small);
         let (taking, changing, checking) = (historian.clone(), classes.clone(), classes.clone());
         sim.client("clients", async move {
             let clients = try_join_all(clients.into_iter().map(|client| client.work(self.span)));
@@ -222,6 +226,7 @@ impl Simulation {
                 clients,
                 classes,
                 snapshots,
+                storing.work(self.span),
                 operator.work(self.span),
                 upgrader.work(self.span, !self.seed),
                 keeper.work(self.span)
@@ -237,6 +242,7 @@ impl Simulation {
             shadow_ends.await?;
             ledger.look(CONVALESCENCE).await?;
             last.look(CONVALESCENCE).await?;
+            reading.look(CONVALESCENCE).await?;
             if self.has_snapshots {
                 historian.look(CONVALESCENCE).await?;
             }
@@ -255,6 +261,9 @@ impl Simulation {
             });
             run_steps(sim, &machines, 2 * TIMEOUT, |_| ())?;
         }
+        let pause = (relented + BREAKER_DELAY).saturating_sub(sim.elapsed());
+        sim.client("bundle-scenario", async move { Ok(playing.play_scenario(pause).await?) });
+        run_steps(sim, &machines, 2 * TIMEOUT, |_| ())?;
         metadata_faults::play(sim, &machines, self.seed)?;
         unknown_outcomes::play(sim, &machines, &rng)?;
         history.lock().check()

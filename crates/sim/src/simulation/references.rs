@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 
 use meta::query::{self, Annotations, ListUploads, ListVersions, LiveWrite, UploadEntry, VersionEntry};
-use meta::record::{VersionRecord, WriteId};
+use meta::record::{BundleId, ObjectRecord, VersionRecord, WriteId};
 use meta::{BucketId, View};
 
+use super::bundles;
 use super::door::Node;
 use crate::oracle::Violation;
 
@@ -28,24 +29,34 @@ pub(super) fn check(node: &Node) -> Result<(), Violation> {
 }
 
 fn find_fault(view: &dyn View) -> meta::Result<Option<String>> {
-    let mut referenced = BTreeMap::new();
+    let (mut referenced, mut objects) = (BTreeMap::new(), Vec::new());
     for bucket in query::list_buckets_and_deleted(view, "", ALL)?.buckets {
         for state in query::snapshots(view, bucket.id, "")?.into_iter().chain([bucket]) {
-            let writes = [of_objects(view, state.id)?, of_parts(view, state.id)?].concat();
+            let records = records_of(view, state.id)?;
+            let mut writes = of_parts(view, state.id)?;
+            writes.extend(records.iter().flat_map(ObjectRecord::segments).map(|segment| segment.write_id));
+            objects.extend(records);
             referenced.extend(writes.into_iter().map(|write| (write, state.record.name.clone())));
         }
     }
+    if let Some(fault) = bundles::find_fault(view, &objects)? {
+        return Ok(Some(fault.to_owned()));
+    }
+    let bundles = query::bundles(view, BundleId(0), ALL)?;
+    referenced.extend(bundles.into_iter().map(|(bundle, record)| (record.write_id, format!("bundle {}", bundle.0))));
     let may_be_unreferenced =
         query::unreferenced_since(view)?.is_some() || !query::draining_buckets(view, 1)?.is_empty();
     for LiveWrite { write_id, .. } in query::live_writes(view, None, ALL)?.0 {
-        if referenced.remove(&write_id).is_none() && !may_be_unreferenced {
+        let is_of_bundle = query::write_entry(view, write_id)?.is_some_and(|entry| entry.bundle().is_some());
+        if referenced.remove(&write_id).is_none() && (is_of_bundle || !may_be_unreferenced) {
             return Ok(Some("an unreferenced write is never retired".to_owned()));
         }
     }
     Ok(referenced.pop_first().map(|(_, bucket)| format!("a retired write is still referenced by {bucket}")))
 }
 
-fn of_objects(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<WriteId>> {
+/// Returns the records of all versions and annotations of a bucket.
+fn records_of(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<ObjectRecord>> {
     let mut records = Vec::new();
     for entry in query::list_versions(view, bucket, &ListVersions { limit: ALL, ..ListVersions::default() })?.entries {
         let VersionEntry::Version { key, name: version, .. } = entry else { continue };
@@ -53,7 +64,7 @@ fn of_objects(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<WriteId>> {
         let all = Annotations { key: &key, version, prefix: "", after: None, limit: ALL };
         records.extend(query::list_annotations(view, bucket, &all)?.into_iter().map(|(_, record)| record));
     }
-    Ok(records.iter().flat_map(|record| record.segments()).map(|segment| segment.write_id).collect())
+    Ok(records)
 }
 
 fn of_parts(view: &dyn View, bucket: BucketId) -> meta::Result<Vec<WriteId>> {

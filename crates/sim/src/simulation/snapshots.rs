@@ -265,7 +265,7 @@ impl Historian {
     async fn is_clean(&self) -> Result<bool, Violation> {
         let machine = &self.machines[self.any_of(self.machines.len())];
         let pending = machine.door.visit(|node| async move {
-            node.maintenance.reclaimer().request().await;
+            drop(node.maintenance.reclaim(store::BundleSelection::Due).await);
             let reading = node.cluster.consensus().read().await;
             references::check(&node)?;
             Ok(matches!(reading.and_then(|reading| query::unreferenced_since(reading.view.as_ref())), Ok(None)))
