@@ -184,10 +184,14 @@ impl PackStorage for MirroredPacks {
         let Some(mirror) = self.mirrors.all().get(damage.copy).cloned() else { return };
         let Damage { pack, offset, intact, .. } = damage;
         let path = path(&mirror, pack);
-        let (Some(bytes), true) = (intact, mirror.in_service()) else {
+        // A retired mirror lacks the newer packs, which is no damage.
+        if intact.is_some() && !mirror.in_service() {
+            return;
+        }
+        let Some(bytes) = intact else {
             tracing::warn!(path = %path.display(), offset, "copy of metadata is corrupt or unreadable");
             // An I/O error may be transient, so only readable bytes are recorded as damaged.
-            if intact.is_none() && self.read(pack, damage.copy, offset, 1).is_ok() {
+            if self.read(pack, damage.copy, offset, 1).is_ok() {
                 self.note_damage();
             }
             return;

@@ -22,6 +22,7 @@ impl MetaEngine {
             directory: mirror.directory().to_path_buf(),
             in_service: mirror.in_service(),
             complete: mirror.has_packs(),
+            is_idle: mirror.is_idle(),
         };
         self.core.mirrors.all().iter().map(health).collect()
     }
@@ -39,7 +40,7 @@ impl MetaEngine {
     }
 
     /// Empties `directory`, makes it a mirror, and waits until it is complete. It replaces the previous mirror in that
-    /// directory, or otherwise one that is out of service.
+    /// directory, or otherwise one that has failed.
     ///
     /// # Errors
     ///
@@ -61,22 +62,23 @@ impl MetaEngine {
         receiver.await.unwrap_or(Err(Error::Unavailable))
     }
 
-    /// Stops using the working mirror in `directory`, if any, and empties the directory.
+    /// Stops using the mirror in `directory`, if any, and empties the directory. A mirror that was retired on a full
+    /// disk is emptied too. One that has failed otherwise is left alone.
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`] unless the mirror is complete and two other mirrors are in service and complete. Nothing
-    /// is emptied in that case. [`Error::Io`] if the directory cannot be emptied; the mirror is out of service then.
+    /// [`Error::Unavailable`] if the mirror is being filled, or unless two other mirrors are in service and complete.
+    /// Nothing is emptied in that case. [`Error::Io`] if the directory cannot be emptied; the mirror is out of service
+    /// then.
     pub async fn release_mirror(&self, directory: &Path) -> Result<()> {
         let mirrors = &self.core.mirrors;
-        let Some(mirror) = mirrors.in_service().into_iter().find(|mirror| mirror.directory() == directory) else {
-            return Ok(());
-        };
+        let found = mirrors.all().into_iter().find(|mirror| mirror.directory() == directory);
+        let Some(mirror) = found.filter(|mirror| mirror.in_service() || mirror.is_idle()) else { return Ok(()) };
         let has_enough_others = || {
             let others = mirrors.in_service().into_iter().filter(|other| other.directory() != directory);
             REMAINING_MIN <= others.filter(|other| other.has_packs()).count()
         };
-        if !mirror.has_packs() || !has_enough_others() {
+        if (mirror.in_service() && !mirror.has_packs()) || !has_enough_others() {
             return Err(Error::Unavailable);
         }
         mirror.withdraw();

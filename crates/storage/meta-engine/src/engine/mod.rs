@@ -197,6 +197,8 @@ pub struct MirrorHealth {
     pub in_service: bool,
     /// Whether the mirror has all packs of the metadata. If not, they are being copied to it.
     pub complete: bool,
+    /// Whether the mirror is out of service although its disk works. [`MetaEngine::release_mirror`] can empty it.
+    pub is_idle: bool,
 }
 
 /// The metadata engine, which runs the metadata state machine over durable trees.

@@ -13,6 +13,7 @@ use meta::{BucketId, Edit, TreeId};
 use super::tests::{config, id, run};
 use super::{MetaConfig, MetaEngine, Opened};
 use crate::log::LogEntry;
+use crate::mirror::Mirror;
 use crate::roots::read_records;
 use crate::sim::{block_on, directories, env_of, new_files};
 
@@ -79,19 +80,77 @@ impl Clock for SteppedClock {
     }
 }
 
+impl SteppedClock {
+    /// Opens an engine with `mirror_count` mirrors that uses a new clock.
+    fn open(files: &SimFiles, mirror_count: usize) -> (Arc<Self>, Opened) {
+        let clock = Arc::new(Self { real: RealClock::new(), seconds: 0.into(), sleep_count: 0.into() });
+        let env = Env { clock: clock.clone(), ..env_of(files, 1) };
+        (clock, block_on(MetaEngine::open(&env, &directories(mirror_count), config())).unwrap())
+    }
+
+    /// Waits until the writers have slept a hundred times, or `watched` is retired.
+    fn let_writers_run(&self, watched: &Mirror) {
+        let count = self.sleep_count.load(Ordering::SeqCst) + 100;
+        while self.sleep_count.load(Ordering::SeqCst) < count && watched.in_service() {
+            std::thread::yield_now();
+        }
+    }
+}
+
+#[test]
+fn a_joining_mirror_does_not_displace_the_last_one_that_waits_for_space() {
+    let files = new_files(2, 1);
+    let (clock, Opened { engine, .. }) = SteppedClock::open(&files, 1);
+    let last = engine.core.mirrors.all().remove(0);
+    files.fail_path(Path::new(DISK), Failure::NoSpace);
+    std::thread::scope(|scope| {
+        let joining = scope.spawn(|| block_on(engine.replace_mirror(&directories(2)[1])));
+        while engine.core.log.segment_count() < 2 {
+            std::thread::yield_now();
+        }
+        clock.let_writers_run(&last);
+        clock.seconds.store(60, Ordering::SeqCst);
+        clock.let_writers_run(&last);
+        files.heal_path(Path::new(DISK));
+        joining.join().unwrap().unwrap();
+    });
+    assert!(last.in_service());
+    block_on(engine.close());
+}
+
+#[test]
+fn a_mirror_is_added_although_the_others_have_no_space_for_a_whole_log_segment() {
+    let files = new_files(2, 1);
+    let Opened { engine, .. } = open(&files, 1, MetaConfig { log_segment_bytes: 4 << 20, ..config() });
+    leave_free(&files, 2 << 20);
+    engine.core.mirrors.measure_least_space();
+    block_on(engine.replace_mirror(&directories(2)[1])).unwrap();
+    assert!(engine.mirrors().iter().all(|mirror| mirror.in_service && mirror.complete));
+    block_on(engine.close());
+}
+
+#[test]
+fn a_mirror_that_was_retired_on_a_full_disk_is_emptied_once_it_is_replaced() {
+    let (files, all) = (new_files(4, 1), directories(4));
+    let opened = open(&files, 3, config());
+    run(&opened, 1..11);
+    files.fail_path(Path::new(DISK), Failure::NoSpace);
+    block_on(opened.engine.flush()).unwrap();
+    assert!(opened.engine.mirrors()[0].is_idle);
+    files.heal_path(Path::new(DISK));
+    block_on(opened.engine.replace_mirror(&all[3])).unwrap();
+    block_on(opened.engine.release_mirror(&all[0])).unwrap();
+    assert_eq!((opened.engine.mirrors().len(), files.used(Path::new(DISK))), (3, 0));
+    assert_eq!(run(&opened, 11..21), (20, 20));
+    block_on(opened.engine.close());
+}
+
 #[test]
 fn a_retired_mirror_does_not_displace_one_that_waits_for_space() {
     let files = new_files(2, 1);
-    let clock = Arc::new(SteppedClock { real: RealClock::new(), seconds: 0.into(), sleep_count: 0.into() });
-    let env = Env { clock: clock.clone(), ..env_of(&files, 1) };
-    let Opened { engine, log } = block_on(MetaEngine::open(&env, &directories(2), config())).unwrap();
+    let (clock, Opened { engine, log }) = SteppedClock::open(&files, 2);
     let mirrors = engine.core.mirrors.all();
-    let let_writers_run = || {
-        let count = clock.sleep_count.load(Ordering::SeqCst) + 100;
-        while clock.sleep_count.load(Ordering::SeqCst) < count && mirrors[1].in_service() {
-            std::thread::yield_now();
-        }
-    };
+    let let_writers_run = || clock.let_writers_run(&mirrors[1]);
     let disks = [DISK, "/disk1"].map(Path::new);
     disks.iter().for_each(|disk| files.fail_path(disk, Failure::NoSpace));
     let entry = LogEntry { id: id(1), kind: 1, payload: vec![1; 5000].into() };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::MetaLog;
 use super::scan::SegmentName;
-use super::shared::Shared;
+use super::shared::{Shared, State};
 use super::stream::{Finished, MemberId};
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
@@ -54,7 +54,7 @@ impl MetaLog {
         let finished = self.shared.state.lock().stream.remove_retired(Path::new(""));
         finished.announce();
         // A new segment starts with a record. Its acknowledgement covers all earlier records of the same mirrors.
-        self.change_and_wait(|state| state.begin_segment(0)).await
+        self.change_and_wait(State::begin_extra_segment).await
     }
 
     /// Adds `mirror` to the log's stream of writes at the start of a new segment. Returns its member id, the older
@@ -67,7 +67,7 @@ impl MetaLog {
         let id = state.stream.add_joining(mirror.clone());
         // The segment is started under the same lock as adding the mirror, because the mirror's first operation must
         // start a segment.
-        state.begin_segment(0);
+        state.begin_extra_segment();
         drop(state);
         finished.announce();
         self.start_writer(mirror.clone(), id);

@@ -15,6 +15,11 @@ use super::scan::SegmentName;
 use super::stream::{Operation, Stream};
 use bytes::Bytes;
 
+/// A segment for a change of the mirrors takes at most the free space divided by `EXTRA_SPACE_SHARE`, and at least the
+/// usual size divided by `EXTRA_SIZE_SHARE`.
+const EXTRA_SPACE_SHARE: u64 = 8;
+const EXTRA_SIZE_SHARE: u64 = 16;
+
 pub(super) struct Shared {
     pub(super) state: Mutex<State>,
     /// The notification on which the log's writers wait for queued operations.
@@ -120,6 +125,18 @@ impl State {
 
     /// Starts a segment with space for at least `payload` bytes after its initial state record.
     pub(super) fn begin_segment(&mut self, payload: u64) {
+        self.begin_segment_of(self.tail.segment_size, payload);
+    }
+
+    /// Starts a segment for a change of the mirrors. The admission of commands has left no space for it, and mirrors
+    /// move when their disks are nearly full. The segment is therefore shorter on such disks.
+    pub(super) fn begin_extra_segment(&mut self) {
+        let available = self.stream.counted_mirrors().map(|mirror| mirror.available()).min().unwrap_or(u64::MAX);
+        let full_size = self.tail.segment_size;
+        self.begin_segment_of((available / EXTRA_SPACE_SHARE).clamp(full_size / EXTRA_SIZE_SHARE, full_size), 0);
+    }
+
+    fn begin_segment_of(&mut self, size_min: u64, payload: u64) {
         let name = SegmentName { first: self.tail.next, generation: self.tail.generation };
         let header = SegmentHeader {
             generation: self.tail.generation,
@@ -139,7 +156,7 @@ impl State {
         assert!(SEGMENT_HEADER_SIZE + RECORD_HEADER_SIZE < bytes.len(), "a segment starts with header and state");
         self.tail.segments.push(name);
         self.tail.offset = bytes.len() as u64;
-        self.tail.end = self.tail.segment_size.max(self.tail.offset + payload);
+        self.tail.end = size_min.max(self.tail.offset + payload);
         self.tail.next += 1;
         let size = self.tail.end;
         self.stream.push(Operation::Begin { name, size, bytes: bytes.into(), last: self.tail.next - 1 });

@@ -117,8 +117,8 @@ impl Writer {
         self.mirror.measure_space();
         let since = self.shared.clock.monotonic().saturating_sub(STALL_LIMIT);
         let state = self.shared.state.lock();
-        // The log cannot continue on a retired mirror, so its writer must not remove the others.
-        let may_continue = self.mirror.in_service() && state.stream.is_awaited();
+        // The metadata cannot continue on a retired or incomplete mirror, so its writer must not remove the others.
+        let may_continue = self.mirror.in_service() && self.mirror.has_packs() && state.stream.is_awaited();
         let stalled = if may_continue { state.stream.stalled(since) } else { Vec::new() };
         drop(state);
         for (id, mirror) in stalled {

@@ -67,6 +67,8 @@ pub(crate) struct Mirror {
     files: Arc<dyn Files>,
     directory: PathBuf,
     in_service: AtomicBool,
+    /// Whether the mirror has left service although its disk works: the disk was full, or the mirror was not needed.
+    is_idle: AtomicBool,
     /// Whether the mirror has all packs of the newest root record. Only then may it store that record.
     has_packs: AtomicBool,
     /// Free bytes of the file system, excluding the reserve, at the last measurement.
@@ -91,6 +93,7 @@ impl Mirror {
             files,
             directory,
             in_service: AtomicBool::new(true),
+            is_idle: AtomicBool::new(false),
             has_packs: AtomicBool::new(false),
             space: AtomicU64::new(u64::MAX),
             available: AtomicU64::new(u64::MAX),
@@ -100,6 +103,11 @@ impl Mirror {
     /// Returns the free bytes, excluding the reserve, at the last measurement. Returns `u64::MAX` before the first.
     pub(crate) fn space(&self) -> u64 {
         self.space.load(Ordering::Relaxed)
+    }
+
+    /// Returns the free bytes, including the reserve, at the last measurement. Returns `u64::MAX` before the first.
+    pub(crate) fn available(&self) -> u64 {
+        self.available.load(Ordering::Relaxed)
     }
 
     /// Measures and caches the free space, for callers that must not block. Errors are ignored, because the next write
@@ -146,6 +154,7 @@ impl Mirror {
     /// Takes the mirror out of service because of `error`. Only the first call logs the error.
     pub(crate) fn retire(&self, error: &Error) {
         if self.in_service.swap(false, Ordering::AcqRel) {
+            self.is_idle.store(error.is_full(), Ordering::Release);
             tracing::error!(
                 directory = %self.directory.display(), %error, source = causes(&error),
                 "metadata mirror taken out of service"
@@ -155,7 +164,13 @@ impl Mirror {
 
     /// Takes the mirror out of service although it works, because it is no longer needed.
     pub(crate) fn withdraw(&self) {
-        self.in_service.store(false, Ordering::Release);
+        let was_in_service = self.in_service.swap(false, Ordering::AcqRel);
+        self.is_idle.fetch_or(was_in_service, Ordering::AcqRel);
+    }
+
+    /// Returns whether the mirror is out of service although its disk works.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.is_idle.load(Ordering::Acquire)
     }
 
     /// Returns whether the mirror has all packs of the newest root record.

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use env::Env;
 use parking_lot::RwLock;
@@ -82,7 +81,7 @@ impl Mirrors {
 
     /// Returns the smallest free space of the mirrors in service at their last measurement, including the reserve.
     pub(crate) fn least_available(&self) -> u64 {
-        self.in_service().iter().map(|mirror| mirror.available.load(Ordering::Relaxed)).min().unwrap_or(0)
+        self.in_service().iter().map(|mirror| mirror.available()).min().unwrap_or(0)
     }
 
     /// Measures the free space of the mirrors in service, and returns the smallest. The call blocks.
@@ -104,11 +103,12 @@ impl Mirrors {
         }
     }
 
-    /// Adds a mirror. It replaces the one with the same directory, or otherwise one that is out of service.
+    /// Adds a mirror. It replaces the one with the same directory, or otherwise one that has failed. An idle mirror
+    /// stays until its files are deleted.
     pub(crate) fn replace(&self, mirror: Arc<Mirror>) {
         let mut members = self.members.write();
         let same = members.iter().position(|member| member.directory() == mirror.directory());
-        match same.or_else(|| members.iter().position(|member| !member.in_service())) {
+        match same.or_else(|| members.iter().position(|member| !member.in_service() && !member.is_idle())) {
             Some(position) => members[position] = mirror,
             None => members.push(mirror),
         }
