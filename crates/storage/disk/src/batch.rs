@@ -15,11 +15,20 @@ use crate::record::{BATCH_ALIGNMENT, BATCH_UNIT, HEADER_SIZE, Header, Kind, Layo
 
 static ZEROS: [u8; BATCH_UNIT] = [0; BATCH_UNIT];
 
+/// The part of a disk's reserve that a shard may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Allowance {
+    /// The space that is kept free for the garbage collection of metadata. The shard must replace metadata.
+    CollectionSpace,
+    /// That space, and half of the remaining reserve. The caller must delete larger shards afterwards.
+    HalfReserve,
+}
+
 /// An operation for the disk's writer.
 pub(crate) enum Task {
     Put(Shard),
-    /// A shard that replaces more than its own size, and may therefore use half of the reserve.
-    PutInReserve(Shard),
+    /// A shard that replaces more than its own size, and may therefore use a part of the reserve.
+    PutInReserve(Shard, Allowance),
     Delete(Vec<ShardIdentity>),
     /// Compaction: rewrites a shard if its current record is still the one at `source`.
     Move {
@@ -51,7 +60,7 @@ pub(crate) struct Job {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Shard,
-    ShardInReserve,
+    ShardInReserve(Allowance),
     Copy,
     Tombstone,
 }
@@ -64,7 +73,7 @@ impl Task {
         let tombstone_size = Layout::tombstone().size as u64;
         match self {
             Self::Put(shard) => Some((shard_size(shard), Purpose::Shard)),
-            Self::PutInReserve(shard) => Some((shard_size(shard), Purpose::ShardInReserve)),
+            Self::PutInReserve(shard, allowance) => Some((shard_size(shard), Purpose::ShardInReserve(*allowance))),
             Self::Move { shard, .. } => Some((shard_size(shard), Purpose::Copy)),
             Self::Delete(identities) => Some((identities.len() as u64 * tombstone_size, Purpose::Tombstone)),
             Self::MoveTombstone { .. } => Some((tombstone_size, Purpose::Tombstone)),
@@ -111,7 +120,7 @@ impl Batch {
             Ok(entry.is_some_and(|entry| entry.state == state && entry.position == source))
         };
         match task {
-            Task::Put(shard) | Task::PutInReserve(shard) => {
+            Task::Put(shard) | Task::PutInReserve(shard, _) => {
                 self.add_shard(shard);
                 self.appends += 1;
                 self.appended_bytes += shard.framed.payload().len() as u64;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use env::{Bug, File};
 
-use crate::batch::{Batch, Job, Purpose, Task};
+use crate::batch::{Allowance, Batch, Job, Purpose, Task};
 use crate::device::Device;
 use crate::extent::{self, Extent, ExtentHeader, RECORDS_START};
 use crate::extent_log::Event;
@@ -94,7 +94,7 @@ impl Writer {
     /// Returns the allocated bytes that a record must leave free, so that tombstones still fit on a full disk.
     fn margin(&self, purpose: Purpose) -> u64 {
         match purpose {
-            Purpose::Shard | Purpose::ShardInReserve | Purpose::Copy => self.device.sizes.margin,
+            Purpose::Shard | Purpose::ShardInReserve(_) | Purpose::Copy => self.device.sizes.margin,
             Purpose::Tombstone => 0,
         }
     }
@@ -282,7 +282,8 @@ impl Device {
     fn admit(&self, growth: u64, purpose: Purpose) -> Result<()> {
         let kept_free = match purpose {
             Purpose::Shard => self.reserve(),
-            Purpose::ShardInReserve => self.reserve() / 2,
+            Purpose::ShardInReserve(Allowance::CollectionSpace) => self.base_reserve(),
+            Purpose::ShardInReserve(Allowance::HalfReserve) => self.base_reserve() / 2,
             Purpose::Copy | Purpose::Tombstone => return Ok(()),
         };
         let space = self.files.space(&self.directory);

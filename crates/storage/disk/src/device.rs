@@ -35,8 +35,10 @@ pub(crate) struct Device {
     pub(crate) counters: Counters,
     /// Whether the most recent shard was rejected for lack of space.
     pub(crate) is_full: AtomicBool,
-    /// The free space that shards must leave to other users of the file system, in bytes.
-    pub(crate) kept_free: AtomicU64,
+    /// The free space that shards must leave to the log of metadata mirrors on the same file system, in bytes.
+    pub(crate) log_space: AtomicU64,
+    /// The further space that they must leave to the garbage collection of those mirrors, in bytes.
+    pub(crate) collection_space: AtomicU64,
     /// Whether shards are being deleted in the order in which they were written.
     pub(crate) expects_deletions: AtomicBool,
     /// The directory lock. Held until the disk is closed or its last worker has stopped.
@@ -151,7 +153,12 @@ impl Device {
 
     /// Returns the free space that new shards must not use, in bytes.
     pub(crate) fn reserve(&self) -> u64 {
-        self.sizes.reserve.max(self.kept_free.load(Ordering::Relaxed))
+        self.sizes.reserve.max(self.log_space.load(Ordering::Relaxed) + self.collection_space.load(Ordering::Relaxed))
+    }
+
+    /// Returns the reserve without the space for the garbage collection of metadata, in bytes.
+    pub(crate) fn base_reserve(&self) -> u64 {
+        self.sizes.reserve.max(self.log_space.load(Ordering::Relaxed))
     }
 
     pub(crate) fn is_full(&self) -> bool {

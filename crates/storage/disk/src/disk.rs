@@ -11,7 +11,7 @@ use erasure::{FramedShard, ShardIdentity};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::batch::{Job, Task};
+use crate::batch::{Allowance, Job, Task};
 use crate::commit::Writer;
 use crate::compact::Compactor;
 use crate::config::{DiskConfig, Sizes};
@@ -119,7 +119,8 @@ impl Disk {
             health: Health::new(path.to_path_buf()),
             counters: Counters::default(),
             is_full: false.into(),
-            kept_free: 0.into(),
+            log_space: 0.into(),
+            collection_space: 0.into(),
             expects_deletions: false.into(),
             lock: Mutex::new(Some(lock)),
         });
@@ -188,14 +189,13 @@ impl Disk {
         self.outcome(waiting).await
     }
 
-    /// Stores `shard` as [`Disk::append`] does, but may use half of the reserve. The caller must delete larger shards
-    /// afterwards.
+    /// Stores `shard` as [`Disk::append`] does, but may use a part of the reserve.
     ///
     /// # Errors
     ///
     /// As [`Disk::append`].
-    pub async fn append_in_reserve(&self, shard: Shard) -> Result<()> {
-        let waiting = self.submit(Task::PutInReserve(shard)).await?;
+    pub async fn append_in_reserve(&self, shard: Shard, allowance: Allowance) -> Result<()> {
+        let waiting = self.submit(Task::PutInReserve(shard, allowance)).await?;
         self.outcome(waiting).await
     }
 
@@ -240,7 +240,7 @@ impl Disk {
     async fn submit(&self, task: Task) -> Result<oneshot::Receiver<Result<()>>> {
         self.device.health.require_service()?;
         let size = match &task {
-            Task::Put(shard) | Task::PutInReserve(shard) => shard.framed.payload().len(),
+            Task::Put(shard) | Task::PutInReserve(shard, _) => shard.framed.payload().len(),
             _ => 0,
         };
         if PAYLOAD_SIZE_MAX < size {
@@ -435,9 +435,11 @@ impl Disk {
         self.state()
     }
 
-    /// Makes new shards leave at least `bytes` of the file system free. Deletions and compaction may use that space.
-    pub fn keep_free(&self, bytes: u64) {
-        self.device.kept_free.store(bytes, Ordering::Relaxed);
+    /// Makes new shards leave space on the file system for the log and the garbage collection of metadata. Deletions
+    /// and compaction may use that space.
+    pub fn keep_free(&self, log_bytes: u64, collection_bytes: u64) {
+        self.device.log_space.store(log_bytes, Ordering::Relaxed);
+        self.device.collection_space.store(collection_bytes, Ordering::Relaxed);
     }
 
     /// Returns the used and available space.

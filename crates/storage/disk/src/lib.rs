@@ -31,6 +31,7 @@ mod scan;
 mod scrub;
 mod superblock;
 
+pub use batch::Allowance;
 pub use config::{DiskConfig, Maintenance};
 pub use disk::{Disk, Shard};
 pub use error::{Error, Result};

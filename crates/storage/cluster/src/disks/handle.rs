@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use disk::{Disk, Shard, ShardEntry};
+use disk::{Allowance, Disk, Shard, ShardEntry};
 use erasure::ShardIdentity;
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +56,9 @@ pub enum Destination {
     Substitute,
     /// Like `Slot`, but the shard may use half of the disk's reserve. It is sent from feature level 7 on.
     SlotInReserve,
+    /// Like `Slot`, but the shard may use the space that the disk keeps for the garbage collection of metadata. It is
+    /// sent from feature level 7 on.
+    SlotInCollectionSpace,
 }
 
 /// A handle of a local or remote disk. Clones refer to the same disk.
@@ -131,7 +134,8 @@ impl DiskHandle {
 pub(crate) async fn append(disk: &Disk, shard: Shard, destination: Destination) -> Result<(), ShardError> {
     match destination {
         Destination::Slot | Destination::Substitute => Ok(disk.append(shard).await?),
-        Destination::SlotInReserve => Ok(disk.append_in_reserve(shard).await?),
+        Destination::SlotInReserve => Ok(disk.append_in_reserve(shard, Allowance::HalfReserve).await?),
+        Destination::SlotInCollectionSpace => Ok(disk.append_in_reserve(shard, Allowance::CollectionSpace).await?),
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Bug;
+use meta_engine::MirrorHealth;
 use placement::{DiskId, NodeId, Profile};
 
 use super::cluster_disk::ClusterDisk;
@@ -140,7 +141,7 @@ impl Monitor {
                 Some(usage) if 0 < count && self.config.node.is_some() => engine.space_floor(usage.total),
                 _ => 0,
             };
-            disk.keep_free(count * collection_space(stored_bytes) + log_bytes);
+            disk.keep_free(log_bytes, count * collection_space(stored_bytes));
             is_space_wanted |= 0 < count && self.usages.get(id).is_some_and(|usage| usage.full);
         }
         let now = self.env.clock.monotonic();
@@ -154,12 +155,13 @@ impl Monitor {
     /// Releases the mirrors on the disks `others`, provided that all disks in `chosen` hold complete mirrors.
     async fn release_mirrors(&mut self, chosen: &[Candidate], others: &[Candidate]) {
         let engine = self.consensus.engine().clone();
-        for Candidate { directory, .. } in others.iter().filter(|candidate| candidate.is_mirror) {
-            let mut complete = engine.mirrors();
-            complete.retain(|mirror| mirror.in_service && mirror.complete);
-            let is_complete = |directory: &PathBuf| complete.iter().any(|mirror| mirror.directory == *directory);
-            let is_replaced = chosen.iter().all(|candidate| is_complete(&candidate.directory));
-            if !is_replaced || !is_complete(directory) || self.is_backing_off(directory) {
+        for Candidate { directory, .. } in others {
+            let mirrors = engine.mirrors();
+            let find = |directory: &PathBuf| mirrors.iter().find(|mirror| mirror.directory == *directory);
+            let is_complete = |mirror: &MirrorHealth| mirror.in_service && mirror.complete;
+            let is_replaced = chosen.iter().all(|candidate| find(&candidate.directory).is_some_and(is_complete));
+            let is_surplus = find(directory).is_some_and(|mirror| is_complete(mirror) || mirror.is_idle);
+            if !is_replaced || !is_surplus || self.is_backing_off(directory) {
                 continue;
             }
             match with_timeout(&self.env, engine.release_mirror(directory)).await {

@@ -143,14 +143,12 @@ mod tests {
         let destinations = golden::variants!(Destination {
             Slot: [Destination::Slot],
             Substitute: [Destination::Substitute],
-            SlotInReserve: [Destination::SlotInReserve]
+            SlotInReserve: [Destination::SlotInReserve],
+            SlotInCollectionSpace: [Destination::SlotInCollectionSpace]
         });
         for (name, to) in destinations {
-            samples.add_postcard(
-                if to == Destination::SlotInReserve { 7 } else { 1 },
-                &format!("append-{name}"),
-                &append(to),
-            );
+            let level = if matches!(to, Destination::Slot | Destination::Substitute) { 1 } else { 7 };
+            samples.add_postcard(level, &format!("append-{name}"), &append(to));
         }
         samples.add_postcard(1, "read", &Read { disk: DiskId(9), shard: shard.into(), start: 300, end: 70_000 });
         samples.add_postcard(1, "lookup", &Lookup { disk: DiskId(9), shards: vec![shard.into()] });

@@ -226,7 +226,9 @@ impl Shards {
     ) -> Result<ShardTargets> {
         let (topology, stripe) = (self.cluster.topology(), StripeId { write_id: ticket.write_id.0, number });
         let chosen = match destination {
-            Destination::SlotInReserve => topology.choose_complete_or_full(ticket.pool, stripe),
+            Destination::SlotInReserve | Destination::SlotInCollectionSpace => {
+                topology.choose_complete_or_full(ticket.pool, stripe)
+            }
             Destination::Slot | Destination::Substitute => topology.choose_complete(ticket.pool, stripe),
         };
         let chosen = chosen.map(|(group, _)| group);

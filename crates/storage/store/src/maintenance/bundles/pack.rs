@@ -137,9 +137,10 @@ impl Packer {
         let size_of = |body: &Bytes| u32::try_from(body.len()).expect("a member is small");
         let sizes: BTreeMap<u8, u32> =
             members.iter().map(|(member, body)| (member.position(), size_of(body))).collect();
-        // A rewrite frees more than it takes. Without the reserve, deletions would free nothing on full disks.
+        // A rewrite frees more than it takes. Without the reserve, deletions would free nothing on full disks. A
+        // first write frees metadata, which may be the reason why the disks of its mirrors refuse shards.
         let frees_space = packed.is_some() && !Bug::RewriteWithoutReserve.is_injected();
-        let destination = if frees_space { Destination::SlotInReserve } else { Destination::Slot };
+        let destination = if frees_space { Destination::SlotInReserve } else { Destination::SlotInCollectionSpace };
         let pieces = self.store().env().blocking(move || with_checksums(members)).await;
         let segment = self.write_verified(write, &pieces, destination).await?;
         let old_write = packed.map(|(record, _)| record.write_id);

@@ -10,7 +10,7 @@ use meta::{BucketId, Command, Refusal, View};
 use serde::{Deserialize, Serialize};
 
 use super::Packer;
-use crate::error::{ProposeError, Result};
+use crate::error::{Error, ProposeError, Result};
 use crate::maintenance::background::log_failure;
 
 /// Versions that one step reads.
@@ -21,6 +21,9 @@ const COMMAND_SIZE: usize = 64;
 
 /// The time after which a conversion returns its cursor to the caller.
 const CONVERSION_TIME: Duration = Duration::from_secs(2);
+
+/// The further time for which a conversion waits for space. Full disks collect their metadata every few seconds.
+const SPACE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Timeout for a caller that waits for a count.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -58,6 +61,8 @@ pub struct Conversion {
 /// The unbundled bodies among some versions of one bucket.
 struct Page {
     bucket: BucketId,
+    /// Whether a snapshot or a fork may share the bodies.
+    is_copied: bool,
     bodies: Vec<UnbundledBody>,
     next: ConversionCursor,
 }
@@ -90,17 +95,20 @@ impl ConversionCursor {
             },
         };
         let (bodies, rest) = query::unbundled_bodies(view, bucket, &position, PAGE_SIZE)?;
-        Ok(Some(Page { bucket, bodies, next: Self { bucket: name, position: rest.map(|rest| (bucket, rest)) } }))
+        let is_copied = query::bucket_by_id(view, bucket)?.is_some_and(|record| record.copied.is_some());
+        let next = Self { bucket: name, position: rest.map(|rest| (bucket, rest)) };
+        Ok(Some(Page { bucket, is_copied, bodies, next }))
     }
 }
 
 impl Packer {
     /// Begins bundling, and converts unbundled bodies from `cursor` on for a few seconds. They are packed as they are
-    /// converted, so the metadata does not grow.
+    /// converted, so that no backlog builds up in the metadata.
     ///
     /// # Errors
     ///
-    /// Those of [`Packer::begin`] and [`Packer::pack_closed`].
+    /// Those of [`Packer::begin`] and [`Packer::pack_closed`]. `DiskFull` also if the metadata is full and a snapshot
+    /// or a fork would keep the converted bodies in it.
     pub async fn convert(&self, cursor: ConversionCursor) -> Result<Conversion> {
         self.begin().await?;
         let (end, mut done) =
@@ -110,7 +118,10 @@ impl Packer {
             && let Some(page) = self.store().metadata().query(move |view| cursor.read(view)).await?
         {
             for bodies in page.bodies.chunks(COMMAND_SIZE) {
-                self.pack_closed().await?;
+                self.pack_until(end + SPACE_TIMEOUT).await?;
+                if page.is_copied && !self.store().cluster().mirrors().full_voters().is_empty() {
+                    return Err(Error::DiskFull);
+                }
                 let versions = bodies.iter().map(|body| (body.key.clone(), body.version)).collect();
                 let command = Command::BundleBodies(BundleBodies { bucket: page.bucket, versions });
                 match self.store().metadata().propose(command).await {
@@ -122,8 +133,20 @@ impl Packer {
             done.next = Some(page.next);
         }
         self.shared.state.lock().unbundled = None;
-        self.pack_closed().await?;
+        self.pack_until(end + SPACE_TIMEOUT).await?;
         Ok(done)
+    }
+
+    /// Packs the closed bundles. On full disks, waits until `deadline` for the space of the bodies packed so far.
+    async fn pack_until(&self, deadline: Duration) -> Result<()> {
+        loop {
+            match self.pack_closed().await {
+                Err(Error::DiskFull) if self.monotonic() < deadline => {
+                    self.sleep(self.store().config().rewrite_pause_min).await;
+                }
+                packed => return packed.map(drop),
+            }
+        }
     }
 
     /// Returns the unbundled bodies of all buckets as last counted. An outdated count is repeated in the background.

@@ -25,6 +25,10 @@ const IDLE_PERIOD: Duration = Duration::from_millis(200);
 /// Interval between the checks of a node that has nothing to pack: bundling has not begun, or it is not the leader.
 const WATCH_PERIOD: Duration = Duration::from_secs(1);
 
+/// The pause after an attempt on full disks, as a multiple of that after other failures. Such an attempt writes and
+/// deletes shards on the other disks.
+const FULL_PAUSE_FACTOR: u32 = 6;
+
 /// The time without packing after which a node returns the space of the packed bodies.
 const QUIET_TIME: Duration = Duration::from_secs(2);
 
@@ -61,10 +65,13 @@ impl Packer {
 
     fn pause_after(&self, error: Error) -> Duration {
         // The health status reports missing and full disks. Members wait safely until they return.
-        if !matches!(error, Error::DiskFull | Error::TooFewDisks { .. }) {
-            log_failure::<()>("pack", Err(error));
+        let pause = self.store().config().rewrite_pause_min;
+        match error {
+            Error::DiskFull => return pause * FULL_PAUSE_FACTOR,
+            Error::TooFewDisks { .. } => {}
+            error => log_failure::<()>("pack", Err(error)),
         }
-        self.store().config().rewrite_pause_min
+        pause
     }
 
     /// Packs the closed bundles that have waiting members, and returns their number.
