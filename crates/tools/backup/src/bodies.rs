@@ -26,6 +26,8 @@ type BodyId = [u8; 16];
 #[derive(Default)]
 pub(crate) struct Bodies {
     known: BTreeMap<BodyId, Blob>,
+    /// For a repair, the bodies that have no id of their own, by [`small_id`]. They must not displace the others.
+    small: BTreeMap<BodyId, Blob>,
     unsaved: Vec<(BodyId, Blob)>,
 }
 
@@ -61,9 +63,13 @@ impl Bodies {
         for page in pages {
             let entries = unless_damaged(repository.read::<Vec<Entry>>(&page.blob).await)?.unwrap_or_default();
             for Entry { record, mut pieces } in entries {
-                let Some((id, blob)) = record.local.body_id.zip(pieces.remove(&Piece::Body)) else { continue };
-                if bodies.known.len() < COUNT_MAX && blob.iter().all(|chunk| chunk.is_stored_in(&packs)) {
-                    bodies.known.insert(id, blob);
+                let (index, id) = match record.local.body_id {
+                    Some(id) => (&mut bodies.known, Some(id)),
+                    None => (&mut bodies.small, small_id(&record)),
+                };
+                let Some((id, blob)) = id.zip(pieces.remove(&Piece::Body)) else { continue };
+                if index.len() < COUNT_MAX && blob.iter().all(|chunk| chunk.is_stored_in(&packs)) {
+                    index.insert(id, blob);
                 }
             }
         }
@@ -81,7 +87,16 @@ impl Bodies {
     }
 
     pub(crate) fn find(&self, record: &Record) -> Option<&Blob> {
-        self.known.get(&record.local.body_id?)
+        match record.local.body_id {
+            Some(id) => self.known.get(&id),
+            None if self.small.is_empty() => None,
+            None => self.small.get(&small_id(record)?),
+        }
+    }
+
+    /// Returns whether the index of [`Bodies::for_repair`] can have the body of `record`.
+    pub(crate) fn may_have(record: &Record) -> bool {
+        record.local.body_id.or_else(|| small_id(record)).is_some()
     }
 
     /// Adds a new object body to the deduplication index. Returns whether [`Bodies::save`] is due.
@@ -127,4 +142,12 @@ impl Bodies {
         }
         self.known.insert(id, blob);
     }
+}
+
+/// Identifies a small body by its size and digests, which a rename keeps. Returns `None` for a version without a body.
+fn small_id(record: &Record) -> Option<BodyId> {
+    let content = &record.object.as_ref().filter(|object| 0 < object.content.size)?.content;
+    let checksum = content.checksum.as_ref().map_or(&[][..], |checksum| &checksum.value);
+    let identity = [format!("{} {} ", content.size, content.etag).as_bytes(), checksum].concat();
+    blake3::hash(&identity).as_bytes().first_chunk().copied()
 }

@@ -205,7 +205,7 @@ impl Saved<'_> {
             for lookup in found {
                 let Some(mut record) = lookup.record else { continue };
                 let is_saved = entries.get(&record.name).is_some_and(|entry| entry.record.has_same_body(&record));
-                if is_saved || record.local.body_id.is_none() {
+                if is_saved || !Bodies::may_have(&record) {
                     continue;
                 }
                 if self.bodies.get().is_none() {

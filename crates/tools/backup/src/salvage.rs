@@ -45,7 +45,7 @@ impl Salvage {
 
     /// Returns the saved body of `record`, under whichever name it was saved.
     pub(crate) async fn find_body(&mut self, repository: &Repository, record: &Record) -> Result<Option<Blob>> {
-        if self.bodies.is_none() && record.local.body_id.is_some() {
+        if self.bodies.is_none() && Bodies::may_have(record) {
             self.read_index(repository).await?;
             self.bodies = Some(Bodies::for_repair(repository, &self.pages).await?);
         }

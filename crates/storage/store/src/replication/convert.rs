@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use encryption::{Envelope, Method};
 use env::UnixMillis;
 use meta::query::{self, PlacedVersion, VersionKey};
-use meta::record::{
-    Body, Hlc, ObjectPart, ObjectRecord, PART_NUMBER_MAX, UNBUNDLED_SIZE_MAX, VersionId, VersionName, VersionRecord,
-};
+use meta::record::{Body, Hlc, ObjectPart, ObjectRecord, PART_NUMBER_MAX, VersionId, VersionName, VersionRecord};
 use meta::{BucketId, View};
 use replication_wire::{Annotation, Content, Encryption, Local, Name, Object, Part, Record};
 
@@ -83,22 +81,9 @@ fn local(stored: &ObjectRecord) -> Result<Local> {
         Some(record) if Envelope::decode(&record.envelope)?.method == Method::Customer => Encryption::Customer,
         Some(_) => Encryption::Server,
     };
-    Ok(Local { encryption, acl: stored.acl.clone(), body_id: body_id(stored) })
-}
-
-/// Returns an id that a body keeps when it is renamed, by which a backup finds the bytes of a lost body.
-///
-/// A small body is identified by its digests, so that its conversion into a member is no change of its version.
-fn body_id(stored: &ObjectRecord) -> Option<[u8; 16]> {
-    let identity: Vec<u8> = match stored.segments() {
-        [] if stored.stored_size() <= UNBUNDLED_SIZE_MAX => return None,
-        [] => {
-            let checksum = stored.checksum.as_ref().map_or(&[][..], Checksum::value);
-            [format!("{} {} ", stored.size, stored.etag).as_bytes(), checksum].concat()
-        }
-        segments => segments.iter().flat_map(|segment| segment.write_id.0.to_be_bytes()).collect(),
-    };
-    blake3::hash(&identity).as_bytes().first_chunk().copied()
+    let writes: Vec<u8> = stored.segments().iter().flat_map(|segment| segment.write_id.0.to_be_bytes()).collect();
+    let body_id = if writes.is_empty() { None } else { blake3::hash(&writes).as_bytes().first_chunk().copied() };
+    Ok(Local { encryption, acl: stored.acl.clone(), body_id })
 }
 
 fn checksum(stored: Checksum) -> replication_wire::Checksum {
