@@ -30,6 +30,18 @@ pub struct Effect {
     pub(super) growth: Growth,
 }
 
+/// One page of the effects of restoring all versions of a bucket.
+#[derive(Clone, Debug)]
+pub struct EffectPage {
+    /// The changes that clients can see.
+    pub effects: Vec<Effect>,
+    /// The versions that only get another copy of the same small body. They need no permission, but that copy can be
+    /// lost.
+    pub conversions: Vec<Effect>,
+    /// The cursor of the next page.
+    pub next: Option<String>,
+}
+
 /// The S3 operation that an [`Effect`] is equivalent to.
 #[derive(Clone, Debug)]
 pub enum EffectKind {
@@ -106,24 +118,20 @@ impl Snapshots<'_> {
         Ok((count, after.is_none()))
     }
 
-    /// Returns one page of the effects of restoring all versions of `bucket`, and the cursor of the next page.
+    /// Returns one page of the effects of restoring all versions of `bucket`.
     ///
     /// # Errors
     ///
     /// As [`Snapshots::diff`]; `InvalidRequest` for a malformed cursor.
-    pub async fn whole_effects(
-        self,
-        bucket: &Bucket,
-        from: &Bucket,
-        cursor: Option<String>,
-    ) -> Result<(Vec<Effect>, Option<String>)> {
+    pub async fn whole_effects(self, bucket: &Bucket, from: &Bucket, cursor: Option<String>) -> Result<EffectPage> {
         let after = cursor.as_deref().map(parse_cursor).transpose()?;
         let (sides, is_versioned) = ([bucket.id, from.id], bucket.versioning.is_some());
         let page = self.query_relatives([bucket, from], move |view| {
             let page = query::changed_versions(view, sides, [after.as_ref(), None], VERSION_COUNT_MAX)?;
             let next = page.rest.and(page.changes.keys().next_back().map(format_cursor));
-            let mut effects = Vec::new();
-            for ((key, name), found) in page.changes.into_iter().filter(|(_, found)| !is_conversion(found)) {
+            let (mut effects, mut conversions) = (Vec::new(), Vec::new());
+            for ((key, name), found) in page.changes {
+                let is_conversion = is_conversion(view, sides, (&key, name), &found)?;
                 let [before, after] = found.map(|version| version.map(|version| version.record));
                 if is_versioned && before.as_ref().zip(after.as_ref()).is_some_and(|(old, new)| !is_same(old, new)) {
                     let kind = EffectKind::DeleteVersion(name);
@@ -141,9 +149,10 @@ impl Snapshots<'_> {
                     None if is_versioned => EffectKind::DeleteVersion(name),
                     Some(VersionRecord::Marker(_)) | None => EffectKind::Delete,
                 };
-                effects.push(Effect { key, kind, growth: Growth::default() });
+                let list = if is_conversion { &mut conversions } else { &mut effects };
+                list.push(Effect { key, kind, growth: Growth::default() });
             }
-            Ok((effects, next))
+            Ok(EffectPage { effects, conversions, next })
         });
         page.await
     }
@@ -255,14 +264,21 @@ fn set_attributes(before: Option<&ObjectRecord>, after: &ObjectRecord) -> Vec<At
 }
 
 /// Returns whether two states of a version differ only in that its small body has become a member in one or both.
-fn is_conversion(found: &[Option<PlacedVersion>; 2]) -> bool {
-    let [Some(before), Some(after)] = found else { return false };
+fn is_conversion(
+    view: &dyn View,
+    sides: [BucketId; 2],
+    (key, name): (&str, VersionName),
+    found: &[Option<PlacedVersion>; 2],
+) -> meta::Result<bool> {
+    let [Some(before), Some(after)] = found else { return Ok(false) };
     let (VersionRecord::Object(old), VersionRecord::Object(new)) = (&before.record, &after.record) else {
-        return false;
+        return Ok(false);
     };
     let is_small = |object: &ObjectRecord| matches!(object.body, Body::Apart | Body::Member(_));
     let is_rest_equal = before.place == after.place && *new == ObjectRecord { body: new.body.clone(), ..old.clone() };
-    is_small(old) && is_small(new) && is_rest_equal && new.annotations == 0
+    // The fingerprint covers the annotations, which are records of their own.
+    let fingerprint = |side| query::version_fingerprint(view, side, key, name);
+    Ok(is_small(old) && is_small(new) && is_rest_equal && fingerprint(sides[0])? == fingerprint(sides[1])?)
 }
 
 fn new_object(

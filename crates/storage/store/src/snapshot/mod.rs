@@ -31,7 +31,7 @@ pub use meta::query::{ChangePage, ChangedKey, KeySelection};
 pub use meta::record::SnapshotKind;
 use meta::{Command, View, level, query};
 
-pub use self::effect::{Attribute, Effect, EffectKind, Growth, NewObject};
+pub use self::effect::{Attribute, Effect, EffectKind, EffectPage, Growth, NewObject};
 pub use self::held::Held;
 pub(crate) use self::held::HeldCache;
 pub use self::journal::Attempt;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bucket_config::BucketEncryption;
 use encryption::Method;
 use store::bucket::Bucket;
-use store::snapshot::{Effect, Growth, MissingKeys, Plan};
+use store::snapshot::{Effect, EffectPage, Growth, MissingKeys, Plan};
 
 use crate::access::denial::{check_effects, may_deny_attributes, may_deny_effects};
 use crate::error::{Error, ErrorCode, Result};
@@ -67,7 +67,7 @@ pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
     let deadline = frontend.env.clock.monotonic() + READABILITY_TIME_MAX;
     let mut warning = None;
     for _ in 0..PAGE_COUNT_MAX {
-        let (effects, next) = snapshots.whole_effects(&bucket, snapshot, cursor).await?;
+        let EffectPage { effects, conversions, next } = snapshots.whole_effects(&bucket, snapshot, cursor).await?;
         if may_deny
             && (check_effects(frontend, request, &effects).is_err() || may_deny_attributes(frontend, request, &effects))
         {
@@ -76,6 +76,7 @@ pub(crate) async fn check_whole(frontend: &Frontend, request: &mut Request, snap
         warning = warning.or_else(|| encryption_warning(request, &effects));
         if checks_reading {
             check_readable(frontend, &bucket, &effects, &mut missing).await?;
+            check_shards(frontend, &conversions).await?;
             unchecked.clone_from(&next);
             checks_reading = frontend.env.clock.monotonic() < deadline;
         }
@@ -133,15 +134,19 @@ async fn check_readable(
     effects: &[Effect],
     missing: &mut MissingKeys,
 ) -> Result<()> {
-    let snapshots = frontend.store.snapshots();
-    if let Some((object, cause)) = snapshots.find_missing_shards(effects).await? {
+    check_shards(frontend, effects).await?;
+    Ok(frontend.store.snapshots().find_missing_keys(bucket, effects, missing).await?)
+}
+
+async fn check_shards(frontend: &Frontend, effects: &[Effect]) -> Result<()> {
+    if let Some((object, cause)) = frontend.store.snapshots().find_missing_shards(effects).await? {
         let message = format!(
             "This operation would add unreadable objects, such as {object}: {cause}. Bring the disks or the tier \
              back online, repair the objects from a backup or a replica, or pass --allow-unreadable"
         );
         return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
     }
-    Ok(snapshots.find_missing_keys(bucket, effects, missing).await?)
+    Ok(())
 }
 
 fn refuse_missing(MissingKeys { names, first_object }: MissingKeys) -> Result<()> {
