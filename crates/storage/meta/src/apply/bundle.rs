@@ -4,8 +4,8 @@
 //! [`RetireMembers`] ends the life of a member. A command that drops a reference only requests a garbage collection
 //! scan.
 //!
-//! The write of a bundle is retired here and nowhere else: with its last live member, or when another write replaces
-//! it.
+//! The write of a bundle is retired here and nowhere else: when its last live member is retired or restored, or
+//! when another write replaces it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

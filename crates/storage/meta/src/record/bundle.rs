@@ -20,7 +20,7 @@ pub const UNBUNDLED_SIZE_MAX: u64 = 256;
 /// The size of the checksum that precedes each member in its bundle, in bytes.
 pub const MEMBER_CHECKSUM_SIZE: u64 = 16;
 
-/// The number of a member. Numbers are never reused, and the bytes of a member never change.
+/// The number of a member. A history never reuses a number, and the bytes of a member never change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MemberId(pub u64);
 

@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
-use meta::query::{self, Annotations, ListVersions, VersionEntry};
-use meta::record::{Segment, VersionName, VersionRecord, WriteId};
+use futures_util::{FutureExt, StreamExt, stream};
+use meta::query::{self, Annotations, ListVersions, PackedPlace, VersionEntry};
+use meta::record::{MemberId, Segment, VersionName, VersionRecord, WriteId};
 use meta::{BucketId, View};
 use replication_wire::readability::{Cause, Depth};
 use serde::{Deserialize, Serialize};
@@ -16,7 +17,8 @@ use serde::{Deserialize, Serialize};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::read::layouts::PresentLayouts;
-use crate::read::member::needs_lost_shard;
+use crate::read::member::{is_compressed, needs_lost_shard};
+use crate::store::Store;
 use crate::tier::{self, TierRange};
 
 /// Versions and buckets that one page of the scan for lost versions reads.
@@ -24,6 +26,9 @@ const PAGE_SIZE: usize = 4096;
 
 /// The size of a page in a store with tiers. Each of its versions can need a request to a tier.
 const TIERED_PAGE_SIZE: usize = 256;
+
+/// Compressed members that are read concurrently.
+const READS_AT_ONCE: usize = 8;
 
 /// How many of a key's newest versions are searched for the one that references a given write.
 const VERSIONS_MAX: usize = 100;
@@ -69,8 +74,15 @@ impl VersionCursor {
     }
 }
 
+/// A version that the scan has found.
+pub(super) struct Hit {
+    version: LostVersion,
+    /// Its member, if that is compressed. Only a read can tell which shards such a member needs.
+    compressed: Option<(MemberId, PackedPlace)>,
+}
+
 /// The versions that one page of the scan has found, and the position of the next page.
-type Page = (Vec<LostVersion>, Option<VersionCursor>);
+type Page = (Vec<Hit>, Option<VersionCursor>);
 
 /// One page of the search for lost versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -115,15 +127,29 @@ impl Maintenance {
         if !lost.is_empty() {
             let name = move |view: &dyn View| {
                 let mut is_lost = |data: &Data| {
-                    let is_hit = |(layout, range): &(Segment, Range<u64>)| is_member_unreadable(layout, range);
+                    let is_hit = |(_, place): &(_, PackedPlace)| is_member_unreadable(&place.layout, &place.range);
                     Ok(lost.contains(&data.write_id) && data.member.as_ref().is_none_or(is_hit))
                 };
                 scan(view, after, page_size, &mut is_lost)
             };
-            (page.versions, _) = store.metadata().query_on(reading, name).await?;
+            let (hits, _) = store.metadata().query_on(reading, name).await?;
+            page.versions = without_readable(store, hits).await;
         }
         Ok(page)
     }
+}
+
+/// Returns the versions of `hits`, except those whose compressed member can still be read.
+pub(super) async fn without_readable(store: &Store, hits: Vec<Hit>) -> Vec<LostVersion> {
+    let confirm = |Hit { version, compressed }| {
+        let confirming = async move {
+            let Some((member, place)) = compressed else { return Some(version) };
+            store.bodies().read_packed(member, place).await.is_err().then_some(version)
+        };
+        confirming.boxed()
+    };
+    let reads: Vec<_> = hits.into_iter().map(confirm).collect();
+    stream::iter(reads).buffered(READS_AT_ONCE).collect::<Vec<_>>().await.into_iter().flatten().collect()
 }
 
 /// The writes of one page of versions that are lost or may be, by the ids that records have.
@@ -162,8 +188,8 @@ pub(super) fn is_member_unreadable(layout: &Segment, range: &Range<u64>) -> bool
 pub(super) struct Data {
     /// The id that the record or the bundle has for the write.
     pub(super) write_id: WriteId,
-    /// The write's present layout and the range that the version needs, if it is the write of a bundle.
-    pub(super) member: Option<(Segment, Range<u64>)>,
+    /// The version's member and its place, if the write is that of a bundle.
+    pub(super) member: Option<(MemberId, PackedPlace)>,
 }
 
 /// A predicate that selects the data to search for.
@@ -199,7 +225,7 @@ fn scan(view: &dyn View, mut cursor: VersionCursor, page_size: usize, is_wanted:
 pub(super) fn describe_write(view: &dyn View, id: WriteId) -> meta::Result<String> {
     let write_id = query::write_of_layout(view, id)?.unwrap_or(id);
     if let Some(bundle) = query::write_entry(view, write_id)?.and_then(|entry| entry.bundle()) {
-        return Ok(format!("(small objects in bundle {})", bundle.0));
+        return Ok(format!("(small objects in bundle {}, of buckets or their snapshots)", bundle.0));
     }
     let Some((id, key)) = query::object_of(view, write_id)? else {
         return Ok("(a part of an incomplete multipart upload)".to_owned());
@@ -210,7 +236,7 @@ pub(super) fn describe_write(view: &dyn View, id: WriteId) -> meta::Result<Strin
     let mut entries = query::list_versions(view, id, &request)?.entries;
     entries.retain(|entry| entry.marker().0 == key);
     Ok(match select(view, &bucket, entries, &mut |named| Ok(named.write_id == write_id))?.first() {
-        Some(version) => version.to_string(),
+        Some(hit) => hit.version.to_string(),
         None => format!("{}/{key} (earlier data, in a snapshot, a fork or a copy)", bucket.record.name),
     })
 }
@@ -221,13 +247,14 @@ fn select(
     bucket: &query::Bucket,
     entries: Vec<VersionEntry>,
     is_wanted: IsWanted<'_>,
-) -> meta::Result<Vec<LostVersion>> {
+) -> meta::Result<Vec<Hit>> {
     let mut found = Vec::new();
     for entry in entries {
         let VersionEntry::Version { key, name, is_latest, .. } = entry else { continue };
         for data in writes_of(view, bucket.id, &key, name)? {
             if is_wanted(&data)? {
-                found.push(LostVersion { bucket: bucket.record.name.clone(), key, version: name, is_latest });
+                let version = LostVersion { bucket: bucket.record.name.clone(), key, version: name, is_latest };
+                found.push(Hit { version, compressed: data.member.filter(|(_, place)| is_compressed(place)) });
                 break;
             }
         }
@@ -245,6 +272,6 @@ fn writes_of(view: &dyn View, bucket: BucketId, key: &str, version: VersionName)
     let records = std::iter::once(&object).chain(annotations.iter().map(|(_, annotation)| annotation));
     let whole = records.flat_map(|record| record.segments()).map(|it| Data { write_id: it.write_id, member: None });
     let member = query::packed_body(view, &object)?
-        .map(|(_, place)| Data { write_id: place.write_id, member: Some((place.layout, place.range)) });
+        .map(|(member, place)| Data { write_id: place.write_id, member: Some((member, place)) });
     Ok(whole.chain(member).collect())
 }

@@ -54,12 +54,19 @@ pub(crate) fn verify(member: MemberId, pieces: &[Bytes]) -> Result<Bytes> {
 
 /// Returns whether the bytes `range` of `layout` need a data shard for which `is_lost` holds. Its arguments are the
 /// stripe number and the shard index. The other shards of an unreadable stripe still serve their members.
+/// Compressed bytes count as needing all data shards of their stripe.
 pub(crate) fn needs_lost_shard(layout: &Segment, range: &Range<u64>, is_lost: impl Fn(u32, u8) -> bool) -> bool {
     let sizes = Layout::of(layout);
     sizes.stripes(range.clone()).any(|stripe| match sizes.is_compressed(stripe.number) {
         true => (0..layout.data).any(|index| is_lost(stripe.number, index)),
         false => stripe.shards().any(|shard| is_lost(stripe.number, shard.index)),
     })
+}
+
+/// Returns whether a stripe that holds the member at `place` is compressed.
+pub(crate) fn is_compressed(place: &PackedPlace) -> bool {
+    let sizes = Layout::of(&place.layout);
+    sizes.stripes(place.range.clone()).any(|stripe| sizes.is_compressed(stripe.number))
 }
 
 /// Reads the bytes `range` of `layout`, one shard after the other. To reconstruct a range that spans two shards at

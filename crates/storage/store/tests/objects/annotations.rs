@@ -35,7 +35,7 @@ fn target(key: &str, name: &str) -> AnnotationTarget {
     AnnotationTarget { key: key.to_owned(), version: None, name: name.to_owned() }
 }
 
-async fn annotate(node: &Node, key: &str, name: &str, text: &str) -> Result<PutResult> {
+pub async fn annotate(node: &Node, key: &str, name: &str, text: &str) -> Result<PutResult> {
     let body = Box::new(Bytes::copy_from_slice(text.as_bytes()));
     node.store.annotations().put(&node.bucket().await, target(key, name), AnnotationRequest::default(), body).await
 }

@@ -13,6 +13,7 @@ use store::{
     ReadConditions, Rewritten, StoreConfig, Unbundled, VersionCursor,
 };
 
+use crate::annotations::annotate;
 use crate::encryption::{self, protections, unlock};
 use crate::node::{Node, bytes, disk_path};
 
@@ -188,7 +189,7 @@ async fn exactly_the_unreadable_members_of_a_lost_bundle_are_reported_and_deleti
     assert_eq!(lost.iter().map(|version| version.key.as_str()).collect::<Vec<_>>(), ["2", "3"]);
     assert_eq!(node.maintenance.unreadable_objects().await.unwrap().count, 2);
     let named = node.maintenance.fsck().await.unwrap().lost_objects;
-    assert_eq!(named, ["(small objects in bundle 0)", "bucket/2", "bucket/3"]);
+    assert_eq!(named, ["(small objects in bundle 0, of buckets or their snapshots)", "bucket/2", "bucket/3"]);
 
     node.delete_numbered([2]).await;
     assert_eq!(node.maintenance.packer().rewrite(BundleSelection::All).await.unwrap().unreadable, 1);
@@ -207,6 +208,7 @@ async fn a_conversion_moves_older_bodies_into_bundles_and_needs_a_suitable_class
     let node = start_with(SimFiles::new(1), config()).await;
     node.put_numbered(0..WIDTH + 1).await;
     node.put("tiny", bytes(0, 256)).await.unwrap();
+    annotate(&node, "0", "note", "first").await.unwrap();
     let bucket = node.bucket().await;
     node.store.snapshots().take(TakeSnapshot::manual(bucket.id, "before".to_owned())).await.unwrap();
     let (mut cursor, mut objects) = (Some(ConversionCursor::default()), 0);
@@ -218,10 +220,23 @@ async fn a_conversion_moves_older_bodies_into_bundles_and_needs_a_suitable_class
     let again = node.maintenance.packer().convert(ConversionCursor::default()).await.unwrap();
     assert_eq!(again.converted, Unbundled::default());
     let snapshot = node.store.snapshots().list(&bucket).await.unwrap().pop().unwrap().bucket;
-    let (effects, _) = node.store.snapshots().whole_effects(&bucket, &snapshot, None).await.unwrap();
+    let effects = node.store.snapshots().whole_effects(&bucket, &snapshot, None).await.unwrap().effects;
     assert_eq!(effects.len(), 0, "a restore would change no object");
+    annotate(&node, "0", "note", "second").await.unwrap();
+    let effects = node.store.snapshots().whole_effects(&bucket, &snapshot, None).await.unwrap().effects;
+    assert_eq!(effects.len(), 1, "a restore would change the annotation");
     node.assert_numbered(0..WIDTH + 1).await;
     assert!(node.get("tiny").await.unwrap() == bytes(0, 256));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backlog_is_packed_on_disks_that_refuse_new_shards_for_the_sake_of_the_metadata() {
+    let node = start_with(SimFiles::new(1), config()).await;
+    node.maintenance.packer().begin().await.unwrap();
+    node.put_numbered(0..WIDTH).await;
+    node.cluster.topology().local_disks().for_each(|disk| disk.keep_free(0, u64::MAX / 2));
+    assert_eq!(node.maintenance.packer().pack_closed().await.unwrap(), 1);
+    node.assert_numbered(0..WIDTH).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

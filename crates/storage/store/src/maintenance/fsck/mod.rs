@@ -4,6 +4,7 @@
 //! problems. Layouts at tiers are counted and not read.
 
 mod bundles;
+mod lost;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,19 +13,18 @@ use std::sync::Arc;
 use disk::Disk;
 use erasure::ShardIdentity;
 use futures_util::{FutureExt, StreamExt, stream};
+use meta::BucketId;
 use meta::query::{self, Manifests};
 use meta::record::{Segment, WriteId};
-use meta::{BucketId, View};
 use serde::Serialize;
 
 use self::bundles::check_bundles;
+use self::lost::lost_objects;
 use self::versions::check_versions;
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::lost_versions::{Data, VersionCursor, describe_write, scan_page};
 use crate::maintenance::shard_audit::SegmentScan;
 use crate::maintenance::unreferenced::UnreferencedScan;
-use crate::read::member::needs_lost_shard;
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
 
@@ -194,7 +194,7 @@ impl Fsck {
         check_bundles(&self.store, &mut self.report).await?;
         self.count_tier_writes().await?;
         let layouts = std::mem::take(&mut self.lost_layouts);
-        self.report.lost_objects = self.store.metadata().query(move |view| lost_objects(view, &layouts)).await?;
+        self.report.lost_objects = lost_objects(&self.store, layouts).await?;
         for disk in self.store.local_disks() {
             self.check_inventory(&disk).await?;
         }
@@ -376,31 +376,6 @@ impl Fsck {
             }
         }
     }
-}
-
-/// Describes the versions that reference the write of one of `layouts`, and the writes that no version in a bucket
-/// references.
-fn lost_objects(view: &dyn View, layouts: &BTreeMap<WriteId, LostShards>) -> meta::Result<Vec<String>> {
-    let mut writes = BTreeSet::new();
-    for layout in layouts.keys() {
-        writes.extend(query::write_of_layout(view, *layout)?);
-    }
-    let (mut names, mut cursor) = (BTreeSet::new(), (!writes.is_empty()).then(VersionCursor::default));
-    let mut is_lost = |data: &Data| {
-        let Some((layout, range)) = &data.member else { return Ok(writes.contains(&data.write_id)) };
-        let is_hit =
-            |lost: &LostShards| needs_lost_shard(layout, range, |stripe, index| lost.contains(&(stripe, index)));
-        Ok(layouts.get(&layout.write_id).is_some_and(is_hit))
-    };
-    while let Some(after) = cursor.take().filter(|_| names.len() < PROBLEMS_MAX) {
-        let (found, next) = scan_page(view, after, &mut is_lost)?;
-        names.extend(found.iter().map(ToString::to_string));
-        cursor = next;
-    }
-    for write_id in writes {
-        names.insert(describe_write(view, write_id)?);
-    }
-    Ok(names.into_iter().collect())
 }
 
 /// Reads all shards of one stripe.
