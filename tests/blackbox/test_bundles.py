@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import re
 
 from stonecrop import body, wait_until
 from support.classes import Operator
@@ -26,6 +27,10 @@ def fill(s3, bucket, numbers, **arguments):
 def delete(s3, bucket, objects, keys):
     assert "Errors" not in s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": key} for key in keys]})
     return {key: content for key, content in objects.items() if key not in keys}
+
+
+def named(text):
+    return set(re.findall(r"object-\d{4}", text))
 
 
 def totals(operator):
@@ -84,10 +89,9 @@ def test_a_restore_repairs_the_locked_members_of_a_lost_bundle(make_server):
 def test_a_backup_keeps_and_restores_a_lost_member_that_was_renamed(make_server):
     side = with_vault(Side(make_server(disks=6).start()))
     operator, bucket = Operator(side.server), side.bucket()
-    operator("admin", "bundle")
     objects = fill(side.s3, bucket, range(WIDTH))
-    wait_until(lambda: totals(operator)[1] == 0, what="the packing")
     side.run("backup", "run", "vault", bucket)
+    operator("admin", "bundle")
     lose_disks(side.server)
     lost = next(key for key in objects if code(lambda key=key: side.s3.get_object(Bucket=bucket, Key=key)))
     side.s3.rename_object(Bucket=bucket, Key="renamed", RenameSource=f"{bucket}/{lost}")
@@ -95,6 +99,48 @@ def test_a_backup_keeps_and_restores_a_lost_member_that_was_renamed(make_server)
     side.run("backup", "run", "vault", bucket, code=1, said="its previous backup is kept")
     side.run("backup", "restore", "vault", bucket, code=1, said="could not read all data")
     assert contents(side.s3, bucket) == objects
+
+
+def test_only_the_unreadable_members_of_a_compressed_bundle_are_listed_as_lost(make_server):
+    server = make_server(disks=6).start()
+    s3, operator = server.client(), Operator(server)
+    operator("admin", "class", "set", "STANDARD", "--compress", "--yes", "--wait")
+    operator("admin", "bundle")
+    s3.create_bucket(Bucket="small")
+    keys = [f"object-{number:04}" for number in range(WIDTH)]
+    for number, key in enumerate(keys):
+        s3.put_object(Bucket="small", Key=key, Body=body(500, number) * 8)
+    wait_until(lambda: totals(operator)[1] == 0, what="the packing")
+    lose_disks(server)
+    wait_until(lambda: operator.overview()["unreadable"], what="the loss")
+    lost = {key for key in keys if code(lambda key=key: s3.get_object(Bucket="small", Key=key))}
+    wait_until(lambda: named(operator("admin", "heal", "lost", code=1)) == lost, what="the list of lost objects")
+    server.stop()
+    assert named(server.fsck().stdout) <= lost
+
+
+def test_a_restore_does_not_replace_readable_bodies_by_their_lost_conversions(make_server):
+    side = Side(make_server(disks=6).start())
+    operator, bucket = Operator(side.server), side.bucket()
+    objects = fill(side.s3, bucket, range(WIDTH))
+    side.run("snapshot", "create", bucket, "--name", "unconverted")
+    operator("admin", "bundle")
+    side.run("snapshot", "create", bucket, "--name", "converted")
+    side.run("restore", bucket, "--to", "unconverted", "--yes")
+    lose_disks(side.server)
+    side.run("restore", bucket, "--to", "converted", "--yes", code=1, said="would add unreadable objects")
+    assert contents(side.s3, bucket) == objects
+
+
+def test_the_snapshots_of_converted_forks_are_counted_once(make_server):
+    side = Side(make_server(disks=6).start())
+    operator, bucket = Operator(side.server), side.bucket()
+    fill(side.s3, bucket, range(10))
+    for number in range(3):
+        side.run("fork", bucket, f"fork-{number}")
+    operator("admin", "bundle")
+    # Four buckets have their own copies. The snapshots of the forks share a fifth.
+    wait_until(lambda: operator.overview()["capacity"]["used"] == 5 * 10 * SIZE, what="the used capacity")
 
 
 def test_a_conversion_at_either_site_leaves_a_replica_equal(make_server):

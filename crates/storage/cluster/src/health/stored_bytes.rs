@@ -71,6 +71,7 @@ impl StoredBytesCounter {
 fn count(view: &dyn View) -> meta::Result<StoredBytes> {
     let mut tally = Tally { view, budget: COMPARED_MAX, stored: StoredBytes { bytes: 0, is_complete: true } };
     let (mut oldest_of, mut previous_of) = (BTreeMap::new(), BTreeMap::new());
+    let mut first_state_of = BTreeMap::new();
     for (bucket, origin) in buckets_with_origins(view)? {
         let oldest = Some(*oldest_of.entry(origin).or_insert(bucket)).filter(|oldest| *oldest != bucket);
         let previous = previous_of.insert(origin, bucket).filter(|previous| Some(*previous) != oldest);
@@ -83,8 +84,10 @@ fn count(view: &dyn View) -> meta::Result<StoredBytes> {
             tally.add_exclusive(bucket, &relatives)?;
         }
         let (mut next, mut restored) = (bucket, None);
-        for snapshot in query::snapshots_by_age(view, bucket)?.into_iter().rev() {
-            let counted: Vec<BucketId> = [next].into_iter().chain(restored).chain(relatives.iter().copied()).collect();
+        for (age, snapshot) in query::snapshots_by_age(view, bucket)?.into_iter().enumerate().rev() {
+            let mut counted: Vec<BucketId> = [next].into_iter().chain(restored).chain(relatives.clone()).collect();
+            // The first snapshots of forks often share bodies that no bucket has any more.
+            counted.extend((age == 0).then(|| first_state_of.insert(origin, snapshot.bucket.id)).flatten());
             tally.add_exclusive(snapshot.bucket.id, &counted)?;
             // Also compare older snapshots with the bucket's state after a restore, which has the bodies of one of them
             // again.
