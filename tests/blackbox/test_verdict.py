@@ -131,6 +131,7 @@ def test_nodes_that_go_are_missed_at_once_and_by_name(cluster):
         metrics = cluster.metrics(1)
         assert metrics["stonecrop_nodes_may_fail"] == 0 and metrics["stonecrop_verdict"] > 0
         assert health(cluster.endpoints[second], "cluster?maintenance=true")[0] == 412
+        assert [health(cluster.endpoints[second], f"cluster/read{query}")[0] for query in ("", "?maintenance=true")] == [200, 412]
         for node in (1, *others):
             assert cluster.client(node, **RETRIES).get_object(Bucket="verdict", Key="k")["Body"].read() == body(LARGE)
             cluster.client(node, **RETRIES).put_object(Bucket="verdict", Key="new", Body=body(LARGE, seed=1))

@@ -20,19 +20,20 @@ const PREFIXES: [&str; 2] = ["/-/health", "/minio/health"];
 /// |---|---|
 /// | `live` | the process is running |
 /// | `ready` | the node is ready for clients |
-/// | `cluster` | objects can be written; with `?maintenance=true`: also without this node, otherwise 412 |
+/// | `cluster` | objects can be written |
 /// | `cluster/read` | all objects can be read |
+///
+/// With `?maintenance=true`, the last two return 412 unless their condition also holds without this node.
 pub fn health_routes(store: &Store) -> Router {
     let mut routes = Router::new();
     for prefix in PREFIXES {
         let ready = health_route(store, |health_status| health_status.is_ready());
-        let read = health_route(store, |health_status| health_status.tolerance.reads.is_some());
-        let store = store.clone();
-        let write = async move |RawQuery(query): RawQuery| cluster(&store, query.as_deref().unwrap_or_default());
+        let read = cluster_route(store, |health_status| health_status.tolerance.reads.is_some());
+        let write = cluster_route(store, |status| status.tolerance.reads.and(status.tolerance.writes).is_some());
         routes = routes
             .route(&format!("{prefix}/live"), get(async || StatusCode::OK))
             .route(&format!("{prefix}/ready"), ready)
-            .route(&format!("{prefix}/cluster"), get(write))
+            .route(&format!("{prefix}/cluster"), write)
             .route(&format!("{prefix}/cluster/read"), read);
     }
     routes
@@ -59,10 +60,13 @@ fn health_route(store: &Store, is_served: fn(&HealthStatus) -> bool) -> MethodRo
     })
 }
 
-/// Reports whether all objects can be read and written. With `maintenance=true`, this must also hold without this node.
-fn cluster(store: &Store, query: &str) -> Response {
-    let is_served =
-        |health_status: &HealthStatus| health_status.tolerance.reads.and(health_status.tolerance.writes).is_some();
+fn cluster_route(store: &Store, is_served: fn(&HealthStatus) -> bool) -> MethodRouter {
+    let store = store.clone();
+    get(async move |RawQuery(query): RawQuery| cluster(&store, query.as_deref().unwrap_or_default(), is_served))
+}
+
+/// Reports whether `is_served` holds. With `maintenance=true`, it must also hold without this node.
+fn cluster(store: &Store, query: &str, is_served: fn(&HealthStatus) -> bool) -> Response {
     let now = store.health_status();
     if !is_served(&now) {
         return health_response(StatusCode::SERVICE_UNAVAILABLE, now);
