@@ -16,6 +16,7 @@ use crate::commit::Writer;
 use crate::compact::Compactor;
 use crate::config::{DiskConfig, Sizes};
 use crate::device::Device;
+use crate::extent::Extent;
 use crate::health::{Counters, Health};
 use crate::index::{Entry, Limits, RunDirectory};
 use crate::maintenance::{Maintainer, MaintenanceTask, Wakeup};
@@ -27,6 +28,9 @@ use crate::report::{DiskState, InventoryEntry, Recovery, ScrubCursor, ScrubStep,
 use crate::scrub::scrub;
 use crate::superblock::{self, DiskIdentity, Superblock};
 use crate::{Error, Result};
+
+/// The garbage in the open extent from which an idle disk seals it, in bytes.
+const SEALED_GARBAGE_MIN: u64 = 2 << 20;
 
 /// Maximum number of jobs in the write queue.
 const WRITE_QUEUE_JOBS: usize = 1024;
@@ -409,11 +413,26 @@ impl Disk {
     /// The open extent is sealed, so that compaction need not copy later shards to reclaim the space of earlier ones. A
     /// full disk keeps its open extent, which has the space for tombstones.
     pub fn defer_compaction(&self) {
-        let was_deferred = self.device.expects_deletions.swap(true, Ordering::Relaxed);
-        if was_deferred || self.device.is_full() || self.device.health.require_service().is_err() {
+        if !self.device.expects_deletions.swap(true, Ordering::Relaxed) {
+            self.seal_if(|_| true);
+        }
+    }
+
+    /// Seals the open extent if most of it is garbage, because compaction takes only sealed extents. A busy disk soon
+    /// fills its open extent, so call this when the disk is idle.
+    pub fn seal_if_sparse(&self) {
+        self.seal_if(|open| {
+            let live = self.device.index.tally(open.id).bytes;
+            live.max(SEALED_GARBAGE_MIN) < open.end.saturating_sub(live)
+        });
+    }
+
+    /// Requests that the open extent is sealed, if `is_wanted` holds for it and the disk is not full.
+    fn seal_if(&self, is_wanted: impl FnOnce(&Extent) -> bool) {
+        if self.device.is_full() || self.device.health.require_service().is_err() {
             return;
         }
-        if let Some(open) = self.device.extents.all().into_iter().find(|extent| !extent.is_sealed) {
+        if let Some(open) = self.device.extents.all().into_iter().find(|extent| !extent.is_sealed).filter(is_wanted) {
             // The result is not needed: a failure takes the disk out of service, and a closed disk has no open extent.
             let job = Job { task: Task::Seal { extent: open.id }, done: oneshot::channel().0, permits: Vec::new() };
             let _ = self.writes.push(job);

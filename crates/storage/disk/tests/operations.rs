@@ -4,8 +4,8 @@
 
 mod support;
 
-use disk::{Error, ScrubCursor};
-use support::{formatted, identity, open, payload, run, shard};
+use disk::{DiskConfig, Error, ScrubCursor};
+use support::{config, formatted, identity, open, open_as, payload, run, shard};
 
 const SIZES: [usize; 9] = [0, 1, 100, 4096, 65_535, 65_536, 65_537, 200_000, 300_000];
 
@@ -96,6 +96,25 @@ fn deferred_compaction_leaves_at_most_two_partly_deleted_extents() {
         assert!(5 < disk.compact().await.unwrap());
         disk.resume_compaction();
         assert_eq!(disk.compact().await.unwrap(), 2);
+    });
+}
+
+#[test]
+fn the_open_extent_can_be_compacted_once_most_of_it_is_garbage() {
+    let files = formatted(1);
+    let (disk, _) = open_as(&files, &DiskConfig { extent_size_max: 16 << 20, ..config() });
+    run(async {
+        for number in 0..30 {
+            disk.append(shard(number, 1, 200_000)).await.unwrap();
+        }
+        for (deleted, compacted) in [(0..12, 0), (12..20, 1)] {
+            disk.delete(deleted.map(identity).collect()).await.unwrap();
+            disk.seal_if_sparse();
+            // This append follows the sealing.
+            disk.append(shard(100 + compacted, 1, 1)).await.unwrap();
+            assert_eq!(disk.compact().await.unwrap(), compacted);
+        }
+        assert_eq!(disk.read_all(&identity(29)).await.unwrap(), payload(29, 1, 200_000));
     });
 }
 

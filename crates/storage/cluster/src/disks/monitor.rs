@@ -180,7 +180,10 @@ impl Monitor {
         };
         // If the disk cannot report its usage, the next check detects the failure.
         let usage = with_timeout(&self.env, disk.usage()).await.and_then(disk::Result::ok);
-        self.usages.extend(usage.map(|usage| (id, usage)));
+        let before = usage.and_then(|usage| self.usages.insert(id, usage));
+        if before.zip(usage).is_some_and(|(before, now)| before.extents == now.extents) {
+            disk.seal_if_sparse();
+        }
         let full = usage.is_some_and(is_full);
         let observed = match doubt {
             Some(_) => ObservedState::Suspect { full },
