@@ -140,3 +140,16 @@ def test_a_full_leader_hands_over_its_vote_and_is_not_ready_once_it_stalls(mount
     ballast.unlink()
     wait_until(lambda: full.health("ready") == 200, what="the readiness after space was freed")
     assert stored(full.client(), 1199)
+
+
+def test_a_disk_can_be_added_to_a_node_that_has_no_space_for_a_log_segment(mounted, tmp_path):
+    server = mounted("node", disks=1, mount_options="size=128m").start()
+    s3, operator = server.client(), Operator(server)
+    s3.create_bucket(Bucket=BUCKET)
+    assert refusal(s3, 0) is None
+    leave_free(server, 0, 10 * MIB)
+    wait_for_status(server, "WRITES FAIL")
+    (tmp_path / "added").mkdir()
+    operator("admin", "disk", "add", "1", str(tmp_path / "added"))
+    wait_until(lambda: "metadata mirror added" in server.log(), what="the new mirror")
+    assert stored(s3, 0) and "taken out of service" not in server.log()

@@ -22,6 +22,8 @@ use crate::roots::PackList;
 
 /// A pack is sparse when less than this share of it is live, in percent.
 const LIVE_PERCENT_MIN: u64 = 70;
+/// The same share while a mirror is short of space. It applies only to exact sizes.
+const LIVE_PERCENT_MIN_WHEN_SHORT: u64 = 90;
 /// Garbage collection is due when the packs exceed their live size at the last collection by this percentage.
 const GROWTH_PERCENT: u64 = 50;
 /// Garbage collection is due when the number of packs has grown by this much and by [`GROWTH_PERCENT`], regardless of
@@ -182,7 +184,8 @@ impl Collector {
         let Marked { mut sizes, frames, bounds } = marking.finish();
         self.live_bytes = sizes.values().sum();
         if frames.is_some() {
-            return self.empty(core, base, sparse_packs(&pack_uses(&packs, &sizes), 1).into(), frames);
+            let live_min = if core.is_short_of_space() { LIVE_PERCENT_MIN_WHEN_SHORT } else { LIVE_PERCENT_MIN };
+            return self.empty(core, base, sparse_packs(&pack_uses(&packs, &sizes), live_min, 1).into(), frames);
         }
         if Bug::PackDeletedByEstimate.is_injected() {
             sizes.retain(|_, size| 0 < *size);
@@ -208,11 +211,11 @@ impl Collector {
             // space than that frees, so forwarding is preferred, whatever memory its lists need.
             return Ok(match forwards(core, base)? {
                 true => Phase::Starting(Purpose::Forwarding),
-                false => Phase::Emptying { sparse: sparse_packs(packs, 1).into(), frames: None },
+                false => Phase::Emptying { sparse: sparse_packs(packs, LIVE_PERCENT_MIN, 1).into(), frames: None },
             });
         }
         // Each step of a pass can write two small packs.
-        let sparse = sparse_packs(packs, 2 * (bounds.len() + 1));
+        let sparse = sparse_packs(packs, LIVE_PERCENT_MIN, 2 * (bounds.len() + 1));
         if sparse.is_empty() {
             return Ok(Phase::Idle);
         }
@@ -299,10 +302,10 @@ fn pack_uses(packs: &PackList, sizes: &BTreeMap<PackId, u64>) -> Vec<PackUse> {
 
 /// Returns the packs to empty, with their live bytes: sparse packs by ascending live share, then small packs. Merging
 /// can leave `small_count` small packs, so it is omitted unless there are more.
-fn sparse_packs(packs: &[PackUse], small_count: usize) -> Vec<(PackId, u64)> {
+fn sparse_packs(packs: &[PackUse], live_percent_min: u64, small_count: usize) -> Vec<(PackId, u64)> {
     let percent = |pack: &PackUse| pack.live_bytes * 100 / pack.length.max(1);
     let (mut sparse, mut small): (Vec<PackUse>, Vec<PackUse>) =
-        packs.iter().partition(|pack| percent(pack) < LIVE_PERCENT_MIN);
+        packs.iter().partition(|pack| percent(pack) < live_percent_min);
     small.retain(|pack| pack.length < SMALL_PACK_SIZE);
     if small.len() <= small_count {
         small.clear();

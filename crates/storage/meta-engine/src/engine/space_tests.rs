@@ -225,6 +225,23 @@ fn collections_on_a_disk_that_is_short_of_space_come_to_an_end() {
 }
 
 #[test]
+fn the_deletion_of_a_fifth_frees_space_on_a_disk_that_is_short_of_it() {
+    let files = new_files(1, 1);
+    let Opened { engine, .. } = open(&files, 1, MetaConfig { log_segment_bytes: 4 << 20, ..MetaConfig::default() });
+    store(&engine, 1, 2000);
+    block_on(engine.flush()).unwrap();
+    let before = engine.space().stored_bytes;
+    leave_free(&files, 6 << 20);
+    engine.core.mirrors.measure_least_space();
+    let key = |number: u64| Bytes::from(format!("\u{10}key 1 {number:08}"));
+    let edits = Vec::from_iter((0..400).map(|it| Edit::Remove { tree: TreeId::Objects(BucketId(1)), key: key(it) }));
+    engine.change(id(2), &[edits], |_, edits| Ok(((), edits.clone()))).unwrap();
+    (0..20).for_each(|_| block_on(engine.flush()).unwrap());
+    assert!(engine.space().stored_bytes < before * 9 / 10, "{} of {before}", engine.space().stored_bytes);
+    block_on(engine.close());
+}
+
+#[test]
 fn a_request_frees_the_space_of_deletions_on_a_disk_that_is_not_short_of_it() {
     let files = new_files(1, 1);
     let Opened { engine, .. } = open(&files, 1, MetaConfig { log_segment_bytes: 4096, ..MetaConfig::default() });
