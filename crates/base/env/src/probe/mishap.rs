@@ -18,6 +18,8 @@ pub enum Mishap {
     MemberOmitted,
     /// A reader pauses between the lookup of a member and its read.
     ReaderPaused,
+    /// The packer pauses between the write of a bundle and its proposal.
+    PackerPaused,
 }
 
 impl Mishap {

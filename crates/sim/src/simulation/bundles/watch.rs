@@ -25,6 +25,8 @@ pub(super) struct Watch {
     index: u64,
     /// The layouts of bundles, each with the last log index at which it was observed as the present one.
     layouts: BTreeMap<WriteId, (BundleId, u64)>,
+    /// The live members of that state, and the next member number.
+    members: Option<(BTreeSet<MemberId>, MemberId)>,
 }
 
 /// Returns a violation of the invariants in one state, whose versions are `objects`.
@@ -86,10 +88,25 @@ impl Watch {
         references::check(node)?;
         let applied_everywhere = machines.iter().map(|machine| machine.applied_max()).min().unwrap_or_default();
         self.index = reading.index;
-        match self.find_early_deletion(reading.view.as_ref(), applied_everywhere) {
-            Ok(Some(fault)) => Err(Violation(fault.to_owned())),
-            Ok(None) | Err(_) => Ok(()),
+        let view = reading.view.as_ref();
+        let faults = [self.find_early_deletion(view, applied_everywhere), self.find_revival(view)];
+        faults.into_iter().flatten().flatten().next().map_or(Ok(()), |fault| Err(Violation(fault.to_owned())))
+    }
+
+    /// Checks that no retired member is live again. The next scan would hide that.
+    fn find_revival(&mut self, view: &dyn View) -> meta::Result<Option<&'static str>> {
+        let Some(totals) = query::bundling(view)? else { return Ok(None) };
+        let mut live = BTreeSet::new();
+        for bundle in query::waiting_bundles(view, BundleId(0)..totals.open_bundle().next(), ALL)? {
+            live.extend(query::waiting_members(view, bundle)?.into_iter().map(|(member, _)| member));
         }
+        for (bundle, record) in query::bundles(view, BundleId(0), ALL)? {
+            live.extend(record.live_ranges().map(|(position, _)| bundle.member(position)));
+        }
+        let is_revived = |(before, next): &(BTreeSet<_>, _)| live.range(..next).any(|member| !before.contains(member));
+        let fault = self.members.as_ref().is_some_and(is_revived).then_some("a retired member is live again");
+        self.members = Some((live, totals.next_member));
+        Ok(fault)
     }
 
     /// Checks that no node has a state whose layout of a live bundle is deleted. Such a node could not take over.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::Destination;
@@ -26,6 +27,9 @@ const ATTEMPTS_MAX: usize = 3;
 
 /// The memory for packing, as a multiple of the bundle's size: its members, their shards, and the bytes read back.
 const MEMORY_FACTOR: u64 = 3;
+
+/// The duration of [`Mishap::PackerPaused`]. A member can be deleted and retired in this time.
+const SIMULATED_PAUSE: Duration = Duration::from_secs(1);
 
 /// The result of an attempt to pack a bundle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +104,9 @@ impl Packer {
             None => (CoveragePoint::BundlePacked, "new"),
             Some(_) => (CoveragePoint::BundleRewritten, "rewrite"),
         };
+        if Mishap::PackerPaused.strikes(write.write_id().0) {
+            self.sleep(SIMULATED_PAUSE).await;
+        }
         match self.store().metadata().propose(Command::PackBundle(Box::new(command))).await {
             Ok(_) => {
                 point.note();
