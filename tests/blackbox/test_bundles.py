@@ -45,7 +45,8 @@ def test_older_objects_are_converted_and_deleted_ones_are_reclaimed(make_server)
     s3.create_bucket(Bucket="small")
     objects = fill(s3, "small", range(WIDTH + 4))
     digest = operator("digest", "small")
-    assert totals(operator) is None and "small objects" not in operator("admin", "info")
+    wait_until(lambda: "mirror holds 253.9 KiB of 260 small objects" in operator("admin", "info"), what="the count")
+    assert not operator.overview()["small_objects"]["bundling"]
 
     assert "253.9 KiB of 260 small objects" in operator("admin", "bundle")
     assert totals(operator) == [WIDTH, 4, 0] and operator("digest", "small") == digest

@@ -3,9 +3,11 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The bodies of small objects, once bundling has begun. Sizes count each body once, without parity and mirrors.
+/// The bodies of small objects. Sizes count each body once, without parity and mirrors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SmallObjects {
+    /// Whether bundling has begun. Until then, all bodies are `unbundled`.
+    pub bundling: bool,
     /// The live bytes in erasure-coded bundles.
     pub packed_bytes: u64,
     /// The bytes that wait in the metadata to be packed.

@@ -56,7 +56,8 @@ pub struct Overview {
     pub rewrite: Option<Rewrite>,
     /// A better erasure code for `STANDARD` on the present disks. Null if there is none.
     pub suggestion: Option<Suggestion>,
-    /// The bodies of small objects. Null until bundling begins. Not reported by releases up to 0.6.1.
+    /// The bodies of small objects. Null if the store has no bundles and nothing to convert. Not reported by releases
+    /// up to 0.6.1.
     pub small_objects: Option<SmallObjects>,
 }
 

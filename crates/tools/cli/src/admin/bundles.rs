@@ -12,6 +12,8 @@ use crate::arguments::AdminArguments;
 use crate::terminal;
 use crate::terminal::quantity::bytes;
 
+const CONVERSION: &str = "`stonecrop admin bundle` moves them into bundles";
+
 /// Converts the small objects of all buckets, one request after the other. A terminal shows the progress.
 pub(super) async fn convert(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     let (mut request, mut total) = (Request::of(&arguments.command), Bodies::default());
@@ -41,16 +43,17 @@ fn converted(total: Bodies) -> String {
 }
 
 /// Formats the lines of `admin info` about small objects.
-pub(super) fn summary(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundled }: SmallObjects) -> String {
+pub(super) fn summary(small: SmallObjects) -> String {
+    let SmallObjects { bundling, packed_bytes, waiting_bytes, dead_bytes, unbundled } = small;
+    if let (false, Some(stored)) = (bundling, unbundled) {
+        return format!("each metadata mirror holds {}; {CONVERSION}\n", amount(stored));
+    }
     let (packed, waiting) = (bytes(packed_bytes), bytes(waiting_bytes));
     let dead = if dead_bytes == 0 { String::new() } else { format!("; deleted ones still take {}", bytes(dead_bytes)) };
     let older = match unbundled {
         None => "  older small objects in the metadata are not counted yet\n".to_owned(),
         Some(Bodies { objects: 0, .. }) => String::new(),
-        Some(older) => format!(
-            "  each metadata mirror also holds {}; `stonecrop admin bundle` moves them into bundles\n",
-            amount(older)
-        ),
+        Some(older) => format!("  each metadata mirror also holds {}; {CONVERSION}\n", amount(older)),
     };
     format!("small objects have {packed} in bundles, and {waiting} waiting in the metadata{dead}\n{older}")
 }

@@ -54,7 +54,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn small_objects(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundled }: SmallObjects) -> Markup {
+fn small_objects(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundled, .. }: SmallObjects) -> Markup {
     html! {
         dl {
             dt { "In bundles" } dd { (size(packed_bytes)) }

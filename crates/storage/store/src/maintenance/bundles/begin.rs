@@ -39,6 +39,11 @@ impl Packer {
         if is_due { self.begin().await } else { Ok(()) }
     }
 
+    /// Returns whether the class STANDARD and its disks are suitable for bundles.
+    pub fn can_bundle(&self) -> bool {
+        protection(&self.store().cluster().topology()) != Protection::Unsuitable
+    }
+
     /// Makes all further small bodies members of bundles, whatever the size of the store. This cannot be undone.
     ///
     /// # Errors
@@ -49,7 +54,7 @@ impl Packer {
         if self.store().metadata().query(|view| meta::query::bundling(view)).await?.is_some() {
             return Ok(());
         }
-        if protection(&self.store().cluster().topology()) == Protection::Unsuitable {
+        if !self.can_bundle() {
             let reason = "bundles need a class STANDARD with at least 2 data shards and 1 parity shard, and a disk for \
                           each shard; see `stonecrop admin class list`";
             return Err(Error::ClassRefused { reason: reason.to_owned() });

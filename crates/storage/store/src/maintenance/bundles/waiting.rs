@@ -118,11 +118,12 @@ impl Packer {
     /// On every node, returns the metadata space of packed bodies once packing has paused. The metadata engine collects
     /// its garbage only after growth, so a packed backlog would stay on the mirrors of an idle store.
     pub(crate) async fn run_space_return(self) {
-        let (mut seen, mut unreturned) = (None, 0);
+        // The space of the bodies that were packed before this start may not have been returned.
+        let (mut seen, mut unreturned) = (0, 0);
         loop {
             self.sleep(QUIET_TIME).await;
             let Ok(totals) = self.report().await else { continue };
-            let packed = totals.packed_bytes.saturating_sub(seen.replace(totals.packed_bytes).unwrap_or(u64::MAX));
+            let packed = totals.packed_bytes.saturating_sub(std::mem::replace(&mut seen, totals.packed_bytes));
             unreturned += packed;
             let engine = self.store().cluster().engine();
             if packed == 0 && RETURN_SIZE_MIN.max(engine.space().stored_bytes / RETURN_SHARE) <= unreturned {
