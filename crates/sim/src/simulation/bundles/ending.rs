@@ -48,14 +48,20 @@ impl SmallObjects {
     }
 }
 
-/// Passes once no scan is pending, all closed bundles are packed, and less than a third of each is dead.
-pub(super) async fn is_settled(node: Node) -> Checked {
+/// Passes once no scan is pending and [`is_packed`] passes.
+async fn is_settled(node: Node) -> Checked {
+    let view = node.cluster.consensus().read().await?.view;
+    let is_pending = query::bundling(view.as_ref())?.is_some() && query::unreferenced_since(view.as_ref())?.is_some();
+    if is_pending { Ok(None) } else { is_packed(node).await }
+}
+
+/// Passes once all closed bundles are packed, and less than a third of each is dead.
+pub(super) async fn is_packed(node: Node) -> Checked {
     let view = node.cluster.consensus().read().await?.view;
     let Some(totals) = query::bundling(view.as_ref())? else { return Ok(Some(Ok(()))) };
-    let is_settled = query::unreferenced_since(view.as_ref())?.is_none()
-        && query::waiting_bundles(view.as_ref(), BundleId(0)..totals.open_bundle(), 1)?.is_empty()
+    let is_packed = query::waiting_bundles(view.as_ref(), BundleId(0)..totals.open_bundle(), 1)?.is_empty()
         && !query::bundles(view.as_ref(), BundleId(0), ALL)?.iter().any(|(_, record)| record.is_sparse());
-    Ok(is_settled.then_some(Ok(())))
+    Ok(is_packed.then_some(Ok(())))
 }
 
 async fn read_and_remove(node: Node) -> Checked {

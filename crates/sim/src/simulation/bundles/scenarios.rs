@@ -10,7 +10,7 @@ use meta::{Command, query};
 use store::{BundleSelection, Deletion, Error, PutRequest};
 
 use super::SmallObjects;
-use super::ending::{Checked, is_settled};
+use super::ending::{Checked, is_packed};
 use super::workload::{find_or_create, verify};
 use crate::oracle::Violation;
 use crate::simulation::client::sleep;
@@ -40,7 +40,7 @@ impl SmallObjects {
         sleep(pause).await;
         let deadline = || turmoil::elapsed() + TIMEOUT;
         self.retry(deadline(), "small objects cannot be stored", store_objects).await?;
-        self.retry(deadline(), "bundles stay unpacked", is_settled).await?;
+        self.retry(deadline(), "bundles stay unpacked", is_packed).await?;
         let packings = self.any_machine().door.visit(packings).await.ok().and_then(Result::ok).unwrap_or_default();
         if let ([machine], 0) = (&self.machines[..], self.rng.below(2)) {
             machine.leave_free(FREE_WHEN_FULL);
@@ -48,7 +48,7 @@ impl SmallObjects {
         }
         let rewriting = async {
             self.retry(deadline(), "small objects cannot be deleted", delete_half).await?;
-            self.retry(deadline(), "sparse bundles are not rewritten", is_settled).await
+            self.retry(deadline(), "sparse bundles are not rewritten", is_packed).await
         };
         tokio::try_join!(self.read_half(), rewriting)?;
         self.machines.iter().for_each(|machine| machine.free_disks());
@@ -118,13 +118,13 @@ async fn repeat(node: Node, packings: Vec<PackBundle>) -> Checked {
     }
     let (intent_epoch, _) = query::intent_epochs(view.as_ref())?;
     for packing in packings {
-        // The command is refused, or repeats the present write.
-        drop(
-            node.cluster
-                .consensus()
-                .propose(Command::PackBundle(Box::new(PackBundle { intent_epoch, ..packing })))
-                .await?,
-        );
+        let is_present =
+            query::bundle(view.as_ref(), packing.bundle)?.map(|it| it.write_id) == Some(packing.segment.write_id);
+        let command = Command::PackBundle(Box::new(PackBundle { intent_epoch, ..packing }));
+        // Reads may not notice the loss, because the members are cached by now.
+        if node.cluster.consensus().propose(command).await?.is_ok() && !is_present {
+            return Ok(Some(Err(Violation("an outdated command has given a bundle a deleted write".to_owned()))));
+        }
     }
     Ok(Some(Ok(())))
 }
