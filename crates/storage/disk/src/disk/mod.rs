@@ -1,5 +1,7 @@
 //! The public operations of a disk, and the startup and shutdown of its workers.
 
+mod compaction;
+
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +18,6 @@ use crate::commit::Writer;
 use crate::compact::Compactor;
 use crate::config::{DiskConfig, Sizes};
 use crate::device::Device;
-use crate::extent::Extent;
 use crate::health::{Counters, Health};
 use crate::index::{Entry, Limits, RunDirectory};
 use crate::maintenance::{Maintainer, MaintenanceTask, Wakeup};
@@ -28,9 +29,6 @@ use crate::report::{DiskState, InventoryEntry, Recovery, ScrubCursor, ScrubStep,
 use crate::scrub::scrub;
 use crate::superblock::{self, DiskIdentity, Superblock};
 use crate::{Error, Result};
-
-/// The garbage in the open extent from which an idle disk seals it, in bytes.
-const SEALED_GARBAGE_MIN: u64 = 2 << 20;
 
 /// Maximum number of jobs in the write queue.
 const WRITE_QUEUE_JOBS: usize = 1024;
@@ -392,58 +390,6 @@ impl Disk {
         let (device, writes) = (self.device.clone(), self.writes.clone());
         let step = async move { scrub(&device, &writes, cursor, budget).await };
         self.run_on_reader(Layout::shard(PAYLOAD_SIZE_MAX).size, step).await
-    }
-
-    /// Compacts the extents that are mostly garbage, and returns the number removed. Compaction also runs automatically
-    /// in the background.
-    ///
-    /// # Errors
-    ///
-    /// `Io`, `Full`, `Failed`, `Closed`.
-    pub async fn compact(&self) -> Result<u64> {
-        self.device.health.require_service()?;
-        let (done, receiver) = oneshot::channel();
-        self.maintenance.push(MaintenanceTask::Compact(done)).map_err(|_| self.stopped())?;
-        receiver.await.unwrap_or_else(|_| Err(self.stopped()))
-    }
-
-    /// Announces that many shards will be deleted in the order in which they were written. Compaction then leaves up to
-    /// two partly deleted extents alone, because it would copy shards that are about to be deleted.
-    ///
-    /// The open extent is sealed, so that compaction need not copy later shards to reclaim the space of earlier ones. A
-    /// full disk keeps its open extent, which has the space for tombstones.
-    pub fn defer_compaction(&self) {
-        if !self.device.expects_deletions.swap(true, Ordering::Relaxed) {
-            self.seal_if(|_| true);
-        }
-    }
-
-    /// Seals the open extent if most of it is garbage, because compaction takes only sealed extents. A busy disk soon
-    /// fills its open extent, so call this when the disk is idle.
-    pub fn seal_if_sparse(&self) {
-        self.seal_if(|open| {
-            let live = self.device.index.tally(open.id).bytes;
-            live.max(SEALED_GARBAGE_MIN) < open.end.saturating_sub(live)
-        });
-    }
-
-    /// Requests that the open extent is sealed, if `is_wanted` holds for it and the disk is not full.
-    fn seal_if(&self, is_wanted: impl FnOnce(&Extent) -> bool) {
-        if self.device.is_full() || self.device.health.require_service().is_err() {
-            return;
-        }
-        if let Some(open) = self.device.extents.all().into_iter().find(|extent| !extent.is_sealed).filter(is_wanted) {
-            // The result is not needed: a failure takes the disk out of service, and a closed disk has no open extent.
-            let job = Job { task: Task::Seal { extent: open.id }, done: oneshot::channel().0, permits: Vec::new() };
-            let _ = self.writes.push(job);
-        }
-    }
-
-    /// Ends the effect of [`Disk::defer_compaction`].
-    pub fn resume_compaction(&self) {
-        if self.device.expects_deletions.swap(false, Ordering::Relaxed) {
-            self.wakeup.now();
-        }
     }
 
     /// Checks that the disk's directory still exists, and takes the disk out of service otherwise. Call it
