@@ -86,7 +86,8 @@ def bundles(bench: Bench) -> Iterator[Figure]:
         binaries = [None, bench.older][::order]
         with cluster(bench, binaries[0]) as first, cluster(bench, binaries[1]) as second:
             for name, rounds in costs.items():
-                rounds.append(costs_in_turns(first, second, name.split()[-1].lower(), count)[::order])
+                newer, older = costs_in_turns(first, second, name.split()[-1].lower(), count)[::order]
+                rounds.append((newer, older))
     for (name, rounds), bound in zip(costs.items(), (1.1, 2.1, 1.1), strict=True):
         yield median_ratio(f"{name} / older release: CPU time", rounds, "µs a request", "<=", bound)
     yield from space(bench)

@@ -18,7 +18,7 @@ use crate::node::{Node, bytes, disk_path, held_by};
 
 const EPOCH: Duration = Duration::from_millis(20);
 /// The intent epochs that a test waits for a result. A loaded machine delays the epochs too.
-const PATIENCE: u64 = 200;
+const TIMEOUT_EPOCHS: u64 = 200;
 const MINUTE_MILLIS: u64 = 60_000;
 
 /// Returns a node with one object, whose first intent epoch is over.
@@ -78,7 +78,7 @@ async fn within_epochs(cluster: &Cluster, count: u64, condition: impl Fn() -> bo
 }
 
 async fn check_deleted(cluster: &Cluster, orphan: ShardIdentity) {
-    assert!(within_epochs(cluster, PATIENCE, || !is_stored(cluster, orphan)).await, "the orphan is still there");
+    assert!(within_epochs(cluster, TIMEOUT_EPOCHS, || !is_stored(cluster, orphan)).await, "the orphan is still there");
 }
 
 /// Starts the background tasks, and makes their first full pass last so long that no routine pass follows during a
@@ -140,7 +140,7 @@ async fn slots_that_settle_cause_a_full_pass() {
     let drained = holder(&node.cluster);
     node.cluster.command_disk(&DiskId(drained.identity().disk_id).to_string(), DiskCommand::Drain).await.unwrap();
     check_deleted(&node.cluster, orphan).await;
-    assert!(within_epochs(&node.cluster, 5 * PATIENCE, || held_by(&drained).is_empty()).await, "a stray is left");
+    assert!(within_epochs(&node.cluster, 5 * TIMEOUT_EPOCHS, || held_by(&drained).is_empty()).await, "a stray is left");
     background.stop().await;
     assert!(node.get("kept").await.unwrap() == bytes(1, 100_000));
 }
