@@ -73,7 +73,7 @@ impl Node {
 
     /// Opens or creates the cluster like [`Node::open_in`], with the given cluster settings.
     pub async fn open_configured(env: Env, files: SimFiles, config: ClusterConfig, store_config: StoreConfig) -> Self {
-        crate::planted::inject_requested_bug();
+        crate::injected_bugs::inject_requested_bug();
         let (env, disk_count) = (Env { files: Arc::new(files.clone()), ..env }, config.disks.len());
         for disk in &config.disks {
             files.create_directories(disk).unwrap();
