@@ -130,10 +130,20 @@ fn a_mirror_is_added_although_the_others_have_no_space_for_a_whole_log_segment()
 }
 
 #[test]
+fn a_start_needs_no_space_for_a_whole_log_segment() {
+    let (files, config) = (new_files(1, 1), || MetaConfig { log_segment_bytes: 4 << 20, ..config() });
+    block_on(open(&files, 1, config()).engine.close());
+    leave_free(&files, 2 << 20);
+    let opened = open(&files, 1, config());
+    assert_eq!(run(&opened, 1..4), (3, 3));
+    block_on(opened.engine.close());
+}
+
+#[test]
 fn a_mirror_that_was_retired_on_a_full_disk_is_emptied_once_it_is_replaced() {
     let (files, all) = (new_files(4, 1), directories(4));
     let opened = open(&files, 3, config());
-    run(&opened, 1..11);
+    assert_eq!(run(&opened, 1..10), (9, 9));
     files.fail_path(Path::new(DISK), Failure::NoSpace);
     block_on(opened.engine.flush()).unwrap();
     assert!(opened.engine.mirrors()[0].is_idle);
@@ -141,7 +151,7 @@ fn a_mirror_that_was_retired_on_a_full_disk_is_emptied_once_it_is_replaced() {
     block_on(opened.engine.replace_mirror(&all[3])).unwrap();
     block_on(opened.engine.release_mirror(&all[0])).unwrap();
     assert_eq!((opened.engine.mirrors().len(), files.used(Path::new(DISK))), (3, 0));
-    assert_eq!(run(&opened, 11..21), (20, 20));
+    assert_eq!(run(&opened, 10..22), (21, 21));
     block_on(opened.engine.close());
 }
 

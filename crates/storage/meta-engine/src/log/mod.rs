@@ -88,7 +88,12 @@ impl MetaLog {
     /// [`Error::Unavailable`].
     pub(crate) async fn open(env: &Env, mirrors: &Mirrors, config: LogConfig) -> Result<Self> {
         let (sources, lineage_id) = (mirrors.in_service(), mirrors.lineage_id());
-        let recovered = env.blocking(move || recover::recover(&sources, lineage_id)).await?;
+        let recover = move || {
+            let recovered = recover::recover(&sources, lineage_id);
+            sources.iter().for_each(|mirror| mirror.measure_space());
+            recovered
+        };
+        let recovered = env.blocking(recover).await?;
         let mut nonce = [0; 8];
         env.entropy.fill(&mut nonce);
         let state = new_state(recovered, mirrors.lineage_id(), u64::from_le_bytes(nonce), config);
@@ -103,7 +108,9 @@ impl MetaLog {
             let id = log.shared.state.lock().stream.add_counted(mirror.clone());
             log.start_writer(mirror, id);
         }
-        log.change_and_wait(|state| state.begin_segment(0)).await?;
+        let has_space = config.segment_size < mirrors.least_available();
+        log.change_and_wait(|state| if has_space { state.begin_segment(0) } else { state.begin_extra_segment() })
+            .await?;
         Ok(log)
     }
 

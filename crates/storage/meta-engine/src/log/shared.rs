@@ -15,7 +15,7 @@ use super::scan::SegmentName;
 use super::stream::{Operation, Stream};
 use bytes::Bytes;
 
-/// A segment for a change of the mirrors takes at most the free space divided by `EXTRA_SPACE_SHARE`, and at least the
+/// An extra segment takes at most the free space divided by `EXTRA_SPACE_SHARE`, and at least the
 /// usual size divided by `EXTRA_SIZE_SHARE`.
 const EXTRA_SPACE_SHARE: u64 = 8;
 const EXTRA_SIZE_SHARE: u64 = 16;
@@ -128,8 +128,8 @@ impl State {
         self.begin_segment_of(self.tail.segment_size, payload);
     }
 
-    /// Starts a segment for a change of the mirrors. The admission of commands has left no space for it, and mirrors
-    /// move when their disks are nearly full. The segment is therefore shorter on such disks.
+    /// Starts a segment for a start or a change of the mirrors. The admission of commands has left no space for it, so
+    /// it is shorter on nearly full disks.
     pub(super) fn begin_extra_segment(&mut self) {
         let available = self.stream.counted_mirrors().map(|mirror| mirror.available()).min().unwrap_or(u64::MAX);
         let full_size = self.tail.segment_size;

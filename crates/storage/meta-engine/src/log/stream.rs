@@ -133,6 +133,10 @@ impl Stream {
         }
     }
 
+    pub(super) fn is_counted(&self, id: MemberId) -> bool {
+        self.members[id.0].state == MemberState::Counted
+    }
+
     pub(super) fn is_alive(&self) -> bool {
         self.counted().next().is_some()
     }

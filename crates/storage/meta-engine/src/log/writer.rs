@@ -117,10 +117,12 @@ impl Writer {
         self.mirror.measure_space();
         let since = self.shared.clock.monotonic().saturating_sub(STALL_LIMIT);
         let state = self.shared.state.lock();
-        // The metadata cannot continue on a retired or incomplete mirror, so its writer must not remove the others.
-        let may_continue = self.mirror.in_service() && self.mirror.has_packs() && state.stream.is_awaited();
-        let stalled = if may_continue { state.stream.stalled(since) } else { Vec::new() };
+        // The log cannot continue on a retired or joining mirror, so its writer must not remove the others.
+        let may_continue = self.mirror.in_service() && state.stream.is_counted(self.id) && state.stream.is_awaited();
+        let mut stalled = if may_continue { state.stream.stalled(since) } else { Vec::new() };
         drop(state);
+        // Nor does an incomplete mirror remove a complete one. While the log is opened, no mirror is complete yet.
+        stalled.retain(|(_, other)| self.mirror.has_packs() || !other.has_packs());
         for (id, mirror) in stalled {
             mirror.retire(&Error::Stalled { directory: mirror.directory().to_path_buf() });
             let finished = self.shared.state.lock().stream.dismiss(id);
