@@ -240,7 +240,7 @@ pub struct Reclaimed {
     /// running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<u64>,
-    /// The work on small objects. Absent while it is still running. Not reported by releases up to 0.6.1.
+    /// The work on small objects. Absent while it is still running, and until bundling begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub small_objects: Option<ReclaimedMembers>,
 }

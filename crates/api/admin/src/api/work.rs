@@ -100,7 +100,8 @@ pub(crate) async fn reclaim(
 ) -> ApiResult<Reclaimed> {
     let selection = if scope.all { BundleSelection::All } else { BundleSelection::Due };
     let done = state.maintenance.reclaim(selection).await?;
-    let small_objects = done.map(|done| ReclaimedMembers {
+    let is_bundling = state.maintenance.packer().report().await?.is_bundling;
+    let small_objects = done.filter(|_| is_bundling).map(|done| ReclaimedMembers {
         bodies: done.retired.members,
         rewritten_bundles: done.rewritten.bundles,
         unreadable_bundles: done.rewritten.unreadable,
