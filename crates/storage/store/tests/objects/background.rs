@@ -185,12 +185,20 @@ async fn repair_does_not_wait_for_an_audit() {
     let topology = node.cluster.topology();
     let home = topology.local_disks().find(|disk| disk.path() != disk_path(0) && !held_by(disk).is_empty()).unwrap();
     let kept = held_by(home)[0].identity;
-    // The disk fails while a write of many stripes uses it, so a shard is handed off.
-    node.files.fail_path(&disk_path(0).join("extents"), Failure::Io);
-    node.put("handed-off", bytes(2, 3_000_000)).await.unwrap();
-    node.files.heal_path(&disk_path(0).join("extents"));
-    node.lose(&[0]).await;
-    node.lose(&[]).await;
+    // Shards are handed off until the node has noticed that their disk fails. The rate admits the first move at once.
+    let (bucket, mut handed_off) = (node.bucket().await.id, 0);
+    for key in (0..).map(|number: u32| number.to_string()) {
+        node.files.fail_path(&disk_path(0).join("extents"), Failure::Io);
+        node.put(&key, bytes(2, 3_000_000)).await.unwrap();
+        node.files.heal_path(&disk_path(0).join("extents"));
+        node.lose(&[0]).await;
+        node.lose(&[]).await;
+        let object = query::object_without_body(node.cluster.engine().view().as_ref(), bucket, &key).unwrap().unwrap();
+        handed_off += object.segments()[0].exceptions.values().filter(|stripe| !stripe.overrides.is_empty()).count();
+        if 3 <= handed_off {
+            break;
+        }
+    }
     let background = start_background(&node.maintenance).await;
     for _ in 0..2 {
         home.delete(vec![kept]).await.unwrap();
