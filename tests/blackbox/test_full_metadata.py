@@ -93,6 +93,19 @@ def test_a_full_node_says_that_writes_fail_and_recovers_by_deletions(mounted):
     assert "of space is left for it" in operator("admin", "info")
 
 
+def test_a_write_waits_for_the_end_of_a_short_shortage(mounted):
+    server = mounted("node", disks=1, mount_options="size=128m").start()
+    s3 = server.client()
+    s3.create_bucket(Bucket=BUCKET)
+    ballast = leave_free(server, 0, 10 * MIB)
+    wait_for_status(server, "WRITES FAIL")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writing = pool.submit(refusal, s3)
+        concurrent.futures.wait([writing], timeout=0.3)
+        ballast.unlink()
+        assert writing.result() is None
+
+
 def test_a_mirror_moves_to_a_disk_with_space(mounted):
     server = mounted("node", disks=4, mount_options="size=192m", flags=["--erasure", "2+2"]).start()
     s3 = server.client()

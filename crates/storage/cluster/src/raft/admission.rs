@@ -6,14 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use env::Clock;
 use meta_engine::{MetaEngine, MetaSpace};
 use openraft::{BasicNode, RaftMetrics};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use placement::NodeId;
 use tokio::sync::watch;
 
 use crate::health::metadata::MetadataReport;
+
+/// Interval between the checks of a command that waits for space.
+const SPACE_PERIOD: Duration = Duration::from_millis(20);
 
 /// The condition of the metadata on all nodes, as far as this node knows it.
 pub(crate) struct Admission {
@@ -22,6 +27,8 @@ pub(crate) struct Admission {
     metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>,
     is_stalled: AtomicBool,
     is_seek_bound: AtomicBool,
+    /// The monotonic time since which every command that adds data has found the metadata full.
+    full_since: Mutex<Option<Duration>>,
     /// The report of each other node that responded to its last poll.
     others: RwLock<BTreeMap<NodeId, MetadataReport>>,
 }
@@ -38,6 +45,7 @@ impl Admission {
             metrics,
             is_stalled: AtomicBool::new(false),
             is_seek_bound: AtomicBool::new(false),
+            full_since: Mutex::default(),
             others: RwLock::default(),
         }
     }
@@ -51,6 +59,20 @@ impl Admission {
     pub(super) fn is_full(&self) -> bool {
         let is_full_here = !self.engine.has_space() && self.votes_or_leads(self.node);
         is_full_here || self.others.read().iter().any(|(node, report)| self.stops_writes(*node, report))
+    }
+
+    /// Returns whether a command may add data. A flush or a garbage collection often ends a shortage, so commands wait
+    /// during its first `grace`. Later ones are refused at once.
+    pub(super) async fn wait_for_space(&self, clock: &dyn Clock, grace: Duration) -> bool {
+        while self.is_full() {
+            let now = clock.monotonic();
+            if *self.full_since.lock().get_or_insert(now) + grace <= now {
+                return false;
+            }
+            clock.sleep(SPACE_PERIOD).await;
+        }
+        *self.full_since.lock() = None;
+        true
     }
 
     /// Returns the nodes because of which commands that add data are refused.

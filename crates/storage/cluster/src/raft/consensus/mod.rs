@@ -378,7 +378,7 @@ impl RaftConsensus {
         if self.admission.is_overloaded() {
             return Err(meta::Error::Overloaded);
         }
-        if command.adds() && self.admission.is_full() {
+        if command.adds() && !self.admission.wait_for_space(self.env.clock.as_ref(), self.deadline / 2).await {
             return Err(meta::Error::Full);
         }
         let encoded =
