@@ -38,7 +38,7 @@ struct Stretch {
     relative: Option<TreeId>,
 }
 
-/// What the scan has read of its first unfinished stretch.
+/// The records that the scan has read of its first unfinished stretch.
 struct Progress {
     /// The key at which the scan continues; `None` at the start of the stretch.
     next: Option<Vec<u8>>,

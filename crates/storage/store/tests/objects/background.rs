@@ -1,4 +1,4 @@
-//! What starts a search for orphans or a shard audit in the background, and which tasks they must not delay.
+//! Tests the triggers of background orphan searches and shard audits, and that they delay no other task.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -39,7 +39,7 @@ enum Phase {
     Sweeping { merge: Merge, unreferenced: Vec<Reference> },
 }
 
-/// What follows a step of a pass.
+/// The continuation after a step of a pass.
 pub(super) enum Sequel {
     /// The pass has further steps.
     Step(Box<Pass>),
