@@ -208,6 +208,16 @@ fn what_a_failed_sync_left_in_memory_is_not_trusted_after_a_kill() {
     }
 }
 
+/// The seed decides whether an unsynced directory entry survives, so each call of the first start fails with many seeds.
+#[test]
+fn an_interrupted_first_start_is_made_durable_by_the_next() {
+    let files = new_files(1, 0);
+    drop(open(&files, &directories(1), 0).unwrap());
+    for (fail_at, seed) in (0..files.calls()).flat_map(|fail_at| (0..12).map(move |seed| (fail_at, seed))) {
+        assert!(check_kill_after_failure(1, fail_at, seed));
+    }
+}
+
 fn filled(mirror_count: usize, seed: u64) -> (SimFiles, Model) {
     let files = new_files(mirror_count, seed);
     let (log, _) = open(&files, &directories(mirror_count), seed).unwrap();

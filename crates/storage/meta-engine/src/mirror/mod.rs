@@ -341,7 +341,11 @@ impl Mirror {
     /// Marks the directory as a mirror of `lineage_id` with the complete log, and removes its retired marker.
     pub(crate) fn confirm(&self, lineage_id: u128) -> Result<()> {
         let path = self.directory.join(identity::FILE);
-        if self.read_whole(&path)?.as_deref() != Some(&identity::encode(lineage_id)) {
+        if self.read_whole(&path)?.as_deref() == Some(&identity::encode(lineage_id)) {
+            // An earlier process may have ended between the rename and the sync. Without the file, a start empties the
+            // directory.
+            self.sync_directory(&self.directory)?;
+        } else {
             self.replace(&path, &[&identity::encode(lineage_id)])?;
         }
         self.unmark(RETIRED_FILE)
