@@ -63,7 +63,10 @@ impl<T> SecretFile<T> {
         let (content, path) = ((self.encode)(secret), directory.join(self.file_name));
         let io_error = |reason| Error::Io { what: self.what, operation: "write", path: path.clone(), reason };
         match self.read(env, directory) {
-            Ok(Some(found)) if (self.encode)(&found) == content => return Ok(()),
+            // An earlier process may have ended between the rename and the sync.
+            Ok(Some(found)) if (self.encode)(&found) == content => {
+                return env.files.sync_directory(directory).map_err(io_error);
+            }
             Ok(Some(_)) | Err(_) if self.preserves_other_values => {
                 let renamed = directory.join(format!("{}.replaced-{:016x}", self.file_name, env.random_u128() >> 64));
                 env.files.rename(&path, &renamed).map_err(io_error)?;
@@ -93,6 +96,10 @@ pub(crate) fn replace_file(files: &dyn Files, directory: &Path, name: &str, cont
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use env::{Failure, SimFiles};
+
     use super::*;
 
     const SECRET: SecretFile<u128> = SecretFile {
@@ -115,6 +122,21 @@ mod tests {
                 assert_eq!(kind.peek(&env, root.path()), Some(secret));
             }
             assert_eq!(env.files.list(root.path()).unwrap().len(), file_count);
+        }
+    }
+
+    #[test]
+    fn an_interrupted_installation_is_made_durable_by_the_next() {
+        let on = |files: &SimFiles| Env { files: Arc::new(files.clone()), ..Env::real() };
+        let directory = Path::new("/disk");
+        for (call, seed) in (0..12).flat_map(|call| (0..12).map(move |seed| (call, seed))) {
+            let files = SimFiles::new(seed);
+            files.mount(directory);
+            files.fail_call(files.calls() + call, Failure::Crash);
+            assert_eq!(SECRET.install(&on(&files), directory, &7).is_err(), files.has_crashed());
+            let files = files.kill();
+            SECRET.install(&on(&files), directory, &7).unwrap();
+            assert_eq!(SECRET.peek(&on(&files.power_cut(seed)), directory), Some(7), "call {call}, seed {seed}");
         }
     }
 
