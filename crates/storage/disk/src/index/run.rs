@@ -5,7 +5,7 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use env::{File, Files, OpenMode};
 
@@ -37,6 +37,8 @@ pub(super) struct RunDescriptor {
 pub(super) struct Run {
     pub(super) descriptor: RunDescriptor,
     pub(super) run_index: RunIndex,
+    /// The highest key, once a cursor has read the last block.
+    last: OnceLock<Key>,
     files: Arc<dyn Files>,
     path: PathBuf,
 }
@@ -62,6 +64,7 @@ impl Run {
         Self {
             descriptor,
             run_index,
+            last: OnceLock::new(),
             files: run_directory.files.clone(),
             path: run_directory.run_path(descriptor.number),
         }
@@ -95,6 +98,11 @@ impl Run {
             run_index.add(&key);
         }
         Ok(Self::new(run_directory, descriptor, run_index))
+    }
+
+    /// Returns whether all keys of the run are known to be lower than `key`. Reads nothing.
+    pub(super) fn ends_before(&self, key: &Key) -> bool {
+        self.last.get().is_some_and(|last| last < key)
     }
 
     /// Looks up `key` in the sorted run. Reads at most one block, unless that block is damaged.
@@ -202,6 +210,9 @@ impl Cursor {
             } else {
                 self.entries.extend(block::entries(&self.run.read_block(&*self.file, number)?));
             }
+        }
+        if let Some((key, _)) = self.entries.last().filter(|_| end == self.run.descriptor.blocks) {
+            self.run.last.get_or_init(|| *key);
         }
         self.entries.reverse();
         self.next_block = end;

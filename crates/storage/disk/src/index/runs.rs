@@ -116,7 +116,7 @@ impl Chain {
             {
                 return Ok(Some(entry));
             }
-            let Some(next) = self.parts.next() else { return Ok(None) };
+            let Some(next) = self.parts.find(|run| !run.ends_before(&self.from)) else { return Ok(None) };
             self.cursor = Some(Cursor::new(next, &self.from, self.window)?);
         }
     }

@@ -160,6 +160,20 @@ fn part(index: &Index) -> (std::path::PathBuf, u64) {
 }
 
 #[test]
+fn an_inventory_does_not_read_the_runs_that_end_before_its_start() {
+    let (files, index) = in_runs(6000);
+    let all: Vec<ShardIdentity> = index.inventory(None, 6001).unwrap().iter().map(|shard| shard.identity).collect();
+    for (number, pair) in all.windows(2).enumerate() {
+        // The start is the next shard's own key, which is the last key of a run for some shards.
+        let before = ShardIdentity { write_id: pair[1].write_id - 1, stripe: u32::MAX, index: u8::MAX };
+        assert_eq!(index.inventory(Some(before), 1).unwrap()[0].identity, pair[1], "shard {number}");
+    }
+    let calls = files.calls();
+    assert!(index.inventory(Some(all[5999]), 1).unwrap().is_empty());
+    assert_eq!(files.calls(), calls);
+}
+
+#[test]
 fn damaged_blocks_are_made_again_and_lost_ones_are_no_answer() {
     let (files, index) = in_runs(6000);
     assert_eq!(find_all(&index, 6000).unwrap(), 6000);
