@@ -91,6 +91,13 @@ def test_every_metric_has_a_type_and_says_what_it_is(busy):
         assert len(names) > 5 and names == set(page.types) == set(page.help), path
 
 
+@pytest.mark.parametrize("path", ["/metrics", "/metrics/buckets", "/minio/v2/metrics/cluster", "/minio/v2/metrics/node"])
+def test_no_series_is_exported_twice(busy, path):
+    lines = get(busy.admin_port, path)[1].splitlines()
+    series = [line.rsplit(" ", 1)[0] for line in lines if line and not line.startswith("#")]
+    assert series and [name for name in series if series.count(name) > 1] == []
+
+
 @pytest.mark.parametrize("path", ["/metrics", "/metrics/buckets"])
 def test_the_manual_has_the_type_labels_unit_and_endpoint_of_each_exported_metric(busy, path):
     rows = [[cell.strip(" `") for cell in line.split("|")[1:6]] for line in MANUAL.read_text().splitlines()]

@@ -29,8 +29,6 @@ pub(super) fn set_all(seen: &Observation) {
         set("stonecrop_metadata_bytes", metadata.stored_bytes);
         set("stonecrop_metadata_free_bytes", metadata.spare_bytes.unwrap_or(0));
     }
-    metrics::counter!("stonecrop_metadata_slow_reads_total").absolute(seen.prefetch.slow_reads);
-    metrics::counter!("stonecrop_metadata_prefetches_total").absolute(seen.prefetch.jobs);
     if let Some(bundles) = &seen.bundles {
         let states =
             [("packed", bundles.packed_bytes), ("waiting", bundles.waiting_bytes), ("dead", bundles.dead_bytes)];

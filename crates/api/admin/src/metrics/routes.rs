@@ -75,6 +75,9 @@ async fn guard(State(pages): State<Arc<Pages>>, request: Request, next: Next) ->
 
 async fn node(State(pages): State<Arc<Pages>>) -> Response {
     let seen = pages.observer.look().await;
+    // The recorder of the process exports every counter, so these must not be set in the recorder of this page.
+    metrics::counter!("stonecrop_metadata_slow_reads_total").absolute(seen.prefetch.slow_reads);
+    metrics::counter!("stonecrop_metadata_prefetches_total").absolute(seen.prefetch.jobs);
     let now = text_of(catalogue::describe, || gauges::set_all(&seen));
     // Counters in the recorder are integers, so this fractional counter is recorded as a gauge.
     let now = now.replace("# TYPE process_cpu_seconds_total gauge", "# TYPE process_cpu_seconds_total counter");
