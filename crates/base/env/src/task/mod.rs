@@ -20,6 +20,11 @@ pub trait Spawn: Send + Sync + 'static {
     /// Starts a worker, which runs `work` on a thread of its own.
     fn worker(&self, name: String, work: Work) -> Worker;
 
+    /// Starts a worker that its owner can do without. Returns `None` if the machine refuses a further thread.
+    fn optional_worker(&self, name: String, work: Work) -> Option<Worker> {
+        Some(self.worker(name, work))
+    }
+
     /// Runs short blocking or CPU-bound `work` on a shared pool, off the reactor.
     fn blocking(&self, work: Box<dyn FnOnce() + Send>);
 }
@@ -74,7 +79,11 @@ impl Spawn for RealSpawn {
     }
 
     fn worker(&self, name: String, work: Work) -> Worker {
-        Worker::start(name, work)
+        Worker::start(name, work).expect("the machine can start a thread")
+    }
+
+    fn optional_worker(&self, name: String, work: Work) -> Option<Worker> {
+        Worker::start(name, work).ok()
     }
 
     fn blocking(&self, work: Box<dyn FnOnce() + Send>) {

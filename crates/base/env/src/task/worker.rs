@@ -29,14 +29,14 @@ enum Running {
 impl Worker {
     /// Starts a thread for `work`. Needs no runtime.
     #[expect(clippy::disallowed_methods, reason = "this module implements spawning")]
-    pub(super) fn start(name: String, work: Work) -> Self {
+    pub(super) fn start(name: String, work: Work) -> std::io::Result<Self> {
         let (alive, ended) = oneshot::channel();
         let run = move || {
             let _alive: oneshot::Sender<()> = alive;
             executor::run(work);
         };
-        let thread = std::thread::Builder::new().name(name).spawn(run).expect("the machine can start a thread");
-        Self(Running::Thread { thread, ended })
+        let thread = std::thread::Builder::new().name(name).spawn(run)?;
+        Ok(Self(Running::Thread { thread, ended }))
     }
 
     /// Wraps a worker that runs as a task.

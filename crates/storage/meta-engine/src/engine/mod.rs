@@ -442,7 +442,7 @@ impl MetaEngine {
         if let Some(worker) = worker {
             worker.join().await;
         }
-        self.core.prefetcher.close().await;
         self.core.log.close().await;
+        self.core.prefetcher.close().await;
     }
 }

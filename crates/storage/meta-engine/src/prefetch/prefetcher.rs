@@ -59,7 +59,8 @@ pub(crate) struct Prefetcher {
     thread_count: usize,
     window: usize,
     queue: Arc<Queue>,
-    threads: Mutex<Vec<Worker>>,
+    /// `None` until the first job.
+    threads: Mutex<Option<Vec<Worker>>>,
 }
 
 /// The state that the threads share.
@@ -108,16 +109,21 @@ impl Prefetcher {
 
     fn start_threads(&self) {
         let mut threads = self.threads.lock();
-        while threads.len() < self.thread_count && !self.queue.is_closed.load(Ordering::Acquire) {
-            threads.push(self.spawn.worker("meta-prefetch".to_owned(), Box::pin(self.queue.clone().serve())));
+        if threads.is_some() || self.queue.is_closed.load(Ordering::Acquire) {
+            return;
+        }
+        let start = |_| self.spawn.optional_worker("meta-prefetch".to_owned(), Box::pin(self.queue.clone().serve()));
+        let started = threads.insert((0..self.thread_count).map_while(start).collect()).len();
+        if started < self.thread_count {
+            tracing::warn!(started, wanted = self.thread_count, "cannot start all threads that prefetch metadata");
         }
     }
 
     /// Stops the threads, and waits for the jobs that are running.
     pub(crate) async fn close(&self) {
         self.queue.close();
-        let threads = std::mem::take(&mut *self.threads.lock());
-        for thread in threads {
+        let threads = self.threads.lock().take();
+        for thread in threads.into_iter().flatten() {
             thread.join().await;
         }
     }

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{ManualClock, Pace, SimSpawn, UnixMillis};
+use env::{ManualClock, Pace, SimSpawn, Spawn, Task, UnixMillis, Worker};
 use meta::testing::MemoryView;
 use meta::{Edit, TreeId, View};
 use parking_lot::Mutex;
@@ -68,6 +68,40 @@ impl Reader {
         }
         std::mem::take(&mut self.ran.lock())
     }
+}
+
+/// A machine at its limit of threads.
+struct WithoutThreads;
+
+impl Spawn for WithoutThreads {
+    fn task(&self, _: &'static str, _: env::Work) -> Task {
+        unreachable!("prefetching starts no task")
+    }
+
+    fn worker(&self, _: String, _: env::Work) -> Worker {
+        panic!("the machine cannot start a thread")
+    }
+
+    fn optional_worker(&self, _: String, _: env::Work) -> Option<Worker> {
+        None
+    }
+
+    fn blocking(&self, _: Box<dyn FnOnce() + Send>) {
+        unreachable!("prefetching does not use the shared pool")
+    }
+}
+
+#[test]
+fn a_reader_continues_if_no_thread_can_start() {
+    block_on(async {
+        let prefetcher = Arc::new(Prefetcher::new(Arc::new(WithoutThreads), 16, CACHE_BYTES));
+        let mut reader = Reader::new(&prefetcher, || ());
+        for position in 0..100 {
+            read_slowly(1);
+            assert!(reader.walk(position..position + 1).await.is_empty());
+        }
+        prefetcher.close().await;
+    });
 }
 
 #[test]
