@@ -78,8 +78,8 @@ fn hard_disk_hint(nodes: &[u64]) -> Option<String> {
         _ => format!("nodes {}", Vec::from_iter(nodes.iter().map(u64::to_string)).join(", ")),
     };
     Some(format!(
-        "metadata on the hard disks of {place} has outgrown memory: expect only a few hundred PUTs per second to \
-         scattered keys (add SSDs or memory)\n"
+        "metadata on the hard disks of {place} has outgrown memory: PUTs to scattered keys may be limited to a few \
+         hundred per second (add memory, or one SSD for each metadata mirror)\n"
     ))
 }
 
