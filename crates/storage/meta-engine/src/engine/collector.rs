@@ -53,6 +53,7 @@ pub(super) struct Collector {
     phase: Phase,
     live_bytes: u64,
     pack_count: usize,
+    /// The trees that were marked last, with the changes that the collection itself has made to them.
     forest: Option<RootRef>,
     /// The size of the packs at the start of the collection, in bytes.
     start_bytes: u64,
@@ -137,16 +138,19 @@ impl Collector {
         };
         if let Some(collected) = &collected {
             self.pack_count = collected.packs().len();
+            if self.forest == Some(*base.forest().root()) {
+                self.forest = Some(*collected.forest().root());
+            }
         }
         Ok(collected)
     }
 
-    /// Returns whether garbage collection is due: the packs have grown enough since the last collection, or the trees
-    /// have changed and space is wanted.
+    /// Returns whether garbage collection is due: the packs have grown enough since the last collection, or space is
+    /// wanted and a collection can find some. That is so after a flush, and after a collection that has gained space.
     fn is_due(&self, core: &Core, base: &Base) -> bool {
         let tolerated = self.live_bytes + self.live_bytes * GROWTH_PERCENT / 100 + core.config.collect_bytes_min;
         let (before, now) = (self.pack_count as u64, base.packs().len() as u64);
-        let is_new = self.forest != Some(*base.forest().root());
+        let is_new = self.forest != Some(*base.forest().root()) || base.stored_bytes() < self.start_bytes;
         tolerated < base.stored_bytes()
             || before + GROWTH_PACKS_MIN.max(before * GROWTH_PERCENT / 100) <= now
             || (is_new && (self.is_requested || core.is_short_of_space()))

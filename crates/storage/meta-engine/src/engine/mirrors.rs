@@ -14,6 +14,9 @@ use crate::mirror::Mirror;
 /// The number of complete mirrors that must remain after one is released. It keeps every entry on two disks.
 const REMAINING_MIN: usize = 2;
 
+/// The free space that one complete mirror needs for the log segment with which a new mirror joins, in bytes.
+const JOINING_SPACE_MIN: u64 = 32 << 10;
+
 impl MetaEngine {
     /// Returns the health of each mirror. A node with several disks is degraded if fewer than two mirrors are in
     /// service and complete.
@@ -45,11 +48,16 @@ impl MetaEngine {
     /// # Errors
     ///
     /// [`Error::Unavailable`] if no other mirror is in service and complete. Nothing is emptied in that case, because a
-    /// retired mirror may be the last copy. [`Error::Io`] if the directory cannot be written.
+    /// retired mirror may be the last copy. [`Error::Io`] if the directory cannot be written, or if the disks of all
+    /// complete mirrors are full.
     pub async fn replace_mirror(&self, directory: &Path) -> Result<()> {
-        let others = self.core.mirrors.in_service();
-        if !others.iter().any(|other| other.directory() != directory && other.has_packs()) {
-            return Err(Error::Unavailable);
+        let mut sources = self.core.mirrors.in_service();
+        sources.retain(|other| other.directory() != directory && other.has_packs());
+        let roomiest = sources.iter().max_by_key(|source| source.available()).ok_or(Error::Unavailable)?;
+        // The log would wait for the new segment, although deletions still fit into the present one.
+        if roomiest.available() < JOINING_SPACE_MIN {
+            let source = std::io::ErrorKind::StorageFull.into();
+            return Err(Error::Io { operation: "write", path: roomiest.log_directory(), source });
         }
         self.core.mirrors.retire_at(directory);
         let (env, directory) = (self.env.clone(), directory.to_path_buf());

@@ -40,12 +40,23 @@ struct Chosen {
 /// Opens all parts of the metadata engine except its background worker, and returns the worker's initial state.
 pub(super) async fn open(env: &Env, candidates: &[PathBuf], config: MetaConfig) -> Result<(Core, Start)> {
     let (mirrors_env, candidates) = (env.clone(), candidates.to_vec());
-    let mirrors =
-        env.blocking(move || Mirrors::open(&mirrors_env, &candidates, config.mirror_count, config.lineage_id)).await?;
-    let mirrors = Arc::new(mirrors);
+    let open_mirrors = move || {
+        let mirrors = Mirrors::open(&mirrors_env, &candidates, config.mirror_count, config.lineage_id);
+        mirrors.inspect(|mirrors| note_roots(mirrors, config.highest_level))
+    };
+    let mirrors = Arc::new(env.blocking(open_mirrors).await?);
     let log = MetaLog::open(env, &mirrors, log_config(&config)).await?;
     let state_env = env.clone();
     env.blocking(move || open_state(mirrors, log, config, &state_env)).await
+}
+
+/// Records the root records of each mirror before the log is opened, because its writers may retire a mirror. Errors
+/// are left to [`read_all`], so that the log is recovered from every mirror. Blocks.
+fn note_roots(mirrors: &Mirrors, highest: FeatureLevel) {
+    for mirror in mirrors.in_service() {
+        let records = read_records(&mirror, mirrors.lineage_id(), highest).unwrap_or_default();
+        records.iter().for_each(|record| mirror.note_root(record.number));
+    }
 }
 
 /// Loads the newest usable state and checks that the log continues from it. Blocks.

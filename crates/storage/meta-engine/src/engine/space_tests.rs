@@ -13,7 +13,6 @@ use meta::{BucketId, Edit, TreeId};
 use super::tests::{config, id, run};
 use super::{MetaConfig, MetaEngine, Opened};
 use crate::log::LogEntry;
-use crate::mirror::Mirror;
 use crate::roots::read_records;
 use crate::sim::{block_on, directories, env_of, new_files};
 
@@ -81,17 +80,21 @@ impl Clock for SteppedClock {
 }
 
 impl SteppedClock {
+    fn new() -> Arc<Self> {
+        Arc::new(Self { real: RealClock::new(), seconds: 0.into(), sleep_count: 0.into() })
+    }
+
     /// Opens an engine with `mirror_count` mirrors that uses a new clock.
     fn open(files: &SimFiles, mirror_count: usize) -> (Arc<Self>, Opened) {
-        let clock = Arc::new(Self { real: RealClock::new(), seconds: 0.into(), sleep_count: 0.into() });
+        let clock = Self::new();
         let env = Env { clock: clock.clone(), ..env_of(files, 1) };
         (clock, block_on(MetaEngine::open(&env, &directories(mirror_count), config())).unwrap())
     }
 
-    /// Waits until the writers have slept a hundred times, or `watched` is retired.
-    fn let_writers_run(&self, watched: &Mirror) {
+    /// Waits until the writers have slept a hundred times, or `is_pending` no longer holds.
+    fn let_writers_run(&self, is_pending: impl Fn() -> bool) {
         let count = self.sleep_count.load(Ordering::SeqCst) + 100;
-        while self.sleep_count.load(Ordering::SeqCst) < count && watched.in_service() {
+        while self.sleep_count.load(Ordering::SeqCst) < count && is_pending() {
             std::thread::yield_now();
         }
     }
@@ -108,9 +111,9 @@ fn a_joining_mirror_does_not_displace_the_last_one_that_waits_for_space() {
         while engine.core.log.segment_count() < 2 {
             std::thread::yield_now();
         }
-        clock.let_writers_run(&last);
+        clock.let_writers_run(|| last.in_service());
         clock.seconds.store(60, Ordering::SeqCst);
-        clock.let_writers_run(&last);
+        clock.let_writers_run(|| last.in_service());
         files.heal_path(Path::new(DISK));
         joining.join().unwrap().unwrap();
     });
@@ -119,13 +122,53 @@ fn a_joining_mirror_does_not_displace_the_last_one_that_waits_for_space() {
 }
 
 #[test]
-fn a_mirror_is_added_although_the_others_have_no_space_for_a_whole_log_segment() {
+fn an_empty_mirror_does_not_displace_the_only_complete_one_at_a_start() {
     let files = new_files(2, 1);
-    let Opened { engine, .. } = open(&files, 1, MetaConfig { log_segment_bytes: 4 << 20, ..config() });
-    leave_free(&files, 2 << 20);
+    let opened = open(&files, 1, config());
+    assert_eq!(run(&opened, 1..31), (30, 30));
+    block_on(opened.engine.close());
+    let next_segment = |name: &String| !files.list(&directories(1)[0].join("log")).unwrap().contains(name);
+    let clock = SteppedClock::new();
+    let env = Env { clock: clock.clone(), ..env_of(&files, 2) };
+    // A start on a copy shows the name of the segment that the next start creates.
+    let rehearsal = files.image(1);
+    block_on(open(&rehearsal, 1, config()).engine.close());
+    let name = rehearsal.list(&directories(1)[0].join("log")).unwrap().into_iter().find(next_segment).unwrap();
+    let segment = directories(1)[0].join("log").join(name);
+    files.fail_path(&segment, Failure::NoSpace);
+    let Opened { engine, .. } = std::thread::scope(|scope| {
+        let starting = scope.spawn(|| block_on(MetaEngine::open(&env, &directories(2), config())));
+        clock.let_writers_run(|| !starting.is_finished());
+        clock.seconds.store(60, Ordering::SeqCst);
+        clock.let_writers_run(|| !starting.is_finished());
+        files.heal_path(&segment);
+        starting.join().unwrap().unwrap()
+    });
+    assert!(engine.mirrors()[0].in_service && engine.mirrors()[0].complete);
+    block_on(engine.close());
+}
+
+#[test]
+fn a_mirror_is_added_although_the_others_have_no_space_for_a_whole_log_segment() {
+    for free in [2 << 20, 100 << 10] {
+        let files = new_files(2, 1);
+        let Opened { engine, .. } = open(&files, 1, MetaConfig { log_segment_bytes: 4 << 20, ..config() });
+        leave_free(&files, free);
+        engine.core.mirrors.measure_least_space();
+        block_on(engine.replace_mirror(&directories(2)[1])).unwrap();
+        assert!(engine.mirrors().iter().all(|mirror| mirror.in_service && mirror.complete));
+        block_on(engine.close());
+    }
+}
+
+#[test]
+fn a_mirror_that_cannot_join_leaves_the_log_its_present_segment() {
+    let files = new_files(2, 1);
+    let Opened { engine, log, .. } = open(&files, 1, config());
+    leave_free(&files, 0);
     engine.core.mirrors.measure_least_space();
-    block_on(engine.replace_mirror(&directories(2)[1])).unwrap();
-    assert!(engine.mirrors().iter().all(|mirror| mirror.in_service && mirror.complete));
+    assert!(block_on(engine.replace_mirror(&directories(2)[1])).unwrap_err().is_full());
+    block_on(log.save_vote(Bytes::from_static(b"vote"))).unwrap();
     block_on(engine.close());
 }
 
@@ -160,7 +203,7 @@ fn a_retired_mirror_does_not_displace_one_that_waits_for_space() {
     let files = new_files(2, 1);
     let (clock, Opened { engine, log }) = SteppedClock::open(&files, 2);
     let mirrors = engine.core.mirrors.all();
-    let let_writers_run = || clock.let_writers_run(&mirrors[1]);
+    let let_writers_run = || clock.let_writers_run(|| mirrors[1].in_service());
     let disks = [DISK, "/disk1"].map(Path::new);
     disks.iter().for_each(|disk| files.fail_path(disk, Failure::NoSpace));
     let entry = LogEntry { id: id(1), kind: 1, payload: vec![1; 5000].into() };
@@ -231,6 +274,30 @@ fn collections_on_a_disk_that_is_short_of_space_come_to_an_end() {
     };
     let packs = settled_packs();
     assert_eq!((packs.len(), &packs), (1, &settled_packs()));
+    block_on(engine.close());
+}
+
+/// Emptying one pack rewrites inner pages of another, which can make that one sparse.
+#[test]
+fn a_collection_that_gains_nothing_is_not_repeated() {
+    let files = new_files(1, 1);
+    let Opened { engine, .. } = open(&files, 1, MetaConfig::default());
+    for (index, count) in (1..).zip([9000, 60, 60, 60, 60, 60, 60]) {
+        let put = |number: u64| {
+            let key = format!("\u{10}{}{}", blake3::hash(format!("{index} {number}").as_bytes()), "p".repeat(120));
+            Edit::Put { tree: TreeId::Objects(BucketId(1)), key: Bytes::from(key), value: vec![7; 2000].into() }
+        };
+        engine.change(id(index), &[Vec::from_iter((0..count).map(put))], |_, edits| Ok(((), edits.clone()))).unwrap();
+        block_on(engine.flush()).unwrap();
+    }
+    leave_free(&files, 22 << 20);
+    engine.core.mirrors.measure_least_space();
+    assert!(engine.core.is_short_of_space());
+    let settled_packs = || {
+        (0..30).for_each(|_| block_on(engine.flush()).unwrap());
+        engine.core.current().base.packs().clone()
+    };
+    assert_eq!(settled_packs(), settled_packs());
     block_on(engine.close());
 }
 

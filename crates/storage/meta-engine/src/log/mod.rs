@@ -108,7 +108,7 @@ impl MetaLog {
             let id = log.shared.state.lock().stream.add_counted(mirror.clone());
             log.start_writer(mirror, id);
         }
-        let has_space = config.segment_size < mirrors.least_available();
+        let has_space = config.segment_size < mirrors.least_available() / 2;
         log.change_and_wait(|state| if has_space { state.begin_segment(0) } else { state.begin_extra_segment() })
             .await?;
         Ok(log)

@@ -15,8 +15,8 @@ use super::scan::SegmentName;
 use super::stream::{Operation, Stream};
 use bytes::Bytes;
 
-/// An extra segment takes at most the free space divided by `EXTRA_SPACE_SHARE`, and at least the
-/// usual size divided by `EXTRA_SIZE_SHARE`.
+/// An extra segment takes the free space divided by `EXTRA_SPACE_SHARE`, or the usual size divided by
+/// `EXTRA_SIZE_SHARE` if that is more. It never exceeds the usual size, or half of the free space.
 const EXTRA_SPACE_SHARE: u64 = 8;
 const EXTRA_SIZE_SHARE: u64 = 16;
 
@@ -133,7 +133,8 @@ impl State {
     pub(super) fn begin_extra_segment(&mut self) {
         let available = self.stream.counted_mirrors().map(|mirror| mirror.available()).min().unwrap_or(u64::MAX);
         let full_size = self.tail.segment_size;
-        self.begin_segment_of((available / EXTRA_SPACE_SHARE).clamp(full_size / EXTRA_SIZE_SHARE, full_size), 0);
+        let size = (available / EXTRA_SPACE_SHARE).clamp(full_size / EXTRA_SIZE_SHARE, full_size);
+        self.begin_segment_of(size.min(available / 2), 0);
     }
 
     fn begin_segment_of(&mut self, size_min: u64, payload: u64) {

@@ -121,8 +121,7 @@ impl Writer {
         let may_continue = self.mirror.in_service() && state.stream.is_counted(self.id) && state.stream.is_awaited();
         let mut stalled = if may_continue { state.stream.stalled(since) } else { Vec::new() };
         drop(state);
-        // Nor does an incomplete mirror remove a complete one. While the log is opened, no mirror is complete yet.
-        stalled.retain(|(_, other)| self.mirror.has_packs() || !other.has_packs());
+        stalled.retain(|(_, other)| self.mirror.can_replace(other));
         for (id, mirror) in stalled {
             mirror.retire(&Error::Stalled { directory: mirror.directory().to_path_buf() });
             let finished = self.shared.state.lock().stream.dismiss(id);

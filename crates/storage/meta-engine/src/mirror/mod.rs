@@ -71,6 +71,8 @@ pub(crate) struct Mirror {
     is_idle: AtomicBool,
     /// Whether the mirror has all packs of the newest root record. Only then may it store that record.
     has_packs: AtomicBool,
+    /// The number after that of the newest root record that the mirror had at the start; 0 if it had none.
+    roots_end: AtomicU64,
     /// Free bytes of the file system, excluding the reserve, at the last measurement.
     space: AtomicU64,
     /// Free bytes of the file system, including the reserve, at the last measurement.
@@ -95,6 +97,7 @@ impl Mirror {
             in_service: AtomicBool::new(true),
             is_idle: AtomicBool::new(false),
             has_packs: AtomicBool::new(false),
+            roots_end: AtomicU64::new(0),
             space: AtomicU64::new(u64::MAX),
             available: AtomicU64::new(u64::MAX),
         }
@@ -181,6 +184,18 @@ impl Mirror {
     /// Records that the mirror has all packs of the newest root record.
     pub(crate) fn note_packs(&self) {
         self.has_packs.store(true, Ordering::Release);
+    }
+
+    /// Records that the mirror has the root record `number` at the start.
+    pub(crate) fn note_root(&self, number: u64) {
+        self.roots_end.fetch_max(number.saturating_add(1), Ordering::AcqRel);
+    }
+
+    /// Returns whether the metadata can continue on this mirror without `other`. No mirror is known to be complete
+    /// during a start, so their root records decide then.
+    pub(crate) fn can_replace(&self, other: &Self) -> bool {
+        let roots_end = |mirror: &Self| mirror.roots_end.load(Ordering::Acquire);
+        self.has_packs() || (!other.has_packs() && roots_end(other) <= roots_end(self))
     }
 
     /// Tries to write the marker file that records that this copy missed writes.
