@@ -93,6 +93,18 @@ def test_a_full_node_says_that_writes_fail_and_recovers_by_deletions(mounted):
     assert "of space is left for it" in operator("admin", "info")
 
 
+def test_a_follower_repeats_a_write_that_the_leader_refuses_during_a_short_shortage(mounted):
+    leader, follower, _ = start_cluster(mounted, 3)
+    s3 = follower.client()
+    for _ in range(3):
+        ballast = leave_free(leader, 0, 10 * MIB)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            writing = pool.submit(lambda: [refusal(s3, number) for number in range(20)])
+            concurrent.futures.wait([writing], timeout=0.5)
+            ballast.unlink()
+            assert writing.result() == [None] * 20
+
+
 def test_a_write_waits_for_the_end_of_a_short_shortage(mounted):
     server = mounted("node", disks=1, mount_options="size=128m").start()
     s3 = server.client()

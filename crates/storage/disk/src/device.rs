@@ -41,6 +41,8 @@ pub(crate) struct Device {
     pub(crate) collection_space: AtomicU64,
     /// Whether shards are being deleted in the order in which they were written.
     pub(crate) expects_deletions: AtomicBool,
+    /// The number of deleted shards at the last search for garbage in the open extent.
+    pub(crate) deletes_examined: AtomicU64,
     /// The directory lock. Held until the disk is closed or its last worker has stopped.
     pub(crate) lock: Mutex<Option<Box<dyn FileLock>>>,
 }

@@ -106,7 +106,8 @@ impl Monitor {
         // This call makes a full metadata engine reclaim the space of deleted records. No command may arrive on this
         // node to trigger that.
         self.consensus.engine().has_space();
-        self.usages.clear();
+        self.consensus.admission().note_space();
+        let earlier_usages = std::mem::take(&mut self.usages);
         let view = self.consensus.engine().view();
         self.disks.refresh(view.as_ref())?;
         for (id, cluster_disk) in self.publisher.current().disks().clone() {
@@ -114,6 +115,10 @@ impl Monitor {
             match self.disks.reason_to_leave(id) {
                 Some(reason) => self.take_out(id, &cluster_disk, disk, reason.to_owned()).await,
                 None => self.check(id, &cluster_disk, disk).await,
+            }
+            if earlier_usages.get(&id).zip(self.usages.get(&id)).is_some_and(|(then, now)| then.extents == now.extents)
+            {
+                disk.seal_if_sparse();
             }
         }
         self.forget_removed();
@@ -180,10 +185,7 @@ impl Monitor {
         };
         // If the disk cannot report its usage, the next check detects the failure.
         let usage = with_timeout(&self.env, disk.usage()).await.and_then(disk::Result::ok);
-        let before = usage.and_then(|usage| self.usages.insert(id, usage));
-        if before.zip(usage).is_some_and(|(before, now)| before.extents == now.extents) {
-            disk.seal_if_sparse();
-        }
+        self.usages.extend(usage.map(|usage| (id, usage)));
         let full = usage.is_some_and(is_full);
         let observed = match doubt {
             Some(_) => ObservedState::Suspect { full },

@@ -75,6 +75,13 @@ impl Admission {
         true
     }
 
+    /// Ends a shortage that is over, so that the next one gets a new grace period although no command came in between.
+    pub(crate) fn note_space(&self) {
+        if !self.is_full() {
+            *self.full_since.lock() = None;
+        }
+    }
+
     /// Returns the nodes because of which commands that add data are refused.
     pub(crate) fn full_voters(&self) -> BTreeSet<NodeId> {
         let reports = self.reports().into_iter();

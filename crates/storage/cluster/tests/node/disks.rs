@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use cluster::{Cluster, DiskCommand, NoGroup, ObservedState, SlotSeen, Topology};
+use cluster::{Cluster, ClusterConfig, DiskCommand, NoGroup, ObservedState, SlotSeen, Topology};
 use disk::Shard;
 use env::Failure;
 use erasure::{FramedShard, ShardIdentity};
@@ -315,4 +315,22 @@ async fn order_of_the_directories_does_not_matter() {
     (1..=4).for_each(|number| assert_eq!(disk_at(&node.topology(), number), disk_at(&before, number)));
     assert_eq!(node.topology().standard_table(), before.standard_table());
     node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_idle_disk_frees_the_deleted_shards_of_its_open_extent() {
+    let world = World::new(31);
+    let node = world.try_open(&ClusterConfig { extent_size_max: 64 << 20, ..config(1) }).await.unwrap();
+    let disk = node.topology().local_disks().next().unwrap().clone();
+    let identity = ShardIdentity { write_id: 7, stripe: 0, index: 0 };
+    let framed = FramedShard::new(identity, vec![1; 3 << 20].into());
+    disk.append(Shard { framed, group: 0, epoch: 1, intent_epoch: 0 }).await.unwrap();
+    disk.delete(vec![identity]).await.unwrap();
+    for _ in 0..100 {
+        if disk.compact().await.unwrap() == 1 {
+            return node.close().await.unwrap();
+        }
+        world.let_rounds_pass().await;
+    }
+    panic!("the extent is never compacted");
 }

@@ -40,7 +40,14 @@ impl Disk {
 
     /// Seals the open extent if most of it is garbage, because compaction takes only sealed extents. A busy disk soon
     /// fills its open extent, so call this when the disk is idle.
+    ///
+    /// Only the first call after a deletion has an effect. The padding that compaction itself writes therefore causes
+    /// no further compaction.
     pub fn seal_if_sparse(&self) {
+        let deletes = self.device.counters.deletes.value();
+        if self.device.deletes_examined.swap(deletes, Ordering::Relaxed) == deletes {
+            return;
+        }
         self.seal_if(|open| {
             let live = self.device.index.tally(open.id).bytes;
             live.max(SEALED_GARBAGE_MIN) < open.end.saturating_sub(live)

@@ -124,6 +124,7 @@ impl Disk {
             log_space: 0.into(),
             collection_space: 0.into(),
             expects_deletions: false.into(),
+            deletes_examined: 0.into(),
             lock: Mutex::new(Some(lock)),
         });
         let report = recovered.report;

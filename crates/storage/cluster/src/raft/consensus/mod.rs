@@ -2,6 +2,7 @@
 
 mod failure;
 mod members;
+mod proposals;
 mod quorum_wait;
 mod sole_voter;
 
@@ -367,40 +368,6 @@ impl RaftConsensus {
             return Err(meta::Error::Inconsistent("this node's metadata differs from the leader's"));
         }
         self.queues.lock().clone().ok_or(meta::Error::Stopping)
-    }
-
-    async fn enqueue(&self, command: Command) -> meta::Result<Outcome> {
-        let queue = self.queues()?.proposals;
-        // Other nodes may not support the command until the feature level is raised.
-        if !matches!(command, Command::RaiseLevel(_)) && self.engine.view().level() < command.level() {
-            return Err(meta::Error::UpgradeUnfinished);
-        }
-        if self.admission.is_overloaded() {
-            return Err(meta::Error::Overloaded);
-        }
-        if command.adds() && !self.admission.wait_for_space(self.env.clock.as_ref(), self.deadline / 2).await {
-            return Err(meta::Error::Full);
-        }
-        let encoded =
-            postcard::to_stdvec(&command).map_err(|_| meta::Error::Inconsistent("a command cannot be encoded"))?;
-        if batcher::COMMAND_BYTES_MAX < encoded.len() {
-            return Err(meta::Error::Inconsistent("a command is too large for the log"));
-        }
-        metrics::counter!("stonecrop_commands_proposed_total").increment(1);
-        let (responder, pending) = oneshot::channel();
-        let mut expired = self.env.clock.sleep(self.deadline);
-        let expires = self.env.clock.monotonic() + self.deadline;
-        let proposal = Proposal { command, encoded, expires, attempted: false, responder };
-        tokio::select! {
-            biased;
-            sent = queue.send(proposal) => sent.map_err(|_| meta::Error::Unavailable)?,
-            () = &mut expired => return Err(meta::Error::Overloaded),
-        }
-        tokio::select! {
-            biased;
-            response = pending => response.unwrap_or(Err(meta::Error::Unavailable)),
-            () = &mut expired => Err(meta::Error::OutcomeUnknown),
-        }
     }
 
     /// Waits until this node has applied every change that was acknowledged before the call.
