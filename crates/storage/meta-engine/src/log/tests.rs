@@ -208,7 +208,8 @@ fn what_a_failed_sync_left_in_memory_is_not_trusted_after_a_kill() {
     }
 }
 
-/// The seed decides whether an unsynced directory entry survives, so each call of the first start fails with many seeds.
+/// The seed decides whether an unsynced directory entry survives, so each call of the first start fails with many
+/// seeds.
 #[test]
 fn an_interrupted_first_start_is_made_durable_by_the_next() {
     let files = new_files(1, 0);
