@@ -150,7 +150,7 @@ def test_rules_select_and_bad_ones_change_nothing(own):
     ]:  # fmt: skip
         assert code(configure, s3, bucket, *bad) == "InvalidArgument", bad
     assert code(configure, s3, bucket, rule(events=[])) == "MalformedXML"
-    assert code(configure, s3, bucket, rule(events=["s3:ObjectAccessed:*"])) == "NotImplemented"
+    assert code(configure, s3, bucket, rule(events=["s3:Replication:*"])) == "NotImplemented"
     kept = s3.get_bucket_notification_configuration(Bucket=bucket)["QueueConfigurations"]
     assert kept == [rules[0] | {"Id": "rule-1"}, rules[1] | {"Id": "rule-2"}]
     write(s3, bucket, {"in/a.jpg": b"", "in/a.png": b"", "out/a.jpg": b""})

@@ -10,6 +10,7 @@ use crate::auth::Signature;
 use crate::error::{Error, ErrorCode, Result};
 
 /// The authenticated or anonymous sender of a request.
+#[derive(Clone)]
 pub(crate) struct Caller {
     /// The account that owns the resources that the request creates.
     pub(crate) account: Account,
@@ -52,6 +53,12 @@ impl Caller {
             proof: *proof,
             known: Some(known.clone()),
         }
+    }
+
+    /// Replaces the caller's identity and policies by the present ones of its access key.
+    pub(crate) fn refresh(&mut self, known: Arc<Known>) {
+        (self.account, self.principal) = (known.credential.account.clone(), known.principal.clone());
+        self.known = Some(known);
     }
 
     /// Returns whether the caller is the operator: the root user of the root account, with a long-term key. Sessions

@@ -17,6 +17,8 @@ pub struct Config {
     pub website_domains: Vec<String>,
     /// The proxies that are trusted to report the client's address, scheme and host.
     pub trusted_proxies: Vec<Network>,
+    /// The origins that may send cross-origin requests to buckets without CORS rules. Each has at most one `*`.
+    pub cors_origins: Vec<String>,
     /// The requests for which Signature Version 2 is accepted.
     pub version_2_signatures: Version2,
     /// Whether identity providers may use private addresses and plain HTTP.
@@ -41,6 +43,7 @@ impl Default for Config {
             domains: Vec::new(),
             website_domains: Vec::new(),
             trusted_proxies: Vec::new(),
+            cors_origins: Vec::new(),
             version_2_signatures: Version2::Refused,
             private_issuers: false,
             authorities: Vec::new(),
@@ -89,6 +92,9 @@ pub struct Limits {
     pub first_request_timeout: Duration,
     /// The memory budget for the buffered XML bodies of all requests, in bytes.
     pub xml_bytes_max: usize,
+    /// The maximum size of a snowball archive, before and after decompression, in bytes. All archives together take at
+    /// most two and a half times as much memory.
+    pub archive_bytes_max: usize,
     /// The memory budget for all S3 Select queries, in bytes.
     pub query_bytes_max: usize,
     /// The memory budget for undelivered access log lines, in bytes. Beyond it, the oldest lines are dropped.
@@ -105,6 +111,7 @@ impl Default for Limits {
             shutdown_timeout: Duration::from_secs(30),
             first_request_timeout: Duration::from_secs(1),
             xml_bytes_max: 64 * 1024 * 1024,
+            archive_bytes_max: 64 * 1024 * 1024,
             query_bytes_max: 128 * 1024 * 1024,
             bucket_log_bytes_max: 32 * 1024 * 1024,
         }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use bucket_config::CorsRequest;
 use env::Env;
 use http::header::{CONTENT_LENGTH, DATE, HOST, ORIGIN, SERVER, TRANSFER_ENCODING};
 use http::request::Parts;
@@ -19,6 +18,7 @@ use replication_wire::Record;
 use s3_wire::timestamp;
 use s3_wire::uri::Query;
 use store::Store;
+use tokio::sync::Semaphore;
 use tracing::Instrument;
 
 use crate::access::Authorization;
@@ -33,13 +33,16 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::form::{self, Form};
 use crate::header::checksum;
 use crate::iam_call;
+use crate::minio;
+use crate::minio::listen::Listening;
+use crate::minio::snowball::{self, Archives};
 use crate::observer::Observer;
 use crate::operation::{self, Call, Operation};
 use crate::queries::Queries;
 use crate::remote::{Peer, Remote};
 use crate::request::{Origin, Request};
 use crate::response::{self, ErrorContext, Response};
-use crate::settings::{Settings, SettingsCache};
+use crate::settings::SettingsCache;
 use crate::signed::Signer;
 use crate::storage_full::SnapshotVisibility;
 use crate::target::{Target, is_accelerated, name_of_host};
@@ -66,6 +69,9 @@ pub struct Frontend {
     /// The memory budget for buffered bodies.
     pub(crate) buffered_bodies: BufferedBodies,
     pub(crate) queries: Queries,
+    pub(crate) archives: Archives,
+    /// One permit for each client that may listen to a bucket. Half of the connections remain for other requests.
+    pub(crate) listeners: Arc<Semaphore>,
     /// Serializes read-modify-write updates of bucket tags on this node.
     pub(crate) tag_changes: tokio::sync::Mutex<()>,
     /// Serializes updates of inventory configurations on this node.
@@ -85,6 +91,8 @@ impl Frontend {
         let limits = &config.limits;
         let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_timeout, env.clock.clone());
         let queries = Queries::new(limits);
+        let archives = Archives::new(limits, env.clock.clone());
+        let listeners = Arc::new(Semaphore::new(limits.connections_max.div_ceil(2)));
         let settings = SettingsCache::default();
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
         let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
@@ -103,6 +111,8 @@ impl Frontend {
             observers: Vec::new(),
             buffered_bodies,
             queries,
+            archives,
+            listeners,
             tag_changes,
             inventory_changes: tokio::sync::Mutex::default(),
             host_id,
@@ -141,7 +151,7 @@ impl Frontend {
     }
 
     /// Handles one request. Every failure is converted into an S3 error response.
-    pub async fn handle(&self, peer: Option<Peer>, request: http::Request<Body>) -> Response {
+    pub async fn handle(self: &Arc<Self>, peer: Option<Peer>, request: http::Request<Body>) -> Response {
         let (mut head, body) = request.into_parts();
         let found = Remote::find(peer, &mut head, &self.config.trusted_proxies);
         let remote = *found.as_ref().unwrap_or(&Remote::direct(peer));
@@ -177,21 +187,23 @@ impl Frontend {
                 response::error(&error, &ErrorContext { method: &method, path: &path, target, request_id, host_id })
             });
         }
-        if let Some(bucket) = bucket {
-            if context.lack_bucket()
-                && let Ok(access) = self.bucket_access(&bucket).await
-            {
-                context.bucket(&access);
-            }
-            if let Some(cors_headers) = cors_headers.filter(|_| method != Method::OPTIONS) {
-                allow_cors(&cors_headers, &method, context.settings().as_deref(), response.headers_mut());
-            }
+        if let Some(listening) = response.extensions_mut().remove::<Listening>() {
+            *response.body_mut() = listening.into_body(self.clone());
+        }
+        if let Some(bucket) = bucket
+            && context.lack_bucket()
+            && let Ok(access) = self.bucket_access(&bucket).await
+        {
+            context.bucket(&access);
         }
         let headers = response.headers_mut();
         response::set(headers, HeaderName::from_static("x-amz-request-id"), &request_id);
         response::set(headers, HeaderName::from_static("x-amz-id-2"), &self.host_id);
         headers.insert(SERVER, HeaderValue::from_static("Stonecrop"));
         response::set(headers, DATE, &timestamp::http_date(self.env.clock.now()));
+        if let Some(sent) = cors_headers.filter(|_| method != Method::OPTIONS) {
+            operation::allow_cors(self, (&method, &sent), context.settings().as_deref(), headers);
+        }
         log.attach(response)
     }
 
@@ -206,6 +218,9 @@ impl Frontend {
         check_head(&head)?;
         if head.method == Method::OPTIONS {
             return operation::preflight(self, &head, &target?, &log.context()).await;
+        }
+        if let Some(refusal) = minio::admin::refusal(&head) {
+            return Ok(refusal);
         }
         if let Ok(Target::Service) = &target
             && iam_call::is_call(&head)
@@ -229,10 +244,15 @@ impl Frontend {
         }
         let target = target?;
         let copies = headers.contains_key("x-amz-copy-source");
-        let operation = Operation::choose(&Call { method: &head.method, target: &target, query: &query, copies })?;
+        let operation = match Operation::choose(&Call { method: &head.method, target: &target, query: &query, copies })?
+        {
+            Operation::PutObject if snowball::is_requested(&headers) => Operation::PutObjectExtract,
+            operation => operation,
+        };
         let caller = Caller::of(signature.as_ref());
         log.set_operation(operation.name(), &caller);
         tracing::Span::current().record("operation", operation.name());
+        minio::refusal::check(operation, &target, &query, &headers)?;
         let body = self.body(body, payload, &headers, log.received())?;
         let request = Request { query, headers, ..Request::new(operation, target, body, caller, origin) };
         self.perform(request, Some(log)).await
@@ -311,7 +331,7 @@ impl Frontend {
     /// # Errors
     ///
     /// `InvalidAccessKeyId`, `InvalidToken`, `ExpiredToken`.
-    async fn find(&self, access_key: &str, token: Option<&str>) -> Result<Found> {
+    pub(crate) async fn find(&self, access_key: &str, token: Option<&str>) -> Result<Found> {
         self.directory.find(access_key, token).await.map_err(|error| match error {
             LookUpError::UnknownKey => Error::new(ErrorCode::InvalidAccessKeyId).detail("AWSAccessKeyId", access_key),
             error => error.into(),
@@ -423,15 +443,6 @@ pub(crate) fn hide_missing(error: Error, may_list: bool) -> Error {
     match error.code() {
         ErrorCode::NoSuchKey if !may_list => ErrorCode::AccessDenied.into(),
         _ => error,
-    }
-}
-
-/// Adds the CORS headers to the response if a rule of the bucket allows the cross-origin request.
-fn allow_cors(sent: &HeaderMap, method: &Method, settings: Option<&Settings>, response: &mut HeaderMap) {
-    let cors = settings.and_then(|settings| settings.cors.as_ref());
-    let allowed = cors.zip(CorsRequest::of(sent, method)).and_then(|(cors, request)| cors.allow(&request));
-    if let Some(allowed) = allowed {
-        operation::write_allowed(response, &allowed);
     }
 }
 

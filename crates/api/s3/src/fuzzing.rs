@@ -3,6 +3,7 @@
 //! Each target is defined next to the code that it tests. `fuzz/` runs them with libFuzzer. The test below replays the
 //! saved corpus.
 
+pub use crate::archive::fuzzing::archive;
 pub use crate::auth::fuzzing::signature;
 pub use crate::body::fuzzing::chunks;
 pub use crate::form::fuzzing::{form, form_policy};
@@ -17,7 +18,8 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
     fn what_was_kept_holds() {
-        let targets: [(&str, Check); 5] = [
+        let targets: [(&str, Check); 6] = [
+            ("archive", archive),
             ("chunks", chunks),
             ("form", form),
             ("form_policy", form_policy),

@@ -15,13 +15,15 @@
 //!
 //! * No bucket is looked up before authentication has finished.
 //! * No operation runs before its action is authorized.
-//! * A body is verified against its signature while it streams. Only a few XML documents of bounded size are buffered.
+//! * A body is verified against its signature while it streams. Only XML documents and snowball archives are
+//!   buffered, up to a bounded size.
 //! * A header that requests an unsupported feature is rejected.
 //!
 //! This crate knows nothing about shards or consensus.
 
 mod access;
 mod access_log;
+mod archive;
 mod auth;
 mod body;
 mod bucket_logs;
@@ -39,6 +41,7 @@ mod header;
 mod hold;
 mod iam_call;
 mod inventories;
+mod minio;
 mod observer;
 mod operation;
 mod queries;

@@ -89,6 +89,12 @@ impl Request {
         }
     }
 
+    /// Returns the transport-level context, for a further request that this one causes.
+    pub(crate) fn origin(&self) -> Origin {
+        let Self { remote, is_accelerated, seen_at, .. } = *self;
+        Origin { remote, is_accelerated, context: self.context.clone(), seen_at }
+    }
+
     /// Returns the name of the addressed bucket.
     ///
     /// # Panics

@@ -55,6 +55,15 @@ pub struct Allowed {
     pub max_age_seconds: Option<u32>,
 }
 
+impl CorsRequest<'_> {
+    /// Returns the response headers if one of the server's `origins` matches. They allow all methods and headers.
+    pub fn allowed_from(&self, origins: &[String]) -> Option<Allowed> {
+        let is_allowed = METHODS.contains(&self.method) && origins.iter().any(|pattern| matches(pattern, self.origin));
+        let (origin, methods) = (self.origin.to_owned(), METHODS.join(", "));
+        is_allowed.then_some(Allowed { origin, methods, exposed: None, max_age_seconds: None })
+    }
+}
+
 impl Cors {
     /// Returns the response headers of the first matching rule, or `None` if no rule matches.
     pub fn allow(&self, request: &CorsRequest<'_>) -> Option<Allowed> {

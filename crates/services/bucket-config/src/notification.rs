@@ -11,6 +11,9 @@ const RULE_COUNT_MAX: usize = 100;
 const ID_SIZE_MAX: usize = 255;
 const FILTER_SIZE_MAX: usize = 1024;
 
+/// The start of the ARNs that select MinIO's event names and records.
+const MINIO_ARN: &str = "arn:minio:";
+
 /// The XML element names of notification rules, each with the name of its ARN element. This server treats all of them
 /// alike.
 const ELEMENTS: [(&str, &str); 3] =
@@ -18,11 +21,21 @@ const ELEMENTS: [(&str, &str); 3] =
 
 /// Events that never occur in this store. Rules may select them. An object stays readable when its restore ends, and
 /// the data of a transition is moved until the move succeeds.
-const IMPOSSIBLE: [&str; 4] =
-    ["ReducedRedundancyLostObject", "IntelligentTiering", "ObjectRestore:Delete", "ObjectTransition:Failed"];
+const IMPOSSIBLE: [&str; 7] = [
+    "ReducedRedundancyLostObject",
+    "IntelligentTiering",
+    "ObjectRestore:Delete",
+    "ObjectTransition:Failed",
+    "ObjectRemoved:NoOP",
+    "ObjectRemoved:DeleteAllVersions",
+    "LifecycleDelMarkerExpiration:Delete",
+];
+
+/// Events that `mc mirror --watch` also requests for a single bucket. They concern only the listeners of all buckets.
+const OF_ALL_BUCKETS: [&str; 2] = ["s3:BucketCreated:*", "s3:BucketRemoved:*"];
 
 /// Events that can occur but are not sent. Rules that select them are rejected, so that no client waits for them.
-const UNSENT: [&str; 3] = ["s3:ObjectAccessed:", "s3:Replication:", "s3:Scanner:"];
+const UNSENT: [&str; 2] = ["s3:Replication:", "s3:Scanner:"];
 
 /// The notification configuration of a bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,6 +59,20 @@ impl Notifications {
     /// Returns `InvalidArgument` for unknown targets and events, and `NotImplemented` for events that are not sent.
     pub fn rules(&self, targets: &[String]) -> Result<Vec<NotificationRule>> {
         self.0.iter().map(|rule| rule.resolve(targets)).collect()
+    }
+
+    /// Returns the rule that selects the `events` of a listener. It has no id and no target.
+    ///
+    /// # Errors
+    ///
+    /// As [`Notifications::rules`].
+    pub fn listener_rule(events: &[&str], prefix: &str, suffix: &str) -> Result<NotificationRule> {
+        if let Some(text) = [prefix, suffix].into_iter().find(|text| FILTER_SIZE_MAX < text.len()) {
+            return Err(Error::invalid_argument("A filter has at most 1024 bytes", "FilterRule.Value", text));
+        }
+        let events = events.iter().filter(|event| !OF_ALL_BUCKETS.contains(event)).map(ToString::to_string).collect();
+        let filters = [("prefix", prefix), ("suffix", suffix)].map(|(name, text)| (name.into(), text.into())).into();
+        Rule { elements: ELEMENTS[1], id: String::new(), arn: MINIO_ARN.to_owned(), events, filters }.with_target("")
     }
 }
 
@@ -128,10 +155,15 @@ impl Rule {
         const UNKNOWN: &str = "Unable to validate the following destination configurations: the ARN matches no target \
                                on this server. Run `stonecrop admin notify status` to list the targets.";
         let target = target_name(&self.arn).and_then(|name| find_target(targets.iter().map(String::as_str), &name));
-        let target = target.ok_or_else(|| Error::invalid_argument(UNKNOWN, self.elements.1, &self.arn))?.to_owned();
+        let target = target.ok_or_else(|| Error::invalid_argument(UNKNOWN, self.elements.1, &self.arn))?;
+        self.with_target(target)
+    }
+
+    fn with_target(&self, target: &str) -> Result<NotificationRule> {
+        let (id, target) = (self.id.clone(), target.to_owned());
         let kinds = self.events.iter().try_fold(0, |all, event| self.kinds(event).map(|kinds| all | kinds))?;
         let [prefix, suffix] = self.affixes()?.map(str::to_owned);
-        Ok(NotificationRule { id: self.id.clone(), target, prefix, suffix, kinds, is_minio: self.is_minio() })
+        Ok(NotificationRule { id, target, prefix, suffix, kinds, is_minio: self.is_minio() })
     }
 
     /// Returns the key prefix and suffix of the rule's filter. In MinIO `*` is a wildcard. It is redundant at the end
@@ -149,7 +181,7 @@ impl Rule {
     }
 
     fn is_minio(&self) -> bool {
-        self.arn.starts_with("arn:minio:")
+        self.arn.starts_with(MINIO_ARN)
     }
 
     /// Returns the bit mask of the event kinds that an event name or a wildcard selects.
@@ -159,7 +191,7 @@ impl Rule {
         let selects = |kind: &&EventKind| matches(kind.name()) || (self.is_minio() && matches(kind.minio_name()));
         match EventKind::ALL.iter().filter(selects).map(|kind| kind.bit()).sum() {
             0 if UNSENT.iter().any(|family| event.starts_with(family)) => {
-                let message = format!("Only object changes are sent as events: remove {event}");
+                let message = format!("Only changes and reads of objects are sent as events: remove {event}");
                 Err(Error::with_message(ErrorCode::NotImplemented, message))
             }
             0 if !IMPOSSIBLE.into_iter().any(matches) => {

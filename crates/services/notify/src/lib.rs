@@ -19,5 +19,6 @@ mod sink;
 mod target;
 
 pub use error::{Error, Result};
+pub use message::listener_document;
 pub use notifier::{Notifier, TargetStatus};
 pub use target::Target;

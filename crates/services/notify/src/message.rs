@@ -90,6 +90,12 @@ impl Message {
     }
 }
 
+/// Returns the JSON document of an event for a client that listens to its bucket. `region` is the default for buckets
+/// without one.
+pub fn listener_document(position: Position, event: &Event, region: &str) -> String {
+    records(&record_of(position, event, region))
+}
+
 fn records(record: &str) -> String {
     format!(r#"{{"Records":[{record}]}}"#)
 }

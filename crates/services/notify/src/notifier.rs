@@ -53,7 +53,8 @@ impl Notifier {
         Self { store, dialer: Dialer::new(env, roots), targets, region: region.to_owned() }
     }
 
-    /// Runs the background tasks for events whenever this node is the leader. Never returns. Cancel safe.
+    /// Runs the background tasks for events. Most of them work only while this node is the leader. Never returns.
+    /// Cancel safe.
     pub async fn run(&self) {
         let events = self.store.events();
         let deliveries: Vec<_> =
@@ -63,6 +64,7 @@ impl Notifier {
             self.repeat(RESTORE_PERIOD, || events.expand_restores()),
             self.repeat(SWEEP_PERIOD, || events.trim_feeds()),
             self.repeat(SWEEP_PERIOD, || self.report_unconfigured()),
+            self.report_reads(),
             self.measure(),
         );
     }
@@ -127,6 +129,14 @@ impl Notifier {
                 done.inspect_err(|error| tracing::warn!(%error, "event queue maintenance failed and will be retried"));
             let delay = done.map_or(SWEEP_PERIOD, |has_more| if has_more { REST } else { period });
             self.dialer.env.clock.sleep(delay).await;
+        }
+    }
+
+    /// Enqueues the events of this node's reads. The pause lets one command carry many of them.
+    async fn report_reads(&self) {
+        loop {
+            self.store.events().report_reads().await;
+            self.dialer.env.clock.sleep(REST).await;
         }
     }
 

@@ -151,10 +151,12 @@ impl Buckets<'_> {
             Setting::Versioning(versioning) => buckets.set_versioning(bucket, *versioning).await,
             Setting::Lock(lock) => buckets.set_lock(bucket, *lock).await,
             Setting::Quota(quota) => buckets.set_quota(bucket, Some(*quota)).await,
-            Setting::Lifecycle(lifecycle, classes) => match buckets.check_transitions(bucket, classes.clone()).await {
-                Ok(()) => buckets.set_lifecycle(bucket, Some(lifecycle.clone())).await,
-                refused => refused,
-            },
+            Setting::Lifecycle(lifecycle, classes, level) => {
+                match self.store.require_level(*level).and(buckets.check_transitions(bucket, classes.clone()).await) {
+                    Ok(()) => buckets.set_lifecycle(bucket, Some(lifecycle.clone())).await,
+                    refused => refused,
+                }
+            }
             Setting::Configuration { opens: true, .. } if self.is_closed(bucket).await? => {
                 return Ok(Attempt::Refused("the bucket blocks public policies".to_owned()));
             }

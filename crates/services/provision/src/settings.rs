@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bucket_config::{BucketEncryption, BucketPolicy, Cors, Document, Lifecycle, Tags};
+use meta::level::FeatureLevel;
 use s3_wire::ErrorCode;
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod, Versioning};
 use store::class::StorageClass;
@@ -27,8 +28,8 @@ pub(crate) enum Setting {
     Versioning(Versioning),
     Lock(BucketLock),
     Quota(Quota),
-    /// Lifecycle rules, and the storage classes that their transitions lead to.
-    Lifecycle(lifecycle::Lifecycle, BTreeSet<StorageClass>),
+    /// Lifecycle rules, the storage classes that their transitions lead to, and the feature level that they need.
+    Lifecycle(lifecycle::Lifecycle, BTreeSet<StorageClass>, FeatureLevel),
     Configuration {
         kind: ConfigurationKind,
         document: Vec<u8>,
@@ -101,7 +102,7 @@ impl Setting {
         });
         let rules = lifecycle::rules(conventions.lifecycle_day, document.enabled());
         let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
-        Ok(Self::Lifecycle(lifecycle, document.transition_classes()))
+        Ok(Self::Lifecycle(lifecycle, document.transition_classes(), document.level()))
     }
 
     /// Returns the configuration kind, if the setting is stored as a configuration document.
@@ -138,7 +139,7 @@ impl Setting {
             Self::Versioning(versioning) => versioning_text(*versioning).to_owned(),
             Self::Lock(lock) => lock_text(lock),
             Self::Quota(quota) => quota_text(quota),
-            Self::Lifecycle(lifecycle, _) => String::from_utf8_lossy(&lifecycle.document).into_owned(),
+            Self::Lifecycle(lifecycle, ..) => String::from_utf8_lossy(&lifecycle.document).into_owned(),
             Self::Configuration { document, .. } => String::from_utf8_lossy(document).into_owned(),
         }
     }

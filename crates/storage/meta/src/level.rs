@@ -13,7 +13,7 @@
 //! | 4 | 0.6 | stable page addresses; snapshots of deleted buckets; parts that share a write; replicas and shadows |
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
-//! | 7 | unreleased | pools and storage classes; forwards; disk kinds; transitions; compression; tiers; bundles |
+//! | 7 | unreleased | pools and storage classes; forwards; disk kinds; transitions; compression; tiers; bundles; listeners |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
@@ -76,6 +76,12 @@ pub const CLASSES: FeatureLevel = 7;
 
 /// The feature level that introduces bundles of small objects.
 pub const BUNDLES: FeatureLevel = 7;
+
+/// The feature level that introduces the queues of listeners, and events for reads.
+pub const LISTENERS: FeatureLevel = 7;
+
+/// The feature level from which a lifecycle rule can limit the number of noncurrent versions regardless of their age.
+pub const COUNTED_VERSIONS: FeatureLevel = 7;
 
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

@@ -15,7 +15,7 @@ use crate::bucket::Buckets;
 use crate::budget::{MemoryBudget, Reservation, STRIPES_MIN, widest_stripe_size};
 use crate::class::StorageClasses;
 use crate::error::Result;
-use crate::events::Events;
+use crate::events::{EventState, Events};
 use crate::keys::ObjectKeys;
 use crate::list::Listings;
 use crate::maintenance::{BundleConfig, Maintenance, Queues, RewriteHints, remove_scratch_files};
@@ -133,6 +133,7 @@ struct Shared {
     held: HeldCache,
     shadows: ShadowState,
     scans: Scans,
+    events: EventState,
 }
 
 impl Store {
@@ -162,7 +163,8 @@ impl Store {
         let held = HeldCache::new(bodies.env().clock.clone());
         let (bodies, rewrite_hints) = (Arc::new(bodies), RewriteHints::default());
         let (shadows, scans) = (ShadowState::default(), Scans::default());
-        let shared = Shared { cluster, config, metadata, bodies, keys, rewrite_hints, held, shadows, scans };
+        let events = EventState::default();
+        let shared = Shared { cluster, config, metadata, bodies, keys, rewrite_hints, held, shadows, scans, events };
         let store = Self { shared: Arc::new(shared) };
         remove_scratch_files(&store).await;
         let maintenance = Maintenance::new(store.clone(), memory_size);
@@ -214,6 +216,10 @@ impl Store {
     /// `UpgradeUnfinished`.
     pub fn require_replicas(&self) -> Result<()> {
         self.require_level(level::REPLICAS)
+    }
+
+    pub(crate) fn event_state(&self) -> &EventState {
+        &self.shared.events
     }
 
     /// Checks that the feature level is at least `level`.

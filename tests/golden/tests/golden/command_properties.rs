@@ -117,8 +117,12 @@ QueueCommand::OpenFeed level=5 replayable
 QueueCommand::CloseFeed level=5 replayable
 QueueCommand::Trim level=5 replayable
 QueueCommand::Trim.2 level=5 replayable
+QueueCommand::Trim.3 level=7 replayable
 QueueCommand::SetError level=5
 QueueCommand::ExpandRestore level=5 adds replayable
+QueueCommand::Listen level=7 replayable
+QueueCommand::StopListening level=7 replayable
+QueueCommand::ReportReads level=7 adds
 ";
 
 /// Returns the golden samples without a cause, and further samples for properties that depend on a command's fields.

@@ -19,6 +19,8 @@ pub(crate) fn cause(transfer: Transfer) -> Cause {
 pub(crate) fn queue_commands() -> Vec<(String, QueueCommand)> {
     let (bucket, through) = (BucketId(300), Position { time: TIME, number: 300 });
     let rules = vec![NotificationRule { prefix: "a/".into(), suffix: ".b".into(), ..rule("id", "a:kafka") }];
+    let (object, requester) = (event().object, event().source.requester);
+    let reads = vec![ObjectRead { kind: EventKind::Head, key: "key".into(), object, requester }];
     variants!(QueueCommand {
         SetRules: [QueueCommand::SetRules { bucket, document: b"xml".to_vec(), rules }],
         OpenFeed: [QueueCommand::OpenFeed(bucket)],
@@ -26,16 +28,22 @@ pub(crate) fn queue_commands() -> Vec<(String, QueueCommand)> {
         Trim: [
             QueueCommand::Trim { queue: Queue::Target("a:kafka".into()), through },
             QueueCommand::Trim { queue: Queue::Feed(bucket), through },
+            QueueCommand::Trim { queue: Queue::Listeners(bucket), through },
         ],
         SetError: [QueueCommand::SetError { target: "a:kafka".into(), error: "down".into() }],
         ExpandRestore: [QueueCommand::ExpandRestore { time: TIME, limit: 300 }],
+        Listen: [QueueCommand::Listen { bucket, kinds: EventKind::READS | 1 }],
+        StopListening: [QueueCommand::StopListening { bucket, renewed: TIME }],
+        ReportReads: [QueueCommand::ReportReads { bucket, reads }],
     })
 }
 
 #[test]
 fn events_are_written_as_ever() {
     let mut samples = Samples::new("events");
-    queue_commands().iter().for_each(|(name, command)| samples.add_postcard(5, name, command));
+    for (name, command) in queue_commands() {
+        samples.add_postcard(Command::Queue(command.clone()).level(), &name, &command);
+    }
     let transfers = variants!(Transfer { Body: [Transfer::Body], Form: [Transfer::Form], Copy: [Transfer::Copy] });
     transfers.iter().for_each(|(name, transfer)| samples.add_postcard(5, name, transfer));
     for (name, command) in crate::commands::commands() {

@@ -55,6 +55,7 @@ pub(super) fn decide_listing(
 ) -> Result<(), String> {
     let prefix = match action {
         Action::RestoreBucket | Action::MergeBucket => request.query.get("key").or(request.query.get("prefix")),
+        Action::ListenBucketNotification => request.query.get("prefix"),
         Action::ReadChanges | Action::ExportBucket | Action::ForkBucket => None,
         _ => return Ok(()),
     };

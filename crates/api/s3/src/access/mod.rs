@@ -414,6 +414,21 @@ impl Frontend {
     }
 }
 
+/// Returns whether `request`, which addresses a bucket, may also perform `action` on a version of `key`. The ACL
+/// and the tags of that version count.
+pub(crate) async fn permits_key(
+    frontend: &Frontend,
+    request: &mut Request,
+    action: Action,
+    key: &str,
+    version: Option<VersionName>,
+) -> Result<bool> {
+    let access = request.access().clone();
+    let object = frontend.facts_if_needed(request, &access, &[action], key, version).await?;
+    let resource_context = ResourceContext::new(&access, object.as_ref());
+    Ok(frontend.decide(request, resource_context, action, &resource_name(request.bucket(), Some(key))).is_ok())
+}
+
 /// Returns the resource name of a bucket, or of an object in it, for policy evaluation.
 fn resource_name(bucket: &str, key: Option<&str>) -> String {
     match key {

@@ -97,7 +97,7 @@ impl Frontend {
     }
 
     /// Returns a version of `key`, unless it does not exist or is a delete marker.
-    pub(super) async fn object_if_present(
+    pub(crate) async fn object_if_present(
         &self,
         bucket: &Bucket,
         key: &str,

@@ -31,17 +31,35 @@ pub(super) fn check_signed_headers(signed: &[String], headers: &HeaderMap) -> Re
     Err(Error::with_message(ErrorCode::AccessDenied, message).detail("HeadersNotSigned", unsigned))
 }
 
+/// The order of the values of a repeated query parameter in a canonical request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ValueOrder {
+    /// The values are sorted, as Amazon specifies.
+    Sorted,
+    /// The values keep their order in the request. minio-go signs them in this way.
+    AsSent,
+}
+
 /// The canonical form of a request. It is stored as bytes because header values need not be UTF-8.
 pub(super) struct CanonicalRequest(Vec<u8>);
 
 impl CanonicalRequest {
     pub(super) fn new(head: &Parts, query: &Query, signed_headers: &[String], payload_hash: &str) -> Self {
+        Self::in_order(head, (query, ValueOrder::Sorted), signed_headers, payload_hash)
+    }
+
+    pub(super) fn in_order(
+        head: &Parts,
+        (query, order): (&Query, ValueOrder),
+        signed_headers: &[String],
+        payload_hash: &str,
+    ) -> Self {
         let mut text = Vec::with_capacity(512);
         text.extend_from_slice(head.method.as_str().as_bytes());
         text.push(b'\n');
         text.extend_from_slice(canonical_path(head.uri.path()).as_bytes());
         text.push(b'\n');
-        text.extend_from_slice(canonical_query(query).as_bytes());
+        text.extend_from_slice(canonical_query(query, order).as_bytes());
         text.push(b'\n');
         for name in signed_headers {
             text.extend_from_slice(name.as_bytes());
@@ -78,14 +96,17 @@ fn canonical_path(path: &str) -> String {
 }
 
 /// Encodes and then sorts all query parameters except the signature itself.
-fn canonical_query(query: &Query) -> String {
+fn canonical_query(query: &Query, order: ValueOrder) -> String {
     let mut pairs: Vec<(String, String)> = query
         .pairs()
         .iter()
         .filter(|(name, _)| name != "X-Amz-Signature")
         .map(|(name, value)| (uri::encode(name).to_string(), uri::encode(value).to_string()))
         .collect();
-    pairs.sort_unstable();
+    match order {
+        ValueOrder::Sorted => pairs.sort_unstable(),
+        ValueOrder::AsSent => pairs.sort_by(|(one, _), (other, _)| one.cmp(other)),
+    }
     let mut text = String::new();
     for (name, value) in &pairs {
         let separator = if text.is_empty() { "" } else { "&" };

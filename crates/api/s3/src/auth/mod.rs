@@ -44,7 +44,7 @@ use crate::caller::Proof;
 use crate::config::{Config, Version2};
 use crate::error::{Error, ErrorCode, Result};
 use crate::target::{Target, bucket_of_host};
-use canonical::CanonicalRequest;
+use canonical::{CanonicalRequest, ValueOrder};
 use scope::Scope;
 use signing_key::{SigningKey, SigningKeys};
 
@@ -256,12 +256,16 @@ impl Authenticator {
         if signing_key.verify(string_to_sign.as_bytes(), &claim.signature) {
             return Ok(signing_key);
         }
-        for sent in proxy::as_sent(head, &claim.signed_headers) {
-            let canonical = CanonicalRequest::new(&sent, query, &claim.signed_headers, payload_hash);
-            if signing_key.verify(canonical.string_to_sign(claim.signed_at, &claim.scope).as_bytes(), &claim.signature)
-            {
-                return Ok(signing_key);
-            }
+        let is_signed = |head: &Parts, order| {
+            let canonical = CanonicalRequest::in_order(head, (query, order), &claim.signed_headers, payload_hash);
+            signing_key.verify(canonical.string_to_sign(claim.signed_at, &claim.scope).as_bytes(), &claim.signature)
+        };
+        let is_signed_in_any_order =
+            |sent: Parts| is_signed(&sent, ValueOrder::Sorted) || is_signed(&sent, ValueOrder::AsSent);
+        if is_signed(head, ValueOrder::AsSent)
+            || proxy::as_sent(head, &claim.signed_headers).into_iter().any(is_signed_in_any_order)
+        {
+            return Ok(signing_key);
         }
         Err(mismatch(claim, &string_to_sign, &canonical))
     }

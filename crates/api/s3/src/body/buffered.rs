@@ -1,4 +1,4 @@
-//! Buffering of whole request bodies (XML documents and forms) within a shared memory budget.
+//! Buffering of whole request bodies (XML documents, forms and archives) within a shared memory budget.
 //!
 //! A body is charged for the bytes that have arrived, not for its declared size. Its first few kilobytes are free, so
 //! small requests never wait for large ones. When the budget is exhausted, slow senders are rejected. One body at a
@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use env::Clock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -112,6 +113,20 @@ impl BufferedBody<'_> {
             return Err(ErrorCode::SlowDown.into());
         }
         Ok(())
+    }
+
+    /// Converts the body into shared bytes. Their memory stays reserved until the last of them is dropped.
+    pub(crate) fn into_bytes(self) -> Bytes {
+        struct Reservation(
+            Vec<u8>,
+            #[expect(dead_code, reason = "dropping releases them")] [Option<OwnedSemaphorePermit>; 2],
+        );
+        impl AsRef<[u8]> for Reservation {
+            fn as_ref(&self) -> &[u8] {
+                &self.0
+            }
+        }
+        Bytes::from_owner(Reservation(self.bytes, [self.memory, self.beyond]))
     }
 
     async fn grow(&mut self, size: usize) -> Result<()> {

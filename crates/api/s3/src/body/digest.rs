@@ -2,7 +2,7 @@
 
 use http::HeaderMap;
 use md5::{Digest, Md5};
-use store::{Body, checksum_of};
+use store::{Body, Checksum, checksum_of};
 use subtle::ConstantTimeEq;
 
 use crate::body::RequestBody;
@@ -30,8 +30,17 @@ pub(crate) fn check_required(headers: &HeaderMap, body: &mut RequestBody, conten
 ///
 /// `InvalidDigest` or `BadDigest` if one is wrong.
 pub(crate) fn check_declared(headers: &HeaderMap, body: &mut RequestBody, content: &[u8]) -> Result<()> {
+    check_with_trailer(headers, body.trailer(), content)
+}
+
+/// Like [`check_declared`], with the checksum in the `trailer` of the body.
+///
+/// # Errors
+///
+/// As [`check_declared`].
+pub(crate) fn check_with_trailer(headers: &HeaderMap, trailer: Option<Checksum>, content: &[u8]) -> Result<()> {
     check_md5(headers, content)?;
-    match checksum::header_value(headers)?.or_else(|| body.trailer()) {
+    match checksum::header_value(headers)?.or(trailer) {
         Some(declared) if checksum_of(declared.algorithm(), content).value() != declared.value() => {
             Err(checksum::unmatchable(declared.algorithm()))
         }

@@ -12,6 +12,7 @@ use store::BodyError;
 
 use super::limited_body::{self, FileStarted, LimitedBody};
 use crate::error::{Error, ErrorCode, Result};
+use crate::minio::refusal;
 use crate::target::{KEY_SIZE_MAX, check_key_size};
 
 /// The maximum total size of the field names and values before the file, as on AWS.
@@ -61,6 +62,7 @@ impl Fields {
         let mut size = 0;
         while let Some(mut field) = parts.next_field().await.map_err(failed)? {
             let name = field.name().unwrap_or_default().to_lowercase();
+            refusal::check_name(&name)?;
             if name == FILE {
                 file_started.set();
                 let mut fields = Self(fields);

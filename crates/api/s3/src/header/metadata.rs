@@ -42,6 +42,11 @@ pub(crate) const STORAGE_CLASS: &str = "x-amz-storage-class";
 /// The default storage class, which is omitted from response headers.
 const STORAGE_CLASS_DEFAULT: &str = "STANDARD";
 
+/// Returns whether the lower-case `name` is that of a standard header that is stored with an object.
+pub(crate) fn is_standard(name: &str) -> bool {
+    STANDARD.contains(&name)
+}
+
 /// Reads the standard headers that are stored with an object, such as `Content-Type`.
 ///
 /// # Errors

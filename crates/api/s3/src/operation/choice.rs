@@ -149,6 +149,7 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
         return operation.ok_or_else(|| ErrorCode::NotImplemented.into());
     }
     match method.as_str() {
+        "GET" if has("events") => Ok(Operation::ListenBucketNotification),
         "GET" if has("uploads") => Ok(Operation::ListMultipartUploads),
         "GET" if has("versions") => Ok(Operation::ListObjectVersions),
         "GET" => match query.get_non_empty("list-type") {

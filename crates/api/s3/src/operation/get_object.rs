@@ -4,6 +4,7 @@ use axum::body::Body;
 use http::header::{ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use iam::Action;
+use store::events::EventKind;
 use store::lifecycle::Facts;
 use store::{GetRequest, Object, ObjectReader, Selection};
 
@@ -46,6 +47,7 @@ pub(super) async fn get_object(frontend: &Frontend, request: Request) -> Result<
     let selection = Selection { object, range, part };
     let mut found = encode(frontend, &request, &wanted, &selection)?;
     restore_object::announce(frontend, (bucket, key), &selection.object, found.headers_mut()).await?;
+    frontend.store.events().note_read(bucket, EventKind::Get, key, &selection.object);
     *found.body_mut() = Body::from_stream(body);
     Ok(found)
 }
@@ -71,6 +73,7 @@ pub(super) async fn head_object(frontend: &Frontend, request: Request) -> Result
     };
     let mut found = encode(frontend, &request, &wanted, &selection)?;
     restore_object::announce(frontend, (bucket, key), &selection.object, found.headers_mut()).await?;
+    frontend.store.events().note_read(bucket, EventKind::Head, key, &selection.object);
     Ok(found)
 }
 

@@ -34,6 +34,7 @@ pub(super) async fn get_bucket_lifecycle_configuration(_: &Frontend, request: Re
 pub(super) async fn put_bucket_lifecycle_configuration(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let small_objects = small_objects(&request.headers)?;
     let mut document = bucket_configuration::read::<Lifecycle>(frontend, &mut request).await?;
+    frontend.store.require_level(document.level())?;
     frontend.store.buckets().check_transitions(request.found(), document.transition_classes()).await?;
     document.small_objects = small_objects;
     document.name_rules(|| {

@@ -14,6 +14,7 @@ use store::version::VersionName;
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
 use crate::header::{checksum, metadata};
+use crate::minio::listing::ListedMetadata;
 use crate::operation::acl::write_owner;
 use crate::operation::restore_object::ListedRestores;
 use crate::request::Request;
@@ -101,7 +102,7 @@ impl<'a> Listing<'a> {
         &self,
         document: &mut Writer,
         page: &'p ListPage,
-        restores: &ListedRestores<'p>,
+        (restores, metadata): (&ListedRestores<'p>, &ListedMetadata),
         owner: Option<&Account>,
     ) {
         for object in &page.objects {
@@ -109,6 +110,7 @@ impl<'a> Listing<'a> {
             document.text("Key", &self.name(&object.key));
             self.write_object(document, object, owner);
             restores.write(document, &object.key, None);
+            metadata.write(document, &object.key, None);
             document.close();
         }
         self.write_common_prefixes(document, &page.common_prefixes);
@@ -134,28 +136,30 @@ pub(super) async fn list_objects(frontend: &Frontend, request: Request) -> Resul
     }
     listing.write_request(&mut document, "MaxKeys");
     document.value("IsTruncated", page.next.is_some());
-    listing.write_page(&mut document, &page, &restores, Some(&owner));
+    listing.write_page(&mut document, &page, (&restores, &ListedMetadata::default()), Some(&owner));
     Ok(response::xml(document))
 }
 
 /// ListObjectsV2.
-pub(super) async fn list_objects_v2(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(super) async fn list_objects_v2(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let listing = Listing::decode(&request, "max-keys")?;
-    let start_after = request.query.get("start-after");
-    let token = request.query.get("continuation-token");
-    let after = match token.filter(|token| !token.is_empty()) {
-        Some(token) => decode_token(token)?,
-        None => start_after.unwrap_or_default().to_owned(),
+    let wanted = match request.query.get_non_empty("continuation-token") {
+        Some(token) => listing.request(&decode_token(token)?),
+        None => listing.request(request.query.get("start-after").unwrap_or_default()),
     };
     let fetches_owner = request.query.get("fetch-owner").is_some_and(|value| value.eq_ignore_ascii_case("true"));
 
-    let page = frontend.store.listings().objects(request.found(), &listing.request(&after)).await?;
+    let mut page = frontend.store.listings().objects(request.found(), &wanted).await?;
+    let listed = page.objects.iter_mut().map(|object| (object, None)).collect();
+    let metadata = ListedMetadata::read(frontend, &mut request, listed).await?;
     let restores = ListedRestores::read(frontend, (request.found(), &request.headers), current_versions(&page)).await?;
 
     let owner = match fetches_owner {
         true => Some(frontend.account(&request.access().bucket.owner).await?),
         false => None,
     };
+    let listing = Listing::decode(&request, "max-keys")?;
+    let (start_after, token) = (request.query.get("start-after"), request.query.get("continuation-token"));
     let mut document = Writer::new("ListBucketResult");
     document.text("Name", request.bucket());
     document.text("Prefix", &listing.name(listing.prefix));
@@ -171,7 +175,7 @@ pub(super) async fn list_objects_v2(frontend: &Frontend, request: Request) -> Re
     document.value("KeyCount", page.objects.len() + page.common_prefixes.len());
     listing.write_request(&mut document, "MaxKeys");
     document.value("IsTruncated", page.next.is_some());
-    listing.write_page(&mut document, &page, &restores, owner.as_ref());
+    listing.write_page(&mut document, &page, (&restores, &metadata), owner.as_ref());
     Ok(response::xml(document))
 }
 

@@ -8,6 +8,7 @@ use store::version::{ListVersionsRequest, Listed};
 
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
+use crate::minio::listing::ListedMetadata;
 use crate::operation::acl::write_owner;
 use crate::operation::list_objects::Listing;
 use crate::operation::restore_object::ListedRestores;
@@ -15,7 +16,7 @@ use crate::request::{Request, parse_version};
 use crate::response::{self, Response};
 
 /// Lists the versions and the delete markers of a bucket.
-pub(super) async fn list_object_versions(frontend: &Frontend, request: Request) -> Result<Response> {
+pub(super) async fn list_object_versions(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let listing = Listing::decode(&request, "max-keys")?;
     let key_marker = request.query.get("key-marker").unwrap_or_default();
     let version_marker = request.query.get_non_empty("version-id-marker");
@@ -27,7 +28,13 @@ pub(super) async fn list_object_versions(frontend: &Frontend, request: Request) 
         limit: usize::from(listing.limit),
     };
 
-    let page = frontend.store.listings().versions(request.found(), &list).await?;
+    let mut page = frontend.store.listings().versions(request.found(), &list).await?;
+    let objects = page.versions.iter_mut().filter_map(|listed| match listed {
+        Listed::Object { object, version, .. } => Some((object, Some(*version))),
+        Listed::Marker { .. } => None,
+    });
+    let objects = objects.collect();
+    let metadata = ListedMetadata::read(frontend, &mut request, objects).await?;
     let objects = page.versions.iter().filter_map(|listed| match listed {
         Listed::Object { object, version, .. } => Some((object, Some(*version))),
         Listed::Marker { .. } => None,
@@ -36,10 +43,12 @@ pub(super) async fn list_object_versions(frontend: &Frontend, request: Request) 
     let restores = ListedRestores::read(frontend, (request.found(), &request.headers), objects).await?;
 
     let owner = frontend.account(&request.access().bucket.owner).await?;
+    let listing = Listing::decode(&request, "max-keys")?;
+    let version_marker = request.query.get_non_empty("version-id-marker");
     let mut document = Writer::new("ListVersionsResult");
     document.text("Name", request.bucket());
     document.text("Prefix", &listing.name(listing.prefix));
-    document.text("KeyMarker", &listing.name(key_marker));
+    document.text("KeyMarker", &listing.name(&list.key_marker));
     document.text("VersionIdMarker", version_marker.unwrap_or_default());
     if let Some((next_key, next_version)) = &page.next {
         document.text("NextKeyMarker", &listing.name(next_key));
@@ -50,7 +59,7 @@ pub(super) async fn list_object_versions(frontend: &Frontend, request: Request) 
     listing.write_request(&mut document, "MaxKeys");
     document.value("IsTruncated", page.next.is_some());
     for version in &page.versions {
-        write_version(&mut document, &listing, version, &restores, &owner);
+        write_version(&mut document, &listing, version, (&restores, &metadata), &owner);
     }
     listing.write_common_prefixes(&mut document, &page.common_prefixes);
     Ok(response::xml(document))
@@ -69,7 +78,7 @@ fn write_version<'p>(
     document: &mut Writer,
     listing: &Listing<'_>,
     version: &'p Listed,
-    restores: &ListedRestores<'p>,
+    (restores, metadata): (&ListedRestores<'p>, &ListedMetadata),
     owner: &Account,
 ) {
     let (element, key, version_id, is_latest) = match version {
@@ -84,6 +93,7 @@ fn write_version<'p>(
         Listed::Object { object, .. } => {
             listing.write_object(document, object, Some(owner));
             restores.write(document, key, Some(*version_id));
+            metadata.write(document, key, Some(*version_id));
         }
         Listed::Marker { marker, .. } => {
             document.value("LastModified", timestamp::iso_8601(marker.modified));

@@ -49,11 +49,12 @@ use self::extension::{changes, export, fork, get_part, key_usage, receive, snaps
 use self::properties::{Authorizer, Endpoints, Subject};
 use crate::error::Result;
 use crate::frontend::Frontend;
+use crate::minio::{listen, snowball};
 use crate::request::Request;
 use crate::response::Response;
 
 pub(crate) use choice::Call;
-pub(crate) use preflight::{preflight, write as write_allowed};
+pub(crate) use preflight::{allow_cors, preflight};
 pub(crate) use properties::LogName;
 pub(crate) use upload::upload_id;
 
@@ -355,6 +356,10 @@ operations! {
         Policy, NameOnly, Accelerated, Resource("BUCKET_MERGE");
     ListKeyUsage => key_usage::list_key_usage, GetEncryptionConfiguration,
         OperatorOnly, NameOnly, Accelerated, Resource("KEY_USAGE");
+    ListenBucketNotification => listen::listen_bucket_notification, ListenBucketNotification,
+        Policy, NameOnly, Accelerated, Resource("EVENTS");
+    PutObjectExtract => snowball::put_object_extract, PutObject,
+        Handler, NameOnly, Accelerated, Resource("ARCHIVE");
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ pub(super) async fn get_object_attributes(frontend: &Frontend, request: Request)
     let (bucket, key, limit) = (request.found(), request.key(), usize::from(page.limit));
     let attributes = frontend.store.object_attributes(bucket, key, version, page.marker, limit).await?;
     frontend.store.keys().check_customer_key(&attributes.object, customer_key.as_ref()).await?;
+    frontend.store.events().note_read(bucket, store::events::EventKind::GetAttributes, key, &attributes.object);
 
     let mut found = response::xml(encode(&attributes, &wanted, page));
     response::set(found.headers_mut(), LAST_MODIFIED, &timestamp::http_date(attributes.object.modified));

@@ -6,6 +6,7 @@ use s3_wire::timestamp;
 use s3_wire::xml::{Element, Writer};
 use store::Object;
 use store::bucket::{BucketLock, DefaultRetention, RetentionPeriod};
+use store::events::EventKind;
 use store::object::{Governance, LegalHold, Retention};
 
 use crate::body::digest;
@@ -75,7 +76,7 @@ fn read_count(text: &str, max: u32) -> Result<u32> {
 
 /// GetObjectRetention.
 pub(super) async fn get_object_retention(frontend: &Frontend, request: Request) -> Result<Response> {
-    let object = find(frontend, request).await?;
+    let object = find(frontend, request, EventKind::GetRetention).await?;
     let Retention { mode, until } = object.lock.retention.ok_or(ErrorCode::NoSuchObjectLockConfiguration)?;
     let mut document = Writer::new("Retention");
     document.text("Mode", lock::mode_name(mode));
@@ -114,7 +115,7 @@ pub(super) async fn put_object_retention(frontend: &Frontend, mut request: Reque
 
 /// GetObjectLegalHold.
 pub(super) async fn get_object_legal_hold(frontend: &Frontend, request: Request) -> Result<Response> {
-    let object = find(frontend, request).await?;
+    let object = find(frontend, request, EventKind::GetLegalHold).await?;
     let hold = object.lock.hold.ok_or(ErrorCode::NoSuchObjectLockConfiguration)?;
     let mut document = Writer::new("LegalHold");
     document.text("Status", lock::hold_name(hold));
@@ -155,9 +156,11 @@ fn require_lock(request: &Request) -> Result<()> {
     if request.access().bucket.lock.is_some() { Ok(()) } else { Err(store::Error::NoObjectLock.into()) }
 }
 
-async fn find(frontend: &Frontend, request: Request) -> Result<Object> {
+async fn find(frontend: &Frontend, request: Request, read: EventKind) -> Result<Object> {
     require_lock(&request)?;
-    Ok(frontend.store.head_object(request.found(), request.key(), request.version()?).await?)
+    let object = frontend.store.head_object(request.found(), request.key(), request.version()?).await?;
+    frontend.store.events().note_read(request.found(), read, request.key(), &object);
+    Ok(object)
 }
 
 /// Determines whether `request` bypasses governance-mode retention. It must both request this and have permission.

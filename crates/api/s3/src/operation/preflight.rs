@@ -7,15 +7,17 @@ use http::header::{
     ORIGIN, VARY,
 };
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 
 use crate::access_log::RequestContext;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::response::{self, Response};
+use crate::settings::Settings;
 use crate::target::Target;
 
-/// Responds to a preflight request. It has no credentials, so only the bucket's CORS rules apply.
+/// Responds to a preflight request. It has no credentials, so only the bucket's CORS rules apply. Without
+/// rules, the origins of the server do.
 ///
 /// # Errors
 ///
@@ -33,19 +35,10 @@ pub(crate) async fn preflight(
         return Err(Error::with_message(ErrorCode::BadRequest, "Invalid Access-Control-Request-Method: null"));
     }
     let request = CorsRequest::of(&head.headers, &head.method).ok_or(ErrorCode::BadRequest)?;
-    let Some(bucket) = target.bucket() else { return Err(ErrorCode::AccessForbidden.into()) };
-    let access = frontend.bucket_access(bucket).await.map_err(|error| match error.code() {
-        ErrorCode::NoSuchBucket => Error::with_message(ErrorCode::AccessForbidden, "CORSResponse: Bucket not found"),
-        _ => error,
-    })?;
-    context.bucket(&access);
-    let cors = access.settings.cors.as_ref().ok_or(ErrorCode::AccessForbidden)?;
-    let allowed = cors.allow(&request).ok_or_else(|| {
-        let message = "CORSResponse: This CORS request is not allowed. This is usually because the evalution of \
-                       Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are \
-                       not whitelisted by the resource's CORS spec.";
-        Error::with_message(ErrorCode::AccessForbidden, message)
-    })?;
+    let allowed = match allowed_by_bucket(frontend, target, context, &request).await? {
+        Ok(allowed) => allowed,
+        Err(no_rules) => request.allowed_from(&frontend.config.cors_origins).ok_or(no_rules)?,
+    };
     let mut response = response::empty(StatusCode::OK);
     if !request.headers.is_empty() {
         set(response.headers_mut(), ACCESS_CONTROL_ALLOW_HEADERS, &request.headers.join(", ").to_ascii_lowercase());
@@ -54,8 +47,53 @@ pub(crate) async fn preflight(
     Ok(response)
 }
 
+/// Evaluates the CORS rules of the addressed bucket. The inner error means that there are none.
+async fn allowed_by_bucket(
+    frontend: &Frontend,
+    target: &Target,
+    context: &RequestContext,
+    request: &CorsRequest<'_>,
+) -> Result<Result<Allowed>> {
+    let Some(bucket) = target.bucket() else { return Ok(Err(ErrorCode::AccessForbidden.into())) };
+    let access = match frontend.bucket_access(bucket).await {
+        Err(error) if error.code() == ErrorCode::NoSuchBucket => {
+            return Ok(Err(Error::with_message(ErrorCode::AccessForbidden, "CORSResponse: Bucket not found")));
+        }
+        access => access?,
+    };
+    context.bucket(&access);
+    let Some(cors) = &access.settings.cors else { return Ok(Err(ErrorCode::AccessForbidden.into())) };
+    cors.allow(request).map(Ok).ok_or_else(|| {
+        let message = "CORSResponse: This CORS request is not allowed. This is usually because the evalution of \
+                       Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are \
+                       not whitelisted by the resource's CORS spec.";
+        Error::with_message(ErrorCode::AccessForbidden, message)
+    })
+}
+
+/// Adds the CORS headers to a `response` if the request is allowed. `settings` are those of its bucket, if it has one.
+pub(crate) fn allow_cors(
+    frontend: &Frontend,
+    (method, sent): (&Method, &HeaderMap),
+    settings: Option<&Settings>,
+    response: &mut HeaderMap,
+) {
+    let Some(request) = CorsRequest::of(sent, method) else { return };
+    let allowed = match settings.and_then(|settings| settings.cors.as_ref()) {
+        Some(cors) => cors.allow(&request),
+        // Each header is named, because a browser does not treat `*` as a wildcard in a request with credentials.
+        None => request.allowed_from(&frontend.config.cors_origins).map(|allowed| Allowed {
+            exposed: Some(Vec::from_iter(response.keys().map(HeaderName::as_str)).join(", ")),
+            ..allowed
+        }),
+    };
+    if let Some(allowed) = allowed {
+        write(response, &allowed);
+    }
+}
+
 /// Writes the CORS response headers.
-pub(crate) fn write(headers: &mut HeaderMap, allowed: &Allowed) {
+fn write(headers: &mut HeaderMap, allowed: &Allowed) {
     set(headers, ACCESS_CONTROL_ALLOW_ORIGIN, &allowed.origin);
     set(headers, ACCESS_CONTROL_ALLOW_METHODS, &allowed.methods);
     if let Some(exposed) = &allowed.exposed {

@@ -124,6 +124,8 @@ ReadChanges Resource("BUCKET_CHANGES")
 RestoreBucket Resource("BUCKET_RESTORE")
 MergeBucket Resource("BUCKET_MERGE")
 ListKeyUsage Resource("KEY_USAGE") needs_operator
+ListenBucketNotification Resource("EVENTS")
+PutObjectExtract Resource("ARCHIVE") asks_itself
 "#;
 
 /// Returns the operation's name, its name in access logs, and the properties that it has.

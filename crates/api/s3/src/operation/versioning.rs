@@ -47,6 +47,12 @@ pub(super) async fn put_bucket_versioning(frontend: &Frontend, mut request: Requ
 
 pub(super) fn read_configuration(body: &[u8]) -> Result<Versioning> {
     let configuration = Element::parse(body, "VersioningConfiguration")?;
+    let excludes_folders = configuration.child_text("ExcludeFolders")?.is_some_and(|text| text.trim() == "true");
+    if excludes_folders || configuration.children("ExcludedPrefixes").any(|prefixes| !prefixes.is_empty()) {
+        let message = "MinIO's ExcludedPrefixes and ExcludeFolders are not supported: versioning applies to all keys. \
+                       A lifecycle rule can expire the noncurrent versions below a prefix";
+        return Err(Error::with_message(ErrorCode::NotImplemented, message));
+    }
     match configuration.child_text("MfaDelete")?.map(str::trim) {
         None | Some("Disabled") => {}
         // Refuse to enable MFA Delete. This server has no MFA devices, so no code can be valid.

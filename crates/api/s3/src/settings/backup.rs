@@ -69,6 +69,7 @@ pub(super) fn lock((is_compliance, counts_years, count): (bool, bool, u32)) -> B
 /// Transitions may lead to classes that are not defined, because a restore must not fail at its end in a new cluster.
 /// The data of such a class stays in the pool of `STANDARD`.
 pub(super) async fn set_lifecycle(frontend: &Frontend, bucket: &Bucket, document: &Lifecycle) -> Result<()> {
+    frontend.store.require_level(document.level())?;
     if !document.transition_classes().is_empty() {
         frontend.store.buckets().check_allows_transitions(bucket)?;
     }

@@ -124,6 +124,7 @@ actions! {
         ListBucket "s3:ListBucket",
         ListBucketMultipartUploads "s3:ListBucketMultipartUploads",
         ListBucketVersions "s3:ListBucketVersions",
+        ListenBucketNotification "s3:ListenBucketNotification",
         ListTagsForResource "s3:ListTagsForResource",
         LockSnapshot "stonecrop:LockSnapshot",
         MergeBucket "stonecrop:MergeBucket",

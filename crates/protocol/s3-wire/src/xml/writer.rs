@@ -70,6 +70,19 @@ impl Writer {
         self.tag("</", name);
     }
 
+    /// Writes an element whose name comes from a client, and starts with a letter. A character that is not safe in a
+    /// name is written as `_xHHHH_`, as in SQL/XML.
+    pub fn text_named_by_client(&mut self, name: &str, text: &str) {
+        let escape = |character: char| match character {
+            'a'..='z' | 'A'..='Z' | '0'..='9' | '-' | '_' | '.' => character.to_string(),
+            _ => format!("_x{:04X}_", u32::from(character)),
+        };
+        let name: String = name.chars().map(escape).collect();
+        self.raw(format_args!("<{name}>"));
+        self.escaped(text);
+        self.raw(format_args!("</{name}>"));
+    }
+
     /// Writes an element that holds a number or another value without special characters.
     pub fn value(&mut self, name: &'static str, value: impl Display) {
         self.tag("<", name);

@@ -1,11 +1,13 @@
 //! The lifecycle rules of a bucket.
 
+mod elements;
 mod transition;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use env::UnixMillis;
+use meta::level::{self, FeatureLevel};
 use meta::lifecycle::{DAY_MILLIS, Expiration, Facts, Filter, LifecycleRule, Noncurrent};
 use meta::record::{LIFECYCLE_DOCUMENT, StorageClass};
 use s3_wire::timestamp;
@@ -122,6 +124,12 @@ impl Lifecycle {
         current.chain(noncurrent).collect()
     }
 
+    /// Returns the lowest feature level at which every node can parse the document, apart from its transitions.
+    pub fn level(&self) -> FeatureLevel {
+        let is_counted = |rule: &Rule| rule.rule.noncurrent.is_some_and(|noncurrent| noncurrent.days == 0);
+        if self.rules.iter().any(is_counted) { level::COUNTED_VERSIONS } else { level::FIRST }
+    }
+
     /// Returns the expiration time of an object that was written at `modified`, and the ID of the rule.
     pub fn expires(&self, object: &Facts<'_>, modified: UnixMillis) -> Option<(UnixMillis, &str)> {
         self.first(|rule| rule.expires(object, modified, DAY_MILLIS))
@@ -167,6 +175,7 @@ impl Document for Lifecycle {
 
 impl Rule {
     fn parse(element: &Element) -> Result<Self> {
+        elements::check(element)?;
         let id = element.child_text("ID")?.map(str::to_owned).filter(|id| !id.is_empty());
         if let Some(id) = id.as_ref().filter(|id| ID_LENGTH_MAX < id.chars().count()) {
             return Err(invalid("ID length should not exceed allowed limit of 255", "ID", id));
@@ -249,7 +258,10 @@ impl Rule {
         }
         if let Some(noncurrent) = noncurrent {
             document.open("NoncurrentVersionExpiration");
-            write_noncurrent(*noncurrent, document);
+            match noncurrent {
+                Noncurrent { days: 0, keep } => document.value("NewerNoncurrentVersions", keep),
+                noncurrent => write_noncurrent(*noncurrent, document),
+            }
             document.close();
         }
         if let Some(days) = abort_days {
@@ -345,10 +357,15 @@ fn parse_expiration(element: &Element) -> Result<Option<Expiration>> {
     })
 }
 
+/// Parses a `NoncurrentVersionExpiration` element. As in MinIO, a number of versions needs no number of days.
 fn parse_noncurrent(element: &Element) -> Result<Noncurrent> {
-    let days = element.child_text("NoncurrentDays")?.ok_or(ErrorCode::MalformedXml)?;
     let keep = parse_keep(element)?;
-    Ok(Noncurrent { days: parse_days(days, "NoncurrentDays")?, keep })
+    let days = match element.child_text("NoncurrentDays")? {
+        None if 0 < keep => 0,
+        None => return Err(ErrorCode::MalformedXml.into()),
+        Some(days) => parse_days(days, "NoncurrentDays")?,
+    };
+    Ok(Noncurrent { days, keep })
 }
 
 /// Parses the `NewerNoncurrentVersions` of an action. Returns 0 if it has none.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::draft::{Decision, Draft};
 use super::queue;
-use crate::command::{Command, ObjectDetail, ReceiveVersion, Received, Transfer};
+use crate::command::{Command, ObjectDetail, ObjectRead, ReceiveVersion, Received, Transfer};
 use crate::keys;
 use crate::record::{
     BucketRecord, Consumers, Current, Event, EventKind, EventObject, EventSource, ObjectRecord, PartRecord, Position,
@@ -133,13 +133,25 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     Ok(())
 }
 
+/// Enqueues the events of `reads`.
+pub(super) fn report_reads(draft: &mut Draft<'_>, bucket: BucketId, reads: &[ObjectRead]) -> Decision<()> {
+    let (record, consumers) = (draft.require_bucket(bucket)?, queue::consumers(draft, bucket)?);
+    for (read, number) in reads.iter().zip(0..) {
+        let mut event = new(read.kind, &read.key, read.object.clone(), Current::Unchanged);
+        event.source = EventSource { requester: read.requester.clone(), ..source(draft, &record) };
+        enqueue(draft, bucket, &consumers, Position { time: draft.now(), number }, &event);
+    }
+    Ok(())
+}
+
 /// Returns the time, bucket and requester of the command, for its events.
 pub(super) fn source(draft: &Draft<'_>, BucketRecord { name, owner, region, .. }: &BucketRecord) -> EventSource {
     let requester = draft.cause.map(|cause| cause.requester.clone());
     EventSource { time: draft.date(), bucket: name.clone(), owner: owner.clone(), region: region.clone(), requester }
 }
 
-/// Puts an event into the feed, and once into the queue of each target for which a rule selects it.
+/// Puts an event into the queues of the bucket that record its kind, and once into the queue of each target for which
+/// a rule selects it.
 pub(super) fn enqueue(draft: &mut Draft<'_>, bucket: BucketId, consumers: &Consumers, at: Position, event: &Event) {
     let mut put = |queue, rule: &str, is_minio| {
         let mut event = Event { rule: rule.to_owned(), is_minio, ..event.clone() };
@@ -149,11 +161,16 @@ pub(super) fn enqueue(draft: &mut Draft<'_>, bucket: BucketId, consumers: &Consu
         }
         draft.put(TreeId::Events, keys::event(&queue, at), &event);
     };
-    if consumers.has_feed {
+    if consumers.has_feed && event.kind.bit() & EventKind::READS == 0 {
         put(Queue::Feed(bucket), "", false);
     }
+    if consumers.listened & event.kind.bit() != 0 {
+        put(Queue::Listeners(bucket), "", true);
+    }
     let mut served = BTreeSet::new();
-    for rule in consumers.rules.iter().filter(|rule| rule.selects(event) && served.insert(&rule.target)) {
+    for rule in
+        consumers.rules.iter().filter(|rule| rule.selects(event.kind, &event.key) && served.insert(&rule.target))
+    {
         put(Queue::Target(rule.target.clone()), &rule.id, rule.is_minio);
     }
 }

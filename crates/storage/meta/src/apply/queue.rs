@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::bucket::{check_size, put_configuration};
 use super::draft::{Decision, Draft};
-use super::restore_events;
+use super::{event, restore_events};
 use crate::command::{EVENT_STEP_MAX, QueueCommand};
 use crate::error::Result;
 use crate::outcome::{Refusal, Reply};
@@ -17,11 +17,24 @@ use crate::{keys, query};
 pub(super) fn apply(draft: &mut Draft<'_>, command: &QueueCommand) -> Decision<Reply> {
     match command {
         QueueCommand::SetRules { bucket, document, rules } => set_rules(draft, *bucket, document, rules)?,
-        QueueCommand::OpenFeed(bucket) => open_feed(draft, *bucket)?,
-        QueueCommand::CloseFeed { bucket, renewed } => close_feed(draft, *bucket, *renewed)?,
+        QueueCommand::OpenFeed(bucket) => {
+            change_consumers(draft, *bucket, |consumers| consumers.has_feed = true)?;
+            renew(draft, &Queue::Feed(*bucket))?;
+        }
+        QueueCommand::CloseFeed { bucket, renewed } => {
+            close(draft, &Queue::Feed(*bucket), *renewed, |consumers| consumers.has_feed = false)?;
+        }
         QueueCommand::Trim { queue, through } => trim(draft, queue, *through)?,
         QueueCommand::SetError { target, error } => set_error(draft, target, error)?,
         QueueCommand::ExpandRestore { time, limit } => restore_events::expand(draft, *time, *limit)?,
+        QueueCommand::Listen { bucket, kinds } => {
+            change_consumers(draft, *bucket, |consumers| consumers.listened |= kinds)?;
+            renew(draft, &Queue::Listeners(*bucket))?;
+        }
+        QueueCommand::StopListening { bucket, renewed } => {
+            close(draft, &Queue::Listeners(*bucket), *renewed, |consumers| consumers.listened = 0)?;
+        }
+        QueueCommand::ReportReads { bucket, reads } => event::report_reads(draft, *bucket, reads)?,
     }
     Ok(Reply::Done)
 }
@@ -33,7 +46,7 @@ pub(super) fn consumers(draft: &Draft<'_>, bucket: BucketId) -> Result<Consumers
 fn change_consumers(draft: &mut Draft<'_>, bucket: BucketId, change: impl FnOnce(&mut Consumers)) -> Decision<()> {
     let (record, mut consumers) = (draft.require_bucket(bucket)?, consumers(draft, bucket)?);
     change(&mut consumers);
-    let has_consumers = consumers.has_feed || !consumers.rules.is_empty();
+    let has_consumers = consumers.has_feed || consumers.listened != 0 || !consumers.rules.is_empty();
     draft.put(TreeId::Catalog, keys::configuration(bucket, CONSUMERS), &consumers);
     draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { has_consumers, ..record });
     Ok(())
@@ -52,22 +65,25 @@ fn set_rules(draft: &mut Draft<'_>, bucket: BucketId, document: &[u8], rules: &[
     Ok(())
 }
 
-fn open_feed(draft: &mut Draft<'_>, bucket: BucketId) -> Decision<()> {
-    change_consumers(draft, bucket, |consumers| consumers.has_feed = true)?;
-    let key = keys::queue(&Queue::Feed(bucket));
+/// Opens or renews the queue of a bucket.
+fn renew(draft: &mut Draft<'_>, queue: &Queue) -> Decision<()> {
+    let key = keys::queue(queue);
     let head: QueueHead = draft.read(TreeId::Events, &key)?.unwrap_or_default();
     let begun = if head.renewed.is_some() { head.begun } else { draft.now() };
     draft.put(TreeId::Events, key, &QueueHead { begun, renewed: Some(draft.date()), ..head });
     Ok(())
 }
 
-fn close_feed(draft: &mut Draft<'_>, bucket: BucketId, renewed: Hlc) -> Decision<()> {
-    let key = keys::queue(&Queue::Feed(bucket));
+/// Closes the queue of a bucket unless it was renewed after `renewed`. `leave` removes it from the bucket's consumers.
+fn close(draft: &mut Draft<'_>, queue: &Queue, renewed: Hlc, leave: impl FnOnce(&mut Consumers)) -> Decision<()> {
+    let key = keys::queue(queue);
     let head: Option<QueueHead> = draft.read(TreeId::Events, &key)?;
     let head = head.filter(|head| head.renewed == Some(renewed)).ok_or(Refusal::NotDue)?;
     draft.put(TreeId::Events, key, &QueueHead { renewed: None, ..head });
-    if query::bucket_by_id(draft.view(), bucket)?.is_some() {
-        change_consumers(draft, bucket, |consumers| consumers.has_feed = false)?;
+    if let Some(bucket) = queue.bucket()
+        && query::bucket_by_id(draft.view(), bucket)?.is_some()
+    {
+        change_consumers(draft, bucket, leave)?;
     }
     Ok(())
 }
@@ -79,7 +95,7 @@ fn trim(draft: &mut Draft<'_>, queue: &Queue, through: Position) -> Result<()> {
         draft.remove(TreeId::Events, key);
         (head.trimmed, head.error) = (position, None);
     }
-    let has_ended = matches!(queue, Queue::Feed(_))
+    let has_ended = queue.bucket().is_some()
         && head.renewed.is_none()
         && query::horizon(draft.view(), queue)?.is_none()
         && query::events(draft.view(), queue, head.trimmed, 1)?.is_empty();

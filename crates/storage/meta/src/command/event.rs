@@ -7,7 +7,7 @@ use super::{
     DeleteVersion, PutAnnotated, PutAnnotation, PutObject, PutPart, PutReplica, RenameObject, RestoreBucket,
     RestoreObject, SetObjectDetail,
 };
-use crate::record::{Hlc, NotificationRule, Position, Queue, Requester};
+use crate::record::{EventKind, EventObject, Hlc, NotificationRule, Position, Queue, Requester};
 use crate::view::BucketId;
 
 /// Maximum number of events that one command removes, and of keys that it compares.
@@ -55,6 +55,40 @@ pub enum QueueCommand {
         /// Maximum number of differing keys to process.
         limit: u16,
     },
+    /// Opens or renews the queue of a bucket's listeners.
+    Listen {
+        /// The bucket.
+        bucket: BucketId,
+        /// The [bits](EventKind::bit) of the event kinds that the queue records from now on, beside its present ones.
+        kinds: u64,
+    },
+    /// Closes the queue of a bucket's listeners.
+    StopListening {
+        /// The bucket. It may have been deleted.
+        bucket: BucketId,
+        /// The queue's renewal time as the proposer read it. A queue that was renewed since then stays open.
+        renewed: Hlc,
+    },
+    /// Enqueues the events of reads that a node has served.
+    ReportReads {
+        /// The bucket.
+        bucket: BucketId,
+        /// The reads, in the order in which they were served.
+        reads: Vec<ObjectRead>,
+    },
+}
+
+/// A request that has read an object or its attributes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectRead {
+    /// The kind of the request, one of [`EventKind::READS`].
+    pub kind: EventKind,
+    /// The object key.
+    pub key: String,
+    /// The version that was read.
+    pub object: EventObject,
+    /// The sender of the request, if it is known.
+    pub requester: Option<Requester>,
 }
 
 /// The details of the originating request that events report.

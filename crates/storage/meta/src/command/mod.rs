@@ -33,7 +33,7 @@ pub use self::bucket::{
 pub use self::bundle::{BeginBundling, BundleBodies, PackBundle, RestoreMember, RetireMembers};
 pub use self::class::{ClassChange, DropPool, FreeLayouts, SealPool, SetClass, SetPoolTable, SwitchLayout};
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
-pub use self::event::{Cause, Caused, EVENT_STEP_MAX, QueueCommand, Transfer};
+pub use self::event::{Cause, Caused, EVENT_STEP_MAX, ObjectRead, QueueCommand, Transfer};
 pub use self::internal::{
     AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, RepairDone, RepairedStripe, ReportMissing,
     SetDocument, SetDocuments, SetTable, UnpinWrite,

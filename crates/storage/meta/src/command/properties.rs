@@ -5,9 +5,9 @@
 
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
 use crate::level::{
-    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES,
+    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, LISTENERS, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES,
 };
-use crate::record::{EventKind, WriteId};
+use crate::record::{EventKind, Queue, WriteId};
 use crate::view::BucketId;
 
 /// The rules for one kind of command: one row of the table in [`properties`].
@@ -240,6 +240,10 @@ fn properties(command: &Command) -> Properties<'_> {
         // Events.
         C::Queue(Q::SetRules { .. } | Q::SetError { .. }) =>
             (EVENTS,        Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::Queue(Q::Listen { .. } | Q::StopListening { .. } | Q::Trim { queue: Queue::Listeners(_), .. }) =>
+            (LISTENERS,     Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::Queue(Q::ReportReads { .. }) =>
+            (LISTENERS,     Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::Queue(Q::OpenFeed(_) | Q::CloseFeed { .. } | Q::Trim { .. }) =>
             (EVENTS,        Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::Queue(Q::ExpandRestore { .. }) =>

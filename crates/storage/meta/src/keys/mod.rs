@@ -24,7 +24,9 @@ pub(crate) use self::catalog::{
 pub(crate) use self::class::{
     CLASSES, POOLS, class, deletion, deletions, parse_class, parse_deletion, parse_pool, pool,
 };
-pub(crate) use self::events::{FEEDS, PENDING_RESTORES, TARGET_QUEUES, event, parse_queue, pending_restore, queue};
+pub(crate) use self::events::{
+    FEEDS, LISTENER_QUEUES, PENDING_RESTORES, TARGET_QUEUES, event, parse_queue, pending_restore, queue,
+};
 pub(crate) use self::internal::{
     STATE_KEY, document, draining, draining_buckets, due, dues, fence, fences, forward, forwards, lifecycle,
     lifecycles, parse_document, parse_draining, parse_due, parse_forward, parse_lifecycle, parse_pinned, parse_repair,

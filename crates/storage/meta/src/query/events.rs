@@ -6,10 +6,11 @@ use bytes::Bytes;
 
 use super::scan;
 use crate::codec::read_whole;
+use crate::command::ObjectRead;
 use crate::error::{Error, Result};
 use crate::keys;
-use crate::record::{Event, Hlc, PendingRestore, Position, Queue, QueueHead, StateRecord};
-use crate::view::{TreeId, View, decode, read};
+use crate::record::{CONSUMERS, Consumers, Event, Hlc, PendingRestore, Position, Queue, QueueHead, StateRecord};
+use crate::view::{BucketId, TreeId, View, decode, read};
 
 /// Returns the state of an event queue; `None` if the queue does not exist.
 ///
@@ -29,13 +30,37 @@ pub fn target_queues(view: &dyn View) -> Result<Vec<(Queue, QueueHead)>> {
     heads(view, keys::TARGET_QUEUES)
 }
 
-/// Returns the change feeds of all buckets, including closed ones.
+/// Returns the change feeds and the listeners' queues of all buckets, including closed ones.
 ///
 /// # Errors
 ///
 /// As [`queue_head`].
 pub fn feeds(view: &dyn View) -> Result<Vec<(Queue, QueueHead)>> {
-    heads(view, keys::FEEDS)
+    Ok([heads(view, keys::FEEDS)?, heads(view, keys::LISTENER_QUEUES)?].concat())
+}
+
+/// Returns the bits of the event kinds that the queue of a bucket's listeners records.
+///
+/// # Errors
+///
+/// As [`queue_head`].
+pub fn listened_kinds(view: &dyn View, bucket: BucketId) -> Result<u64> {
+    Ok(consumers(view, bucket)?.listened)
+}
+
+/// Returns those `reads` of a bucket that a rule or a listener selects.
+///
+/// # Errors
+///
+/// As [`queue_head`].
+pub fn wanted_reads(view: &dyn View, bucket: BucketId, mut reads: Vec<ObjectRead>) -> Result<Vec<ObjectRead>> {
+    let consumers = consumers(view, bucket)?;
+    reads.retain(|read| consumers.want_read(read.kind, &read.key));
+    Ok(reads)
+}
+
+fn consumers(view: &dyn View, bucket: BucketId) -> Result<Consumers> {
+    Ok(read(view, TreeId::Catalog, &keys::configuration(bucket, CONSUMERS))?.unwrap_or_default())
 }
 
 /// Returns up to `limit` events after `after`, in order. The result stops where a pending restore has yet to insert its

@@ -46,7 +46,9 @@ pub(crate) use bundle::{is_unbundled, waiting_member};
 pub use changes::{ChangePage, ChangedKey, KeySelection, changed_keys, differ, is_same_key};
 pub use class::{Classes, classes, pool_table};
 pub(crate) use events::{entries, horizon};
-pub use events::{event_count, events, feeds, present, queue_head, target_queues, unexpanded_restores};
+pub use events::{
+    event_count, events, feeds, listened_kinds, present, queue_head, target_queues, unexpanded_restores, wanted_reads,
+};
 pub use internal::{
     RepairEntry, are_manifests_gathered, document, documents, group_fence, intent_epochs, is_blank, is_referenced,
     last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, retired_segments, segment_of,

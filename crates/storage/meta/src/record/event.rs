@@ -13,7 +13,7 @@ use crate::error::CodecError;
 macro_rules! event_kinds {
     ($($number:literal $variant:ident $name:literal,)*) => {
         /// The type of an event.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub enum EventKind { $(#[doc = concat!("`s3:", $name, "`.")] $variant = $number,)* }
 
         impl EventKind {
@@ -50,9 +50,17 @@ event_kinds! {
     18 Transition "LifecycleTransition",
     19 RestorePost "ObjectRestore:Post",
     20 RestoreCompleted "ObjectRestore:Completed",
+    21 Get "ObjectAccessed:Get",
+    22 Head "ObjectAccessed:Head",
+    23 GetAttributes "ObjectAccessed:Attributes",
+    24 GetRetention "ObjectAccessed:GetRetention",
+    25 GetLegalHold "ObjectAccessed:GetLegalHold",
 }
 
 impl EventKind {
+    /// The [bits](EventKind::bit) of the kinds that report a read.
+    pub const READS: u64 = (1 << (Self::GetLegalHold as u8 + 1)) - (1 << Self::Get as u8);
+
     /// Returns the event name in MinIO, which reports changes of tags and locks as creations, and expirations as
     /// removals.
     pub fn minio_name(self) -> &'static str {
@@ -94,7 +102,7 @@ pub struct Event {
 }
 
 /// The version or part that an event describes. For a removal, only the identifiers are set.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventObject {
     /// The version id; `None` in an unversioned bucket.
     pub version: Option<VersionName>,

@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigurationKind, Event, EventSource, Hlc, Record, UnknownFields};
+use super::{ConfigurationKind, EventKind, EventSource, Hlc, Record, UnknownFields};
 use crate::codec::{FieldReader, FieldWriter, Input, Value, write_varint};
 use crate::error::CodecError;
 use crate::view::BucketId;
@@ -22,6 +22,18 @@ pub enum Queue {
     Target(String),
     /// The change feed of a bucket.
     Feed(BucketId),
+    /// The recent events of a bucket for the clients that listen to it.
+    Listeners(BucketId),
+}
+
+impl Queue {
+    /// Returns the bucket of a queue that stays open only while its readers renew it.
+    pub fn bucket(&self) -> Option<BucketId> {
+        match self {
+            Self::Target(_) => None,
+            Self::Feed(bucket) | Self::Listeners(bucket) => Some(*bucket),
+        }
+    }
 }
 
 /// The position of an event in the total order of the cluster's events: S3's `sequencer`.
@@ -59,9 +71,9 @@ impl fmt::Display for Position {
 pub struct QueueHead {
     /// The position of the last event that was removed from the queue.
     pub trimmed: Position,
-    /// For a change feed: the time of the command since which it has recorded every change.
+    /// For the queue of a bucket: the time of the command since which it has recorded events.
     pub begun: Hlc,
-    /// For a change feed: when a reader last renewed it; `None` once it is closed.
+    /// For the queue of a bucket: when a reader last renewed it; `None` once it is closed.
     pub renewed: Option<Hlc>,
     /// For a notification target's queue: the error of the last delivery attempt.
     pub error: Option<String>,
@@ -80,14 +92,15 @@ pub struct NotificationRule {
     pub prefix: String,
     /// The suffix that a key must have for the rule to select its events.
     pub suffix: String,
-    /// The event kinds that the rule selects, as a set of [bits](super::EventKind::bit).
+    /// The event kinds that the rule selects, as a set of [bits](EventKind::bit).
     pub kinds: u64,
     /// Whether the rule specifies the target by a MinIO ARN, and so expects MinIO's event names.
     pub is_minio: bool,
 }
 
 impl NotificationRule {
-    pub(crate) fn selects(&self, Event { kind, key, .. }: &Event) -> bool {
+    /// Returns whether the rule selects an event of `kind` for `key`.
+    pub fn selects(&self, kind: EventKind, key: &str) -> bool {
         self.kinds & kind.bit() != 0 && key.starts_with(&self.prefix) && key.ends_with(&self.suffix)
     }
 }
@@ -97,7 +110,16 @@ impl NotificationRule {
 pub(crate) struct Consumers {
     pub(crate) rules: Vec<NotificationRule>,
     pub(crate) has_feed: bool,
+    /// The bits of the event kinds that listeners have requested since their queue was opened.
+    pub(crate) listened: u64,
     pub(crate) unknown: UnknownFields,
+}
+
+impl Consumers {
+    /// Returns whether a listener or a rule wants the read of `key`. A change feed has no reads.
+    pub(crate) fn want_read(&self, kind: EventKind, key: &str) -> bool {
+        self.listened & kind.bit() != 0 || self.rules.iter().any(|rule| rule.selects(kind, key))
+    }
 }
 
 /// A restore of a whole bucket, whose events are not all in their queues yet.
@@ -124,6 +146,7 @@ impl PendingRestore {
         match queue {
             Queue::Target(target) => self.consumers.rules.iter().any(|rule| rule.target == *target),
             Queue::Feed(bucket) => self.consumers.has_feed && self.bucket == *bucket,
+            Queue::Listeners(bucket) => self.consumers.listened != 0 && self.bucket == *bucket,
         }
     }
 }
@@ -154,12 +177,17 @@ impl Record for Consumers {
         let mut fields = FieldWriter::new();
         fields.value(0, &self.rules);
         fields.flag(1, self.has_feed);
+        fields.option(2, Some(&self.listened).filter(|kinds| **kinds != 0));
         fields.finish(Self::KIND, &self.unknown)
     }
 
     fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
         let mut fields = FieldReader::open(Self::KIND, encoded)?;
-        Ok(Self { rules: fields.value(0)?, has_feed: fields.flag(1)?, unknown: fields.finish(encoded)? })
+        let (rules, has_feed, listened) = (fields.value(0)?, fields.flag(1)?, fields.option(2)?);
+        if listened == Some(0) {
+            return Err(CodecError::Invalid("kinds of events"));
+        }
+        Ok(Self { rules, has_feed, listened: listened.unwrap_or(0), unknown: fields.finish(encoded)? })
     }
 }
 

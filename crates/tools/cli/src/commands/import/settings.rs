@@ -165,6 +165,7 @@ impl Import {
         // this store.
         let may_set = self.acts() && setting.name != "replication";
         if found != wanted && may_set && (found.is_empty() || self.options.is_exact && !is_implied) {
+            let document = document.map(without_elements_of_minio);
             target.service.set_bucket_document(bucket, setting.name, document).await.map_err(target.error())?;
             found = read().await?;
         }
@@ -235,4 +236,18 @@ fn collect_values(parent: &str, element: &Element, values: &mut Vec<String>) {
         values.push(format!("{parent}/{name} {}", text.replace(".000Z", "Z")));
     }
     element.all_children().iter().for_each(|child| collect_values(name, child, values));
+}
+
+/// Removes the elements of an XML document that only MinIO has, because the target would refuse the whole document.
+/// The comparison of both settings then reports them.
+fn without_elements_of_minio(document: Bytes) -> Bytes {
+    const NAMES: [&str; 4] = ["ExcludedPrefixes", "ExcludeFolders", "ExpiredObjectAllVersions", "DelMarkerExpiration"];
+    let is_xml = |text: &&str| text.trim_start_matches('\u{feff}').trim_start().starts_with('<');
+    let Some(text) = std::str::from_utf8(&document).ok().filter(is_xml) else { return document };
+    let remove = |text: String, name| {
+        let (start, end) = (format!("<{name}>"), format!("</{name}>"));
+        let mut parts = text.split(&start);
+        parts.next().into_iter().chain(parts.map(|part| part.split_once(&end).map_or(part, |(_, rest)| rest))).collect()
+    };
+    NAMES.into_iter().fold(text.to_owned(), remove).into()
 }

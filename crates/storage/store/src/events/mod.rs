@@ -1,12 +1,19 @@
 //! [`Events`]: the queues of notification targets and the change feeds of buckets (decision 0026).
 
+mod listener;
+mod reads;
+
+use std::sync::atomic::AtomicBool;
+
 use env::UnixMillis;
 pub use meta::command::{Cause, Transfer};
 use meta::command::{EVENT_STEP_MAX, QueueCommand};
 pub use meta::record::{Current, Event, EventKind, EventObject, NotificationRule, Position, Requester};
 use meta::record::{Queue, QueueHead};
-use meta::{Command, View, query};
+use meta::{Command, View, level, query};
 
+pub use self::listener::Listener;
+use self::reads::UnreportedReads;
 use crate::bucket::Bucket;
 use crate::error::{ProposeError, Result};
 use crate::store::Store;
@@ -54,6 +61,14 @@ pub struct Backlog {
     pub error: Option<String>,
 }
 
+/// The state of events that a node keeps in memory.
+#[derive(Default)]
+pub(crate) struct EventState {
+    reads: UnreportedReads,
+    /// Whether the node is stopping, so that its listeners must end.
+    is_stopping: AtomicBool,
+}
+
 /// Reads and trims event queues. Below feature level 5, all changes fail with `UpgradeUnfinished`.
 #[derive(Clone, Copy)]
 pub struct Events<'a> {
@@ -70,8 +85,11 @@ impl Events<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`.
+    /// `NoSuchBucket`, `UpgradeUnfinished`.
     pub async fn set_rules(self, bucket: &Bucket, document: Vec<u8>, rules: Vec<NotificationRule>) -> Result<()> {
+        if rules.iter().any(|rule| rule.kinds & EventKind::READS != 0) {
+            self.store.require_level(level::LISTENERS)?;
+        }
         Ok(self.propose(QueueCommand::SetRules { bucket: bucket.id, document, rules }).await?)
     }
 
@@ -184,17 +202,21 @@ impl Events<'_> {
         .await
     }
 
-    /// Removes a batch of old events from each feed, and closes feeds that have no bucket or no reader. Returns whether
-    /// there was any work. The leader calls this.
+    /// Removes a batch of old events from each feed and each queue of listeners, and closes those that have no bucket
+    /// or no reader. Returns whether there was any work. The leader calls this.
     ///
     /// # Errors
     ///
     /// Only server errors.
     pub async fn trim_feeds(self) -> Result<bool> {
-        let expired = UnixMillis(self.store.cluster().confirmed_time().0.saturating_sub(FEED_DAYS * self.day_millis()));
+        let (now, feed_millis) = (self.store.cluster().confirmed_time().0, FEED_DAYS * self.day_millis());
+        let listener_millis = self.listener_retention_millis();
+        let expired = move |queue: &Queue| {
+            UnixMillis(now.saturating_sub(if matches!(queue, Queue::Feed(_)) { feed_millis } else { listener_millis }))
+        };
         let plan = move |view: &dyn View| {
-            let feeds = query::feeds(view)?.into_iter();
-            feeds.filter_map(|(queue, head)| plan_trim(view, queue, &head, expired).transpose()).collect()
+            let feeds = query::feeds(view)?.into_iter().map(|(queue, head)| (expired(&queue), queue, head));
+            feeds.filter_map(|(expired, queue, head)| plan_trim(view, queue, &head, expired).transpose()).collect()
         };
         self.propose_all(self.query_newest(plan).await?).await
     }
@@ -228,18 +250,21 @@ impl Events<'_> {
     }
 }
 
-/// Returns the next trim or close command for a feed. Events and renewals before `expired` are too old.
+/// Returns the next trim or close command for the queue of a bucket. Events and renewals before `expired` are too old.
 fn plan_trim(
     view: &dyn View,
     queue: Queue,
     head: &QueueHead,
     expired: UnixMillis,
 ) -> meta::Result<Option<QueueCommand>> {
-    let (&Queue::Feed(bucket), Some(renewed)) = (&queue, head.renewed) else {
+    let (Some(bucket), Some(renewed)) = (queue.bucket(), head.renewed) else {
         return Ok(Some(QueueCommand::Trim { queue, through: query::present(view)? }));
     };
     if renewed.millis() < expired || query::bucket_by_id(view, bucket)?.is_none() {
-        return Ok(Some(QueueCommand::CloseFeed { bucket, renewed }));
+        return Ok(Some(match queue {
+            Queue::Listeners(_) => QueueCommand::StopListening { bucket, renewed },
+            Queue::Feed(_) | Queue::Target(_) => QueueCommand::CloseFeed { bucket, renewed },
+        }));
     }
     let is_long = FEED_LENGTH_MAX + (EVENT_STEP_MAX as u64) <= query::event_count(view, &queue, head.trimmed)?;
     let last_old = |limit| {

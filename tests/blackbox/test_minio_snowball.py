@@ -1,0 +1,96 @@
+"""MinIO's snowball upload: a tar archive whose files become objects."""
+
+import base64
+import gzip
+import hashlib
+import io
+import tarfile
+
+import pytest
+
+from stonecrop import ACCESS_KEY, SECRET_KEY, body
+from support.signed import send
+from test_identities import Identity, allow, code, deny
+
+EXTRACT = {"snowball-auto-extract": "true"}
+HEADER = {"x-amz-meta-snowball-auto-extract": "true"}
+
+
+def archive(files, mode="w", **records):
+    """Returns an archive of `files`, in which `None` is a directory. Each entry has the PAX `records`."""
+    written = io.BytesIO()
+    with tarfile.open(fileobj=written, mode=mode, format=tarfile.PAX_FORMAT) as tar:
+        for name, content in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.size = (tarfile.DIRTYPE, 0) if content is None else (tarfile.REGTYPE, len(content))
+            entry.pax_headers = {f"minio.{key}": value for key, value in records.items()}
+            tar.addfile(entry, io.BytesIO(content or b""))
+    return written.getvalue()
+
+
+def extract(s3, bucket, content, options=None, **more):
+    metadata = EXTRACT | {f"minio-snowball-{name}": value for name, value in (options or {}).items()}
+    return s3.put_object(Bucket=bucket, Key="batch.tar", Body=content, Metadata=metadata, **more)
+
+
+def contents(s3, bucket):
+    keys = [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
+    return {key: s3.get_object(Bucket=bucket, Key=key)["Body"].read() for key in keys}
+
+
+@pytest.mark.parametrize("mode", ["w", "w:gz", "w:bz2"])
+def test_the_files_of_an_archive_become_objects(s3, bucket, mode):
+    files = {"empty": b"", "deep/" * 40 + "ünï cödé": b"text", "large": body(1_500_000)} | {f"n/{n}": body(300, n) for n in range(40)}
+    content = archive({"./": None, "n": None} | files, mode)
+    assert extract(s3, bucket, content)["ETag"] == f'"{hashlib.md5(content).hexdigest()}"'
+    assert contents(s3, bucket) == files | {"n/": b""}
+
+
+def test_options_and_headers_apply_to_each_entry(s3, bucket):
+    records = {"metadata.X-Amz-Meta-Color": "red", "metadata.Content-Type": "text/plain"}
+    options = {"prefix": "/in", "ignore-dirs": "true"}
+    content = archive({"a": None, "a/b": b"text"}, **records)
+    extract(s3, bucket, content, options, ContentType="application/x-tar", ServerSideEncryption="AES256", Tagging="batch=7")
+    assert contents(s3, bucket) == {"in/a/b": b"text"}
+    head = s3.head_object(Bucket=bucket, Key="in/a/b")
+    assert (head["Metadata"], head["ContentType"], head["ServerSideEncryption"]) == ({"color": "red"}, "text/plain", "AES256")
+    assert s3.get_object_tagging(Bucket=bucket, Key="in/a/b")["TagSet"] == [{"Key": "batch", "Value": "7"}]
+
+
+def test_a_faulty_archive_stores_nothing(server, s3, bucket):
+    good = archive({"a": b"first", "z": body(2000)})
+    for content, expected in [
+        (b"this is no archive" * 100, "InvalidRequest"),
+        (good[:3000], "InvalidRequest"),
+        (gzip.compress(good)[:-9], "InvalidRequest"),
+        (archive({"a": b"", "../out": b""}), "InvalidRequest"),
+        (archive({"a": b"", "k" * 1025: b""}), "KeyTooLongError"),
+        (archive({"a": b""}, versionId="7"), "NotImplemented"),
+        (archive({"a": b""}, **{"metadata.X-Amz-Acl": "public-read"}), "InvalidArgument"),
+        (gzip.compress(archive({"a": bytes(65 << 20)}), 1), "EntityTooLarge"),
+    ]:
+        assert code(extract, s3, bucket, content) == expected, content[:40]
+    assert code(extract, s3, bucket, good, ContentMD5=base64.b64encode(bytes(16)).decode()) == "BadDigest"
+    forged = send(server, "PUT", f"/{bucket}/batch.tar", good, HEADER, sent_body=good.replace(b"first", b"other"))
+    assert b"XAmzContentSHA256Mismatch" in forged.read()
+    assert code(s3.create_multipart_upload, Bucket=bucket, Key="batch.tar", Metadata=EXTRACT) == "NotImplemented"
+    assert contents(s3, bucket) == {}
+
+
+def test_each_entry_is_authorized(server, s3, bucket):
+    root = Identity(server, ACCESS_KEY, SECRET_KEY)
+    user = root.user(bucket, allow("s3:PutObject", f"arn:aws:s3:::{bucket}/*"), deny("s3:*", f"arn:aws:s3:::{bucket}/secret*"))
+    content = archive({"open": b"1", "secret": b"2", "../out": b"3"})
+    assert code(extract, root.user(f"{bucket}-none").s3, bucket, content, {"ignore-errors": "true"}) == "AccessDenied"
+    assert code(extract, user.s3, bucket, archive({"open": b"1", "secret": b"2"})) == "AccessDenied"
+    assert contents(s3, bucket) == {}
+    extract(user.s3, bucket, content, {"ignore-errors": "true"})
+    assert contents(s3, bucket) == {"open": b"1"}
+
+
+def test_entries_get_the_default_retention(s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    rule = {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": rule})
+    extract(s3, bucket, archive({"a": b"text"}))
+    assert s3.head_object(Bucket=bucket, Key="a")["ObjectLockMode"] == "GOVERNANCE"
