@@ -100,7 +100,7 @@ impl FirstClasses {
 }
 
 /// Returns whether the store supports storage classes, and has neither classes nor buckets.
-async fn is_new(cluster: &Cluster) -> anyhow::Result<bool> {
+pub(crate) async fn is_new(cluster: &Cluster) -> anyhow::Result<bool> {
     let view = cluster.consensus().read().await?.view;
     let has_buckets = !query::list_buckets_and_deleted(view.as_ref(), "", 1)?.buckets.is_empty();
     Ok(level::CLASSES <= view.level() && !has_buckets && query::classes(view.as_ref())?.is_initial())

@@ -17,6 +17,7 @@ mod banner;
 mod browser;
 mod certificates;
 mod config;
+mod cors;
 mod credentials;
 mod descriptors;
 mod first_classes;
@@ -59,8 +60,11 @@ fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     static_glibc::use_builtin_resolvers();
     let words: Vec<_> = std::env::args_os().collect();
-    let outcome =
-        if mc::is_called(&words) { mc::run(&HOOKS, words) } else { run(Cli::read(arguments::without_image(words))) };
+    let outcome = if mc::is_called(&words) {
+        mc::run(&HOOKS, words)
+    } else {
+        run(Cli::read(config::minio_flags::translate(arguments::without_image(words))))
+    };
     outcome.unwrap_or_else(|error| {
         eprintln!("stonecrop: {}", format!("{error:#}").trim_end());
         let is_usage = error.is::<config::Error>() || error.is::<exit::UsageError>();

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::{Local, Metrics};
+use admin::{Local, Metrics, MetricsAccess};
 use anyhow::Context;
 use cli::exit;
 use cluster::{Cluster, Entry, HealthState, NO_PARITY_WARNING};
@@ -42,7 +42,7 @@ use crate::operators::{self, Services};
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
 use crate::tasks::{Group, Tasks};
-use crate::{authorities, browser, credentials, keys, logging, notifications, observers, supervisor};
+use crate::{authorities, browser, cors, credentials, keys, logging, notifications, observers, supervisor};
 
 /// Lifetime of the join token that the first start prints.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -52,7 +52,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     let mut env = Env::real();
     let config = Config::load(arguments, env.files.as_ref())?;
     logging::start(config.log.log_format, config.log.filter())?;
-    let MinioVariables { read, unknown, certificates, .. } = &config.minio;
+    let MinioVariables { read, unknown, unapplied, certificates, .. } = &config.minio;
     if let Some(directory) = certificates {
         tracing::info!(
             directory = %directory.display(),
@@ -67,6 +67,9 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     }
     if !unknown.is_empty() {
         tracing::warn!(variables = unknown.join(" "), "unsupported MinIO environment variables ignored");
+    }
+    for (variables, reason) in unapplied {
+        tracing::warn!(variables, reason, "MinIO environment variables not applied");
     }
     for UnknownVariable { name, similar } in &config.unknown_variables {
         tracing::warn!(variable = name.as_str(), similar = similar.as_deref(), "unknown environment variable ignored");
@@ -193,7 +196,8 @@ async fn run_node(
             return Ok(End::Interrupted);
         }
     };
-    let Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys } = opened;
+    let Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys, cors_origins } =
+        opened;
     let notifier = notifications::start(&env, tasks, &config, &stack.store, &authorities).await?;
     let flushing = tasks.group();
     let observers =
@@ -209,7 +213,7 @@ async fn run_node(
         stack.store.clone(),
         directory.clone(),
         sites.clone(),
-        s3::Config { limits: limits.clone(), authorities, ..config.s3.clone() },
+        s3::Config { limits: limits.clone(), authorities, cors_origins, ..config.s3.clone() },
     );
     let frontend = Arc::new(frontend.observed_by(observers).with_logins(logins.clone()));
     warn_of_public_buckets(&config.plan, &frontend).await;
@@ -237,23 +241,33 @@ async fn run_node(
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
         credentials: credentials_file.clone(),
     };
-    let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local).merge(commands);
-    let pages = admin::health_routes(&stack.store).merge(admin::minio_routes(env.clone(), metrics, state.clone()));
+    let access = if config.observers.has_public_metrics { MetricsAccess::Public } else { MetricsAccess::Token };
+    let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access).merge(commands);
+    let pages =
+        admin::minio_routes(env.clone(), metrics, state.clone(), access).merge(admin::health_routes(&stack.store));
     let router = s3::router(frontend.clone()).merge(pages);
 
-    announce(&Banner {
-        address,
-        public_url: config.addresses.public_url.as_deref(),
-        console,
-        has_tls: acceptor.is_some(),
-        region: &config.s3.region,
-        redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status()),
-        suggestion: stack.store.classes().suggested_command(),
-        credentials: &pair,
-        origin,
-        kept_in: credentials_file.map_or_else(|| "the other nodes".to_owned(), |file| file.display().to_string()),
-        join: config.cluster.node.as_ref().zip(token.as_deref()).map(|(node, token)| (node.address.as_str(), token)),
-    });
+    announce(
+        &config,
+        &Banner {
+            address,
+            public_url: config.addresses.public_url.as_deref(),
+            console,
+            has_tls: acceptor.is_some(),
+            region: &config.s3.region,
+            redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status()),
+            suggestion: stack.store.classes().suggested_command(),
+            credentials: &pair,
+            origin,
+            kept_in: credentials_file.map_or_else(|| "the other nodes".to_owned(), |file| file.display().to_string()),
+            join: config
+                .cluster
+                .node
+                .as_ref()
+                .zip(token.as_deref())
+                .map(|(node, token)| (node.address.as_str(), token)),
+        },
+    );
 
     tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resource limits");
     note_uses(flushing, directory);
@@ -287,6 +301,7 @@ async fn wait_for_end(stack: &Stack, signals: &mut Signals) -> anyhow::Result<En
         () = stack.cluster.writable_again() => Ok(End::Again),
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");
+    stack.store.events().end_listeners();
     if !matches!(end, Ok(End::Again)) {
         supervisor::stopping();
         stack.cluster.announce_stop();
@@ -308,6 +323,7 @@ struct Opened<'a> {
     directory: Arc<Directory>,
     keyring: Keyring,
     may_lack_keys: bool,
+    cors_origins: Vec<String>,
 }
 
 /// Opens the store and the identities. The store is kept in `slot`, so that it is closed even if a later step fails.
@@ -335,6 +351,7 @@ async fn open<'a>(
         _ => None,
     };
     let first_classes = FirstClasses::pending(config, stack).await?;
+    let cors_origins = cors::origins(config, &stack.cluster).await?;
     carry_out(&config.plan, &env, stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
     if let Some(classes) = first_classes
@@ -342,7 +359,8 @@ async fn open<'a>(
     {
         tasks.start("first classes", pending.retry(env.clock.clone()));
     }
-    Ok(Opened { env, stack, directories, pair, origin, token, directory: Arc::new(directory), keyring, may_lack_keys })
+    let directory = Arc::new(directory);
+    Ok(Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys, cors_origins })
 }
 
 /// How long startup waits for the disks of other machines to join the cluster.
@@ -439,9 +457,11 @@ fn deliver_logs(group: &mut Group, frontend: Arc<Frontend>) {
 }
 
 /// Prints the banner to standard output, for the user or script that started the server, and logs readiness.
-fn announce(banner: &Banner<'_>) {
-    println!("{}", banner.text());
+fn announce(config: &Config, banner: &Banner<'_>) {
     let generated = banner.origin == Origin::Generated;
+    if !config.log.quiet || generated || banner.join.is_some() {
+        println!("{}", banner.text());
+    }
     tracing::info!(address = %banner.address, redundancy = banner.redundancy, generated_credentials = generated, "ready");
 }
 

@@ -26,6 +26,6 @@ pub use api::trace::{TraceQuery, TraceReader};
 pub use api::{AdminState, api_routes};
 pub use health::{health_routes, starting_routes};
 pub use local::{Local, PeerAddress};
-pub use metrics::{History, Metrics, admin_routes, minio_routes};
+pub use metrics::{History, Metrics, MetricsAccess, admin_routes, minio_routes};
 pub use refused::refuse;
 pub use v1::command_routes;

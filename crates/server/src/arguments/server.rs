@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
-use crate::config::Settings;
+use crate::config::{Settings, minio_flags};
 
 /// The server arguments from flags and environment variables.
 #[derive(Debug)]
@@ -13,6 +13,8 @@ pub(crate) struct ServerArguments {
     pub(crate) config: Option<PathBuf>,
     /// The settings from flags and environment variables, which take precedence over the configuration file.
     pub(crate) given: ArgMatches,
+    /// The flags of `minio server` that have no effect.
+    pub(crate) ignored_flags: Vec<String>,
 }
 
 impl Args for ServerArguments {
@@ -20,7 +22,8 @@ impl Args for ServerArguments {
         let help = "Read settings from this TOML file. Its keys are the long flags, with `_` instead of `-`. Flags \
                     take precedence over environment variables, which take precedence over the file";
         let config = Arg::new("config").long("config").value_name("FILE").env("STONECROP_CONFIG").help(help);
-        Settings::augment_args(command.arg(config.value_parser(value_parser!(PathBuf))))
+        let ignored = Arg::new(minio_flags::IGNORED).long(minio_flags::IGNORED).action(ArgAction::Append).hide(true);
+        Settings::augment_args(command.arg(config.value_parser(value_parser!(PathBuf))).arg(ignored))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -39,7 +42,8 @@ impl FromArgMatches for ServerArguments {
                 given.remove_one::<bool>(id);
             }
         }
-        Ok(Self { config: given.remove_one("config"), given })
+        let ignored_flags = given.remove_many(minio_flags::IGNORED).into_iter().flatten().collect();
+        Ok(Self { config: given.remove_one("config"), given, ignored_flags })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

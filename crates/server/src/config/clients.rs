@@ -33,6 +33,14 @@ pub(super) struct ClientSettings {
         default_missing_value = "true", value_parser = FalseyValueParser::new())]
     signature_v2: Option<bool>,
 
+    /// Allow web pages of these origins to use the buckets that have no CORS rules, such as `https://*.example.com`
+    /// [default: off; `*` in a store that was created with MinIO's root credentials].
+    ///
+    /// An origin can have one `*`. `off` allows no origin. Requests still need a signature or a public policy. Repeat
+    /// the flag, or separate several origins with commas.
+    #[arg(long, value_name = "ORIGIN", env = "STONECROP_CORS_ALLOW_ORIGIN", value_delimiter = ',')]
+    cors_allow_origin: Option<Vec<String>>,
+
     /// Allow the OpenID Connect providers that are registered through IAM to use private addresses and plain HTTP.
     #[arg(long, env = "STONECROP_PRIVATE_ISSUERS")]
     private_issuers: bool,
@@ -46,6 +54,10 @@ pub(super) struct ClientSettings {
 }
 
 impl ClientSettings {
+    pub(super) fn has_cors_origins(&self) -> bool {
+        self.cors_allow_origin.is_some()
+    }
+
     pub(super) fn check(self, s3: &mut s3::Config) -> Result<(), Error> {
         s3.any_region = self.region.is_none();
         s3.region = check_region(self.region.unwrap_or_else(|| "us-east-1".to_owned()))?;
@@ -57,10 +69,20 @@ impl ClientSettings {
             Some(true) => Version2::Accepted,
             Some(false) => Version2::Refused,
         };
+        s3.cors_origins = check_origins(self.cors_allow_origin.unwrap_or_default())?;
         s3.private_issuers = self.private_issuers;
         s3.trusted_proxies = check_proxies(self.trusted_proxies.unwrap_or_default())?;
         Ok(())
     }
+}
+
+fn check_origins(values: Vec<String>) -> Result<Vec<String>, Error> {
+    let origins = values.iter().map(|origin| origin.trim()).filter(|origin| !["", "off"].contains(origin));
+    let check = |origin: &str| match origin.matches('*').count() {
+        0 | 1 => Ok(origin.to_owned()),
+        _ => Err(Error::value("--cors-allow-origin takes origins with at most one `*`", origin)),
+    };
+    origins.map(check).collect()
 }
 
 fn check_region(value: String) -> Result<String, Error> {

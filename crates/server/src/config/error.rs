@@ -49,6 +49,9 @@ pub(crate) enum Error {
     /// A MinIO setting requests a protection that this server cannot apply.
     #[error("{name} requests protection that this server would not apply: {remedy}. Then unset {name}")]
     UnappliedProtection { name: String, remedy: &'static str },
+    /// MinIO's variables request an audit webhook that this server cannot use.
+    #[error("{name} cannot be applied: {reason}. Set the audit endpoint with --audit-webhook")]
+    UnappliedAudit { name: String, reason: String },
     #[error("{path:?} starts with ~ or $, which only a shell expands: write the full path, or put ./ before it")]
     Tilde { path: PathBuf },
     #[error("STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY cannot be used: the {reason}")]

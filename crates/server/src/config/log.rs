@@ -18,6 +18,10 @@ pub(crate) struct LogSettings {
     /// In text format, the default also includes `disk=warn,cluster=warn`.
     #[arg(long, value_name = "FILTER", env = "STONECROP_LOG")]
     log: Option<String>,
+
+    /// Print no banner on standard output, unless it has generated credentials or a join token.
+    #[arg(long, env = "STONECROP_QUIET")]
+    pub(crate) quiet: bool,
 }
 
 impl LogSettings {

@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use clap::{Args, Command, FromArgMatches};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
 use zeroize::Zeroizing;
 
-use super::{Error, MinioClasses, Settings};
+use super::{Error, MinioClasses, Settings, minio_flags, minio_targets};
 use crate::arguments::ServerArguments;
 
 /// The supported MinIO environment variables, and the settings that they map to.
-const KNOWN: [(&str, &str); 13] = [
+const KNOWN: [(&str, &str); 15] = [
     ("MINIO_ROOT_USER", "access_key"),
     ("MINIO_ROOT_USER_FILE", "access_key_file"),
     ("MINIO_ROOT_PASSWORD", "secret_key"),
@@ -23,6 +24,8 @@ const KNOWN: [(&str, &str); 13] = [
     ("MINIO_SITE_REGION", "region"),
     ("MINIO_SERVER_URL", "public_url"),
     ("MINIO_DOMAIN", "domain"),
+    ("MINIO_API_CORS_ALLOW_ORIGIN", "cors_allow_origin"),
+    ("MINIO_PROMETHEUS_AUTH_TYPE", "public_metrics"),
     ("MINIO_VOLUMES", "disks"),
     ("MINIO_DEFAULT_BUCKETS", "create_bucket"),
 ];
@@ -46,6 +49,8 @@ pub(crate) struct MinioVariables {
     pub(crate) read: Vec<String>,
     /// The unsupported MinIO environment variables, and the unsupported flags in `MINIO_OPTS`.
     pub(crate) unknown: Vec<String>,
+    /// The targets and identity providers that are not applied, each as its variables and the reason.
+    pub(crate) unapplied: Vec<(String, String)>,
     /// Whether MinIO's environment variables supply the root credentials.
     pub(crate) give_credentials: bool,
     /// Whether MinIO's environment variables turn the console off.
@@ -74,7 +79,10 @@ pub(super) fn fill(
             // Split the list of buckets at commas too, as Bitnami's MinIO image does.
             Some((_, "create_bucket")) => line.insert(0, format!("--create-bucket={}", value.replace(',', " "))),
             Some((_, "disks")) => line.extend(value.split_whitespace().map(str::to_owned)),
-            Some((_, setting)) => line.insert(0, format!("--{}={value}", setting.replace('_', "-"))),
+            Some((_, "public_metrics")) => {
+                line.splice(..0, value.eq_ignore_ascii_case("public").then(|| "--public-metrics".to_owned()));
+            }
+            Some((_, setting)) => line.insert(0, flag(setting, value)),
             None if name == KEY => settings.encryption.key_of_minio = Some(Zeroizing::new(value.clone())),
             None if name == "MINIO_BROWSER" => found.disable_console = super::minio_protection::is_off(value),
             None if name == FLAGS => line.extend(flags(value, &mut found.unknown)),
@@ -86,12 +94,11 @@ pub(super) fn fill(
         }
         found.read.push(name.clone());
     }
+    settings.targets.of_minio = minio_targets::read(variables, &mut found);
     if line.is_empty() {
         return Ok(found);
     }
-    let command = Command::new("server").no_binary_name(true).args_override_self(true);
-    let matches = ServerArguments::augment_args(command).try_get_matches_from(line)?;
-    let mut given = ServerArguments::from_arg_matches(&matches)?.given;
+    let mut given = parse(line)?;
     for id in Settings::names() {
         let is_ours = is_set(&id) || (CREDENTIALS.contains(&id.as_str()) && CREDENTIALS.iter().any(|id| is_set(id)));
         if is_ours {
@@ -103,19 +110,38 @@ pub(super) fn fill(
     Ok(found)
 }
 
+/// Returns the argument that gives `value` to the setting `id`.
+pub(super) fn flag(id: &str, value: &str) -> String {
+    format!("--{}={value}", id.replace('_', "-"))
+}
+
+/// Sets the settings that the arguments in `line` give, whatever their present values.
+pub(super) fn update(settings: &mut Settings, line: Vec<String>) -> Result<(), Error> {
+    let mut given = parse(line)?;
+    for id in Settings::names() {
+        if given.value_source(&id) != Some(ValueSource::CommandLine) {
+            given.try_clear_id(&id).expect("the id is the name of a setting");
+        }
+    }
+    Ok(settings.update_from_arg_matches(&given)?)
+}
+
+fn parse(line: Vec<String>) -> Result<ArgMatches, Error> {
+    let command = Command::new("server").no_binary_name(true).args_override_self(true);
+    let matches = ServerArguments::augment_args(command).try_get_matches_from(line)?;
+    Ok(ServerArguments::from_arg_matches(&matches)?.given)
+}
+
 /// Returns whether `MINIO_OPTS` has the flag of the setting `id`.
 pub(super) fn names_flag(variables: &BTreeMap<String, String>, id: &str) -> bool {
     let (flag, options) = (format!("--{}", id.replace('_', "-")), variables.get(FLAGS));
-    options.is_some_and(|options| options.split([' ', '\t', '=']).any(|word| long_form(word) == flag))
+    options.is_some_and(|options| translated(options).any(|word| word.split('=').next() == Some(&flag)))
 }
 
-/// Returns the long form of a MinIO flag. MinIO accepts each flag with one dash too, and `-S` for `--certs-dir`.
-fn long_form(word: &str) -> String {
-    match (word.strip_prefix("-S"), word.strip_prefix('-')) {
-        (Some(value), _) => format!("--certs-dir{value}"),
-        (_, Some(name)) if 1 < name.len() && !name.starts_with('-') => format!("--{name}"),
-        _ => word.to_owned(),
-    }
+/// Returns the words of `MINIO_OPTS` as arguments of `stonecrop server`.
+fn translated(options: &str) -> impl Iterator<Item = String> {
+    let words = minio_flags::translate_arguments(options.split_whitespace().map(Into::into).collect());
+    words.into_iter().map(|word| word.to_string_lossy().into_owned())
 }
 
 /// Returns the supported MinIO flags in `text` with their values. Adds the other flags to `unknown`.
@@ -126,15 +152,14 @@ fn flags(text: &str, unknown: &mut Vec<String>) -> Vec<String> {
         name == "--console-address" || names.iter().any(|id| name.strip_prefix("--") == Some(&id.replace('_', "-")))
     };
     let (mut known, mut takes) = (Vec::new(), true);
-    for word in text.split_whitespace() {
-        let word = &long_form(word);
+    for word in translated(text) {
         if word.starts_with('-') {
-            takes = is_known(word);
+            takes = is_known(&word);
         }
         if takes {
-            known.push(word.to_owned());
+            known.push(word);
         } else if word.starts_with('-') {
-            unknown.push(word.to_owned());
+            unknown.push(word.trim_start_matches(&format!("--{}=", minio_flags::IGNORED)).to_owned());
         }
     }
     known
@@ -157,10 +182,10 @@ mod tests {
             ("MINIO_ROOT_USER", "root-of-minio"),
             ("MINIO_ROOT_PASSWORD", "password with -- spaces"),
             ("MINIO_VOLUMES", "/mnt/disk{1...4} /more"),
-            ("MINIO_OPTS", "--console-address :9001 --quiet --address :9000"),
+            ("MINIO_OPTS", "--console-address :9001 --anonymous --address :9000"),
             ("MINIO_DOMAIN", "a.example,b.example"),
             ("MINIO_REGION", ""),
-            ("MINIO_PROMETHEUS_AUTH_TYPE", "public"),
+            ("MINIO_UPDATE", "off"),
             ("OTHER", "x"),
         ];
         let (settings, found) = filled(&variables, &[]);
@@ -176,7 +201,7 @@ mod tests {
         ] {
             assert!(text.contains(expected), "{expected}: {text}");
         }
-        assert_eq!(found.unknown, ["--quiet", "MINIO_PROMETHEUS_AUTH_TYPE"]);
+        assert_eq!(found.unknown, ["--anonymous", "MINIO_UPDATE"]);
         assert!(found.read.len() == 5 && found.give_credentials);
         let (settings, found) = filled(&variables, &["secret_key_file", "domain"]);
         assert!(!found.give_credentials);

@@ -34,7 +34,7 @@ const fn audit(variable: &'static str) -> Protection {
     Protection { variable, is_requested: |value| !is_off(value), replaced_by: &["audit_webhook"], remedy }
 }
 
-const PROTECTIONS: [Protection; 10] = [
+const PROTECTIONS: [Protection; 9] = [
     Protection {
         variable: "MINIO_CONFIG_ENV_FILE",
         is_requested: |_| true,
@@ -60,7 +60,6 @@ const PROTECTIONS: [Protection; 10] = [
         replaced_by: &[],
         remedy: "the root user cannot be disabled, so give it a long random secret key",
     },
-    audit("MINIO_AUDIT_WEBHOOK_ENABLE"),
     audit("MINIO_AUDIT_KAFKA_ENABLE"),
 ];
 
@@ -96,8 +95,8 @@ mod tests {
             ("MINIO_KMS_AUTO_ENCRYPTION", "", "", true),
             ("MINIO_API_ROOT_ACCESS", "off", "", false),
             ("MINIO_API_ROOT_ACCESS", "on", "", true),
-            ("MINIO_AUDIT_WEBHOOK_ENABLE_primary", "on", "", false),
-            ("MINIO_AUDIT_WEBHOOK_ENABLE_primary", "on", "audit_webhook", true),
+            ("MINIO_AUDIT_KAFKA_ENABLE_primary", "on", "", false),
+            ("MINIO_AUDIT_KAFKA_ENABLE_primary", "on", "audit_webhook", true),
             ("MINIO_KMS_KES_ENDPOINT", "https://kes:7373", "key_file", false),
             ("MINIO_KMS_KES_ENDPOINT", "https://kes:7373", "sse_s3_key", true),
             ("MINIO_KMS_SECRET_KEY", "name:key", "", true),

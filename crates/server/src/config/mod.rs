@@ -19,7 +19,11 @@ mod machines;
 mod memory;
 mod minio;
 mod minio_classes;
+pub(crate) mod minio_flags;
+mod minio_groups;
 mod minio_protection;
+mod minio_services;
+mod minio_targets;
 mod nodes;
 mod observers;
 mod ranges;
@@ -105,6 +109,8 @@ pub(crate) struct Config {
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
     pub(crate) s3: s3::Config,
+    /// Whether the origins in `s3` are the operator's choice. Otherwise the store's default applies.
+    pub(crate) has_cors_origins: bool,
     /// The kind of ETags that the migration sources of shadow buckets return.
     pub(crate) shadow_etags: s3_client::ETags,
     /// The TLS configuration for clients. `None` serves plain HTTP.
@@ -154,6 +160,8 @@ impl Settings {
         let in_options = |id: &str| minio::names_flag(&environment, id);
         minio_protection::check(&environment, |id| is_set(id) || in_options(id))?;
         let mut minio = minio::fill(&mut settings, &environment, is_set)?;
+        minio_services::fill(&mut settings, &environment, |id| is_set(id) || in_options(id), files, &mut minio)?;
+        minio.unknown.extend(arguments.ignored_flags.clone());
         minio.certificates = std::env::home_dir().and_then(|home| settings.tls.use_those_of_minio(&home, files));
         Ok((settings, minio))
     }
@@ -172,6 +180,7 @@ impl Settings {
         let keys = self.encryption.check()?;
         let url_file = self.basic.url_file.take();
         let addresses = self.basic.check(&mut cluster, files)?;
+        let has_cors_origins = self.clients.has_cors_origins();
         self.clients.check(&mut s3)?;
         let tls = self.tls.check()?;
         if needs_tls && tls.is_none() {
@@ -195,6 +204,7 @@ impl Settings {
             cluster,
             store,
             s3,
+            has_cors_origins,
             shadow_etags,
             tls,
             memory,

@@ -1,4 +1,4 @@
-//! Settings of the audit log and of traces.
+//! Settings of the audit log, of metrics and of traces.
 
 use std::path::PathBuf;
 
@@ -45,6 +45,10 @@ pub(super) struct ObserverSettings {
     #[arg(long, value_name = "SIZE", env = "STONECROP_AUDIT_QUEUE_SIZE")]
     audit_queue_size: Option<String>,
 
+    /// Serve MinIO's metrics pages without a token, also at the S3 address. They show the names and sizes of buckets.
+    #[arg(long, env = "STONECROP_PUBLIC_METRICS")]
+    public_metrics: bool,
+
     /// Send OpenTelemetry traces to this collector by OTLP over HTTP, such as `http://localhost:4318`.
     #[arg(long, value_name = "URL", env = "STONECROP_OTLP_ENDPOINT")]
     otlp_endpoint: Option<String>,
@@ -73,11 +77,17 @@ pub(super) struct ObserverSettings {
 pub(crate) struct ObserversConfig {
     pub(crate) audit: Option<AuditConfig>,
     pub(crate) traces: Option<TracesConfig>,
+    /// Whether MinIO's metrics pages need no token.
+    pub(crate) has_public_metrics: bool,
 }
 
 impl ObserverSettings {
     pub(super) fn check(self, files: &dyn Files) -> Result<ObserversConfig, Error> {
-        Ok(ObserversConfig { audit: self.audit(files)?, traces: self.traces()? })
+        Ok(ObserversConfig {
+            audit: self.audit(files)?,
+            traces: self.traces()?,
+            has_public_metrics: self.public_metrics,
+        })
     }
 
     fn audit(&self, files: &dyn Files) -> Result<Option<AuditConfig>, Error> {

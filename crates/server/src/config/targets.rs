@@ -18,12 +18,20 @@ pub(super) struct TargetSettings {
     /// machine can read flags.
     #[arg(long, value_name = "NAME=URL", env = "STONECROP_NOTIFY", hide_env_values = true)]
     notify: Option<Vec<String>>,
+
+    /// The targets that MinIO's variables define.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(super) of_minio: Vec<Target>,
 }
 
 impl TargetSettings {
     pub(super) fn check(self, s3: &mut s3::Config) -> Result<Vec<Target>, Error> {
         let given = self.notify.iter().flatten().flat_map(|text| text.split_whitespace());
-        let targets: Vec<Target> = given.map(Target::parse).collect::<Result<_, _>>().map_err(Error::Target)?;
+        let mut targets: Vec<Target> = given.map(Target::parse).collect::<Result<_, _>>().map_err(Error::Target)?;
+        let mut of_minio = self.of_minio;
+        of_minio.retain(|target| targets.iter().all(|own| own.id() != target.id()));
+        targets.append(&mut of_minio);
         for id in targets.iter().map(|target| target.id().to_owned()) {
             if s3.notification_targets.contains(&id) {
                 return Err(Error::value("--notify needs a unique name for each target of the same kind", id));

@@ -19,6 +19,24 @@ use crate::api::{AdminState, open_routes};
 use crate::health_routes;
 use crate::local::{Local, local_routes};
 
+/// Who may read MinIO's metrics pages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetricsAccess {
+    /// Remote clients need a token for bucket names, and for any page at the S3 address.
+    Token,
+    /// No client needs a token.
+    Public,
+}
+
+impl MetricsAccess {
+    fn protect(self, routes: Router<Arc<Pages>>, pages: &Arc<Pages>) -> Router<Arc<Pages>> {
+        match self {
+            Self::Token => routes.layer(from_fn_with_state(pages.clone(), guard)),
+            Self::Public => routes,
+        }
+    }
+}
+
 /// The shared state of the metrics endpoints.
 #[derive(Clone)]
 struct Pages {
@@ -36,20 +54,19 @@ impl Pages {
 
 /// Returns the routes of the admin address that need no signature: `/metrics`, health checks and the OpenAPI document.
 /// Bucket names are served only to local clients and to clients with a token.
-pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local) -> Router {
+pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local, access: MetricsAccess) -> Router {
     let health = health_routes(&state.store);
     let pages = Pages::new(env, metrics, state, Some(local.clone()));
-    let names = Router::new().route("/metrics/buckets", get(buckets)).merge(minio_buckets());
-    let names = names.layer(from_fn_with_state(pages.clone(), guard));
+    let names = Router::new().route("/metrics/buckets", get(buckets)).layer(from_fn_with_state(pages.clone(), guard));
+    let names = names.merge(access.protect(minio_buckets(), &pages));
     let open = Router::new().route("/metrics", get(node)).merge(minio_open());
     health.merge(open.merge(names).with_state(pages)).merge(open_routes::<()>()).merge(local_routes(local))
 }
 
-/// Returns MinIO's metrics routes for the S3 address. All of them require a token, because that address is public.
-pub fn minio_routes(env: Env, metrics: Metrics, state: AdminState) -> Router {
+/// Returns MinIO's metrics routes for the S3 address. `access` applies to all of them, because that address is public.
+pub fn minio_routes(env: Env, metrics: Metrics, state: AdminState, access: MetricsAccess) -> Router {
     let pages = Pages::new(env, metrics, state, None);
-    let routes = minio_open().merge(minio_buckets()).layer(from_fn_with_state(pages.clone(), guard));
-    routes.with_state(pages)
+    access.protect(minio_open().merge(minio_buckets()), &pages).with_state(pages)
 }
 
 fn minio_open() -> Router<Arc<Pages>> {
