@@ -419,6 +419,8 @@ fn store_config(bundles_alone: bool) -> StoreConfig {
         // Slow garbage collection scans down to one hard disk seek per page, so that many operations overlap a scan.
         scan_step_size: 8,
         scan_rest_min: Duration::from_millis(10),
+        // A fault can stall a scan, which would put the next one after the end of the run.
+        scan_interval_max: Duration::from_secs(60),
         // Runs of three references, so that most scans write a scratch file.
         scan_run_size_max: 3 * meta::query::Reference::ENCODED_SIZE,
         ..StoreConfig::default()

@@ -84,6 +84,8 @@ pub struct StoreConfig {
     pub scan_run_size_max: usize,
     /// Minimum sleep after each step of the garbage collection scan.
     pub scan_rest_min: Duration,
+    /// Maximum interval between two garbage collection scans, however long the first one took.
+    pub scan_interval_max: Duration,
 }
 
 impl Default for StoreConfig {
@@ -112,6 +114,7 @@ impl Default for StoreConfig {
             scan_step_size: 4096,
             scan_run_size_max: 32 << 20,
             scan_rest_min: Duration::ZERO,
+            scan_interval_max: Duration::from_secs(24 * 3600),
         }
     }
 }

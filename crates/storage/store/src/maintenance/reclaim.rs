@@ -35,7 +35,6 @@ const REST_FACTOR: u32 = 3;
 /// Ratio of the interval between garbage collection scans to the duration of a scan. Scans use 1% of the time, unless
 /// the interval reaches its maximum.
 const INTERVAL_FACTOR: u32 = 100;
-const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum interval between the leader's checks whether a garbage collection scan is due.
 const LOOK_PERIOD_MAX: Duration = Duration::from_secs(5);
@@ -132,12 +131,18 @@ impl Reclaimer {
             self.store.metadata().propose(Command::EndWalk(EndWalk { seen })).await?;
         }
         let ended = self.store.env().clock.monotonic();
-        let interval =
-            (ended.saturating_sub(started) * INTERVAL_FACTOR).min(INTERVAL_MAX).max(interval_min(&self.store));
+        let interval = (ended.saturating_sub(started) * INTERVAL_FACTOR).min(self.store.config().scan_interval_max);
+        let interval = interval.max(interval_min(&self.store));
         *self.due.lock() = ended + interval;
         metrics::counter!("stonecrop_unnamed_writes_retired_total").increment(retired.writes);
         metrics::counter!("stonecrop_members_retired_total").increment(retired.members);
-        tracing::info!(retired = retired.writes, members = retired.members, "garbage collection finished");
+        tracing::info!(
+            retired = retired.writes,
+            members = retired.members,
+            seconds = ended.saturating_sub(started).as_secs_f64(),
+            pause_seconds = interval.as_secs_f64(),
+            "garbage collection finished"
+        );
         Ok(retired)
     }
 
