@@ -23,7 +23,8 @@ COPY packaging/container/ /usr/local/bin/
 COPY --from=build /source/target/release/stonecrop /usr/local/bin/stonecrop
 COPY LICENSE /usr/share/licenses/stonecrop/
 COPY --from=build /source/THIRD-PARTY-NOTICES /usr/share/licenses/stonecrop/
-USER stonecrop
+# Kubernetes can verify `runAsNonRoot` only for a numeric user.
+USER 10001
 # /dev/shm is writable even if the root file system is read-only.
 ENV HOME=/home/stonecrop STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001 STONECROP_URL_FILE=/dev/shm/stonecrop.url
 EXPOSE 9000 9001 9002

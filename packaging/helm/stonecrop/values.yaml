@@ -91,6 +91,7 @@ resources:
     memory: 1Gi
 securityContext:
   enabled: true
+  runAsNonRoot: true
   runAsUser: 10001
   runAsGroup: 10001
   fsGroup: 10001
