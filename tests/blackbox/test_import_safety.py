@@ -141,6 +141,28 @@ def test_a_bucket_that_was_removed_between_two_imports_is_named(make_server):
     imported(new, old, "--exact", "--bucket", "stays")
 
 
+def test_the_policies_of_foreign_users_and_groups_are_reported(old, new, old_bucket, tmp_path):
+    mapping = {"version": 1, "policy": "own"}
+    files = iam({"own": policy(EVERYTHING)}, {}, {}, {})
+    files |= {"iam-assets/group_mappings.json": {"cn=staff": mapping}, "iam-assets/user_mappings.json": {"uid=ann": mapping}}
+    (tmp_path / "iam.zip").write_bytes(archive(files))
+    differences = imported(new, old, "--bucket", old_bucket, "--iam", tmp_path / "iam.zip", code=1)[0]
+    assert all("another identity provider" in differences[subject] for subject in ("group cn=staff", "user uid=ann"))
+
+
+def test_a_refused_bucket_does_not_stop_the_others(make_server):
+    old, new = make_server().start(), make_server().start()
+    for bucket in ("closed", "open"):
+        old.client().create_bucket(Bucket=bucket)
+        old.client().put_object(Bucket=bucket, Key="key")
+    denial = statement("Deny", "s3:ListBucket", "closed", Principal="*")
+    new.client().create_bucket(Bucket="closed")
+    new.client().put_bucket_policy(Bucket="closed", Policy=json.dumps(policy(denial)))
+    differences, summary = imported(new, old, "--exact", code=1)
+    assert list(differences) == ["s3://closed"] and differences["s3://closed"].startswith("missing: the bucket is not imported")
+    assert summary["same"] == 1
+
+
 def test_an_exact_import_of_an_empty_bucket_deletes_only_on_request(old, new, old_bucket):
     new.client().create_bucket(Bucket=old_bucket)
     new.client().put_object(Bucket=old_bucket, Key="key")

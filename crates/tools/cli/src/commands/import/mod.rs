@@ -12,16 +12,18 @@ mod report;
 mod settings;
 mod verify;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use s3_client::Service;
 
 use self::minio::Exports;
 use self::objects::{Pair, Pass};
-use self::report::Report;
+use self::report::{Kind, Report};
 use self::settings::Stage;
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
@@ -66,6 +68,8 @@ struct Import {
     target: Remote,
     mover: Mover,
     report: Report,
+    /// The buckets that were skipped, so that each is reported once.
+    refused: Mutex<BTreeSet<String>>,
 }
 
 impl Shell {
@@ -89,7 +93,8 @@ impl Shell {
         let mover = Mover::new(&self.env, progress.clone(), self.services.upload_records()).limited(options.rate);
         let bar = self.output.is_watched().then(|| progress.clone().show(&self.env, self.output.clone()));
         let report = Report::new(self, progress);
-        let import = Arc::new(Import { shell: self.clone(), options, source, target, mover, report });
+        let refused = Mutex::default();
+        let import = Arc::new(Import { shell: self.clone(), options, source, target, mover, report, refused });
         let done = import.run(caller.as_deref()).await;
         bar.inspect(|bar| bar.abort());
         drop(self.output.clear_bar());
@@ -135,7 +140,8 @@ impl Import {
         }
     }
 
-    /// Creates the import's target buckets, with the settings that determine how objects are stored.
+    /// Creates the import's target buckets, with the settings that determine how objects are stored. One of
+    /// several buckets that a store refuses is reported and skipped.
     async fn prepare(&self, exports: &Exports) -> Result<Vec<Arc<Pair>>> {
         let mut names = self.options.buckets.clone();
         if names.is_empty() {
@@ -146,7 +152,25 @@ impl Import {
         names.dedup();
         let mut pairs = Vec::new();
         for name in names {
-            pairs.push(Arc::new(self.prepare_bucket(&name, exports).await?));
+            let reason = match self.prepare_bucket(&name, exports).await {
+                Ok(pair) => {
+                    pairs.push(Arc::new(pair));
+                    continue;
+                }
+                Err(error) if self.options.buckets.len() == 1 => return Err(error),
+                Err(Error::Refused { message, .. }) => message,
+                Err(Error::Service { place, source }) => match (&source, source.refusal()) {
+                    (s3_client::Error::Refused { status, .. }, Some(refusal)) if status.is_client_error() => {
+                        format!("{place} returned an error: {}", refusal.message)
+                    }
+                    _ => return Err(Error::Service { place, source }),
+                },
+                Err(error) => return Err(error),
+            };
+            if self.refused.lock().insert(name.clone()) {
+                let subject = self.target.with_bucket(&name).shown();
+                self.report.row(Kind::Missing, &subject, &format!("the bucket is not imported: {reason}"))?;
+            }
         }
         Ok(pairs)
     }

@@ -1,7 +1,6 @@
 //! Imports buckets and their configurations. Each configuration is read back, so a value that the target ignores is
 //! reported as a difference.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -96,7 +95,8 @@ impl Import {
         if !self.options.buckets.is_empty() {
             return Ok(());
         }
-        let imported = BTreeSet::from_iter(pairs.iter().map(|pair| &pair.target.bucket));
+        let mut imported = self.refused.lock().clone();
+        imported.extend(pairs.iter().map(|pair| pair.target.bucket.clone()));
         let buckets = match self.target.service.buckets().await {
             Err(s3_client::Error::Refused { status, .. }) => {
                 self.shell.output.notice(&format!("cannot check for extra buckets: ListBuckets returned {status}"));
@@ -249,5 +249,26 @@ fn without_elements_of_minio(document: Bytes) -> Bytes {
         let mut parts = text.split(&start);
         parts.next().into_iter().chain(parts.map(|part| part.split_once(&end).map_or(part, |(_, rest)| rest))).collect()
     };
-    NAMES.into_iter().fold(text.to_owned(), remove).into()
+    // A rule whose only action is removed would be invalid.
+    let is_emptied = |rule: &str| {
+        let others = ["<Expiration>", "<NoncurrentVersion", "<Transition>", "<AbortIncompleteMultipartUpload>"];
+        rule.contains("<DelMarkerExpiration>") && !others.iter().any(|action| rule.contains(action))
+    };
+    let kept = text.split_inclusive("</Rule>").map(|part| match part.split_once("<Rule>") {
+        Some((before, rule)) if is_emptied(rule) => before,
+        _ => part,
+    });
+    NAMES.into_iter().fold(kept.collect(), remove).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_that_has_only_an_action_of_minio_is_removed() {
+        let (own, common) = ("<DelMarkerExpiration><Days>1</Days></DelMarkerExpiration>", "<Expiration>e</Expiration>");
+        let document = format!("<L><Rule>a{own}</Rule><Rule>b{own}{common}</Rule><Rule>c{own}</Rule></L>");
+        assert_eq!(without_elements_of_minio(document.into()), format!("<L><Rule>b{common}</Rule></L>"));
+    }
 }

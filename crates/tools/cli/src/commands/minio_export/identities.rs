@@ -110,8 +110,12 @@ impl Identities {
             }
         }
         let foreign: Option<BTreeMap<String, Value>> = archive.json("iam-assets/stsuser_mappings.json")?;
-        for name in foreign.iter().flat_map(BTreeMap::keys).filter(|name| !export.users.contains_key(*name)) {
+        let mapped = BTreeSet::from_iter(foreign.iter().flat_map(BTreeMap::keys).chain(export.of_users.keys()));
+        for name in mapped.into_iter().filter(|name| !export.users.contains_key(*name)) {
             own.remark("user", name, "skipped: the user belongs to another identity provider".to_owned());
+        }
+        for name in export.of_groups.keys().filter(|name| !export.groups.contains_key(*name)) {
+            own.remark("group", name, "skipped: the group belongs to another identity provider".to_owned());
         }
         Ok(own)
     }
