@@ -70,12 +70,12 @@ class Issuer:
     def key(self):
         return {"kty": "RSA", "use": "sig", "alg": "RS256", "kid": self.key_id, "n": number(self.public.n), "e": number(self.public.e)}
 
-    def token(self, header=None, private=None, **claims):
+    def token(self, header=None, private=None, digest="SHA-256", **claims):
         now = int(time.time())
         claims = {"iss": self.url, "aud": "app", "sub": "ann", "iat": now, "exp": now + 300, **claims}
         claims = {name: value for name, value in claims.items() if value is not None}
         signed = f"{encode(header or {'alg': 'RS256', 'kid': self.key_id})}.{encode(claims)}"
-        return f"{signed}.{encode(rsa.sign(signed.encode(), private or self.private, 'SHA-256'))}"
+        return f"{signed}.{encode(rsa.sign(signed.encode(), private or self.private, digest))}"
 
 
 @pytest.fixture(scope="module")
@@ -167,7 +167,7 @@ def test_tokens_that_prove_nothing_are_refused(root, issuer, role):
         (issuer.token(iss=None), "InvalidIdentityToken"),
         (issuer.token(sub=None), "InvalidIdentityToken"),
         (issuer.token(exp=None), "InvalidIdentityToken"),
-        (issuer.token(exp=now - 1), "ExpiredTokenException"),
+        (issuer.token(exp=now - 61), "ExpiredTokenException"),
         (issuer.token(nbf=now + 600), "InvalidIdentityToken"),
         (issuer.token(sub="bob"), "AccessDenied"),
     ]

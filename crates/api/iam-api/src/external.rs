@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use http::header::HOST;
 use identity::{SessionRequest, SessionSubject};
-use oidc::{Registration, RelyingParty, Token};
+use oidc::{Policies, Registration, RelyingParty, Token};
 use s3_wire::xml::Writer;
 
 use crate::call::Call;
@@ -31,19 +31,24 @@ pub struct Logins {
 
 /// Handles AssumeRoleWithWebIdentity without a role.
 pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document: &mut Writer) -> Result<()> {
-    let Registration { issuer, client_id, policy_claim, .. } = provider.registration();
-    let token = Token::parse(call.parameters.required("WebIdentityToken")?)?;
+    let Registration { issuer, client_id, policies, reads_userinfo, .. } = provider.registration();
+    let text = call.parameters.required("WebIdentityToken")?;
+    let mut token = Token::parse(text)?;
     provider.verify(&token).await?;
     let audience = check_claims(call, slice::from_ref(client_id), &token.claims)?;
+    if *reads_userinfo {
+        // The web identity token may itself be an access token.
+        let access_token = call.parameters.optional("WebIdentityAccessToken").unwrap_or(text);
+        provider.add_userinfo(&mut token.claims, access_token).await?;
+    }
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
-    // The policy claim is split at commas only if it is a single string. A group name in a list may itself contain a
-    // comma.
-    let names = match token.claims.text(policy_claim) {
-        Some(text) => text.split(',').map(str::trim).collect(),
-        None => token.claims.texts(policy_claim),
+    let (policies, lacking) = match policies {
+        Policies::Claim(claim) => (
+            token.claims.names_in(claim).into_iter().map(str::to_owned).collect(),
+            format!("The token's {claim} claim does not name an existing policy."),
+        ),
+        Policies::Fixed(names) => (names.clone(), "None of the policies of --oidc-policy exists.".to_owned()),
     };
-    let policies = names.into_iter().map(str::to_owned).collect();
-    let lacking = format!("The token's {policy_claim} claim does not name an existing policy.");
     begin(call, format!("oidc:{subject}"), policies, lacking, document).await?;
     document.text("SubjectFromWebIdentityToken", subject);
     document.text("Provider", issuer);

@@ -21,6 +21,9 @@ const ROLE_SECONDS: u32 = 3600;
 const USER_SECONDS: u32 = 43_200;
 const USER_SECONDS_MAX: u32 = 129_600;
 
+/// The longest duration that MinIO accepts. A session without a role is shortened to that of a user.
+const MINIO_SECONDS_MAX: u32 = 365 * 86_400;
+
 /// The maximum duration of a root user's session, which is also the default.
 const ROOT_SECONDS_MAX: u32 = 3600;
 
@@ -61,7 +64,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     refuse_second_factor(call)?;
     call.parameters.refuse(&["ProvidedContexts"])?;
     let parameters = &call.parameters;
-    let arn = parameters.required("RoleArn")?;
+    let Some(arn) = role_arn(call) else { return assume_own_identity(call, document).await };
     let session_name = session_name(call)?;
     let known = call.known.as_ref().ok_or_else(CallError::unsigned)?;
     if call.caller.principal.is_root() {
@@ -103,6 +106,36 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     if let Some(identity) = &attributes.source_identity {
         document.text("SourceIdentity", identity);
     }
+    document.value("SessionTokenSize", credential.token.len());
+    Ok(())
+}
+
+/// Returns the parameter `RoleArn`, unless it is missing or a placeholder. MinIO has no roles, so its clients pass any
+/// text that their SDK accepts. A mistyped ARN of IAM is no placeholder, and fails later.
+pub(crate) fn role_arn<'a>(call: &'a Call<'_>) -> Option<&'a str> {
+    call.parameters.optional("RoleArn").filter(|arn| arn.contains(":iam:") && !arn.starts_with("arn:minio:"))
+}
+
+/// Handles AssumeRole without a role, as in MinIO. The session has the permissions of the caller that its session
+/// policies also allow.
+async fn assume_own_identity(call: &Call<'_>, document: &mut Writer) -> Result<()> {
+    let parameters = &call.parameters;
+    parameters.refuse(&["Tags", "TransitiveTagKeys", "SourceIdentity", "ExternalId"])?;
+    let known = call.known.as_ref().ok_or_else(CallError::unsigned)?;
+    if known.is_temporary() {
+        return Err(CallError::denied("Session credentials can call AssumeRole only with the ARN of a role"));
+    }
+    let asked = parameters.number("DurationSeconds")?.unwrap_or(ROLE_SECONDS);
+    let seconds = check_duration(asked, MINIO_SECONDS_MAX)?.min(USER_SECONDS_MAX);
+    let request = SessionRequest {
+        ends_by: known.expires(),
+        policy: parameters.owned("Policy"),
+        policy_arns: parameters.members("PolicyArns", "arn"),
+        token_size_min: token_size_min(call)?,
+        ..SessionRequest::own(known, Duration::from_secs(seconds.into()))
+    };
+    let credential = call.directory().begin_session(request).await?;
+    write_credential(document, &credential);
     document.value("SessionTokenSize", credential.token.len());
     Ok(())
 }

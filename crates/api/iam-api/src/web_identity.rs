@@ -13,10 +13,15 @@ use crate::attributes::{Attributes, SessionContext};
 use crate::call::{Call, CallContext};
 use crate::error::{CallError, Result};
 use crate::external;
-use crate::session::{check_duration, find_role, session_name, token_size_min, write_credential, write_role_user};
+use crate::session::{
+    check_duration, find_role, role_arn, session_name, token_size_min, write_credential, write_role_user,
+};
 
 /// The default duration of a session from AssumeRoleWithWebIdentity.
 const SECONDS: u32 = 3600;
+
+/// The tolerated difference between the clocks of a provider and of this server, in seconds.
+const LEEWAY: u64 = 60;
 
 /// The claim that holds session tags (IAM user guide, "Passing session tags using AssumeRoleWithWebIdentity").
 const TAGS: &str = "https://aws.amazon.com/tags";
@@ -27,7 +32,7 @@ const SOURCE_IDENTITY: &str = "https://aws.amazon.com/source_identity";
 /// Handles AssumeRoleWithWebIdentity. The request is unsigned, and the token authenticates the caller.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
-    if let Some(provider) = call.api.logins.oidc.as_ref().filter(|_| parameters.optional("RoleArn").is_none()) {
+    if let Some(provider) = call.api.logins.oidc.as_ref().filter(|_| role_arn(call).is_none()) {
         return external::by_claim(call, provider, document).await;
     }
     let arn = parameters.required("RoleArn")?;
@@ -40,7 +45,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
     let attributes = signed_attributes(&token.claims)?;
     attributes.check()?;
-    check_trust(call, &role, &provider, &token.claims, &attributes)?;
+    check_trust(call, &role, &provider, &token.claims, &audience, &attributes)?;
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(SECONDS), role.session_seconds_max)?;
     let request = SessionRequest {
         subject: SessionSubject::Role { account, name: role.name.clone(), session_name: session_name.clone() },
@@ -79,20 +84,21 @@ async fn trusted_provider(call: &Call<'_>, account: &str, claims: &Claims) -> Re
     }
 }
 
-/// Checks the token's validity period, and that its audience is one of `client_ids`. Returns the matching client ID.
+/// Checks the token's validity period, and that its audience or its authorized party (`azp`) is one of `client_ids`.
+/// Returns the matching client ID.
 pub(crate) fn check_claims(call: &Call<'_>, client_ids: &[String], claims: &Claims) -> Result<String> {
     let now = call.api.env.clock.now().0 / 1000;
     let expires = claims
         .seconds("exp")
         .ok_or_else(|| CallError::bad_web_token("The token has no expiration time (exp claim)."))?;
-    if expires <= now {
+    if expires.saturating_add(LEEWAY) <= now {
         return Err(CallError::expired_web_token());
     }
-    if claims.seconds("nbf").is_some_and(|begins| now < begins) {
+    if claims.seconds("nbf").is_some_and(|begins| now + LEEWAY < begins) {
         return Err(CallError::bad_web_token("The token is not valid yet."));
     }
     let own = |client: &&str| client_ids.iter().any(|own| own == client);
-    let audience = claims.texts("aud").into_iter().find(own).map(str::to_owned);
+    let audience = claims.texts("aud").into_iter().chain(claims.text("azp")).find(own).map(str::to_owned);
     audience.ok_or_else(|| CallError::bad_web_token("Incorrect token audience"))
 }
 
@@ -126,12 +132,13 @@ fn check_trust(
     role: &Role,
     provider: &Provider,
     claims: &Claims,
+    audience: &str,
     attributes: &Attributes,
 ) -> Result<()> {
     let trust = Policy::of_role(&role.trust).map_err(identity::Error::from)?;
     let principal = Principal::federated(&provider.arn, claims.text("sub").unwrap_or_default());
     let address = provider.arn.split_once(":oidc-provider/").map_or("", |(_, address)| address);
-    let context = ClaimsContext { call: call.context(&role.tags), claims, address };
+    let context = ClaimsContext { call: call.context(&role.tags), claims, audience, address };
     let context = SessionContext { call: context, attributes };
     for action in attributes.actions(Action::AssumeRoleWithWebIdentity) {
         let request =
@@ -148,6 +155,8 @@ fn check_trust(
 struct ClaimsContext<'a> {
     call: CallContext<'a>,
     claims: &'a Claims,
+    /// The client ID for which the token was accepted. It replaces the key `aud` if only the claim `azp` names it.
+    audience: &'a str,
     /// The URL of the token's issuer, without its scheme.
     address: &'a str,
 }
@@ -161,6 +170,9 @@ impl Context for ClaimsContext<'_> {
             ConditionKey::Other(name) => {
                 let issuer = format!("{}:", self.address.to_ascii_lowercase());
                 let wanted = name.strip_prefix(&issuer);
+                if wanted == Some("aud") && !self.claims.texts("aud").contains(&self.audience) {
+                    return Values::One(Value::Text(self.audience.to_owned().into()));
+                }
                 let found =
                     self.claims.names().find(|own| wanted.is_some_and(|wanted| own.eq_ignore_ascii_case(wanted)));
                 match found.map(|own| self.claims.texts(own)).unwrap_or_default().as_slice() {

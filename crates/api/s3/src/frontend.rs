@@ -384,7 +384,9 @@ impl Frontend {
         if let Some((signer, signature)) = head.extensions.get::<Signer>().zip(signature.as_ref()) {
             signer.set(&signature.known.credential.access_key);
         }
-        let is_operator = |known: &Known| known.principal.is_root() && known.credential.account == Account::root();
+        let is_operator = |known: &Known| {
+            known.principal.is_root() && known.credential.account == Account::root() && !known.is_restricted()
+        };
         let by_operator = signature.is_some_and(|signature| is_operator(&signature.known));
         if by_operator { Ok(payload) } else { Err(ErrorCode::AccessDenied.into()) }
     }

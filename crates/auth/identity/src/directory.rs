@@ -199,7 +199,7 @@ fn load_session(
     let account = account::load(transaction, account)?.ok_or(LookUpError::BadToken)?;
     let named = account::account_of(&account);
     let (principal, mut policies) = match &record.subject {
-        Subject::Root => (Principal::root(&named), EffectivePolicies::default()),
+        Subject::Root | Subject::RestrictedRoot => (Principal::root(&named), EffectivePolicies::default()),
         Subject::User { name, id } => {
             let user: Option<UserRecord> = transaction.find(named.account_id(), name)?;
             let user = user.filter(|user| user.id == *id).ok_or(LookUpError::BadToken)?;

@@ -152,6 +152,7 @@ fn golden_sessions() {
         Role: [Subject::Role { name: name.clone(), id: id.clone(), session_name: text("session") }],
         Policy: [Subject::Policy { name: name.clone(), id: id.clone() }],
         External: [Subject::External { name: text("oidc:ann"), policies: [(name, id)].into() }],
+        RestrictedRoot: [Subject::RestrictedRoot],
     });
     let mut add = |level, name: &str, record: SessionRecord| {
         let json = serde_json::to_vec(&record).unwrap();
@@ -161,6 +162,7 @@ fn golden_sessions() {
     };
     for (name, subject) in subjects {
         let level = match subject {
+            Subject::RestrictedRoot => 7,
             Subject::External { .. } => 4,
             Subject::Policy { .. } => 3,
             _ => 1,

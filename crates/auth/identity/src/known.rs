@@ -63,6 +63,16 @@ impl Known {
         self.external
     }
 
+    /// Returns the expiry time of the access key, if any.
+    pub fn expires(&self) -> Option<UnixMillis> {
+        self.expires
+    }
+
+    /// Returns whether session policies restrict the credentials.
+    pub fn is_restricted(&self) -> bool {
+        self.policies.session.is_some()
+    }
+
     /// Returns whether the credentials are temporary.
     pub fn is_temporary(&self) -> bool {
         self.temporary

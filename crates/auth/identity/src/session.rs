@@ -27,6 +27,9 @@ const POLICY_ARNS_MAX: usize = 10;
 /// The feature level required for the session tokens of clients whose TLS certificate names a policy.
 const POLICY_LEVEL: FeatureLevel = 2;
 
+/// The feature level required for the session policies of a user or a root user.
+const RESTRICTED_LEVEL: FeatureLevel = 7;
+
 /// The plaintext of a session token.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SessionRecord {
@@ -87,6 +90,9 @@ pub(crate) enum Subject {
         name: String,
         policies: BTreeMap<String, String>,
     },
+    /// The root user with session policies. Earlier releases would admit a `Root` token to the admin API despite its
+    /// policies, and cannot read this subject.
+    RestrictedRoot,
 }
 
 /// The identity for which a session with temporary credentials is requested.
@@ -215,11 +221,18 @@ impl Directory {
             }
             _ => None,
         };
+        let is_restricted = request.policy.is_some() || !request.policy_arns.is_empty();
         let (wanted, arns) = (request.subject, request.policy_arns.clone());
         let (account, subject) = self
             .documents
             .view(move |transaction| {
+                if is_restricted && matches!(wanted, SessionSubject::Own { .. }) {
+                    transaction.require_level(RESTRICTED_LEVEL)?;
+                }
                 let (account, subject) = match wanted {
+                    SessionSubject::Own { account, user: None, .. } if is_restricted => {
+                        (account, Subject::RestrictedRoot)
+                    }
                     SessionSubject::Own { account, user: None, .. } => (account, Subject::Root),
                     SessionSubject::Own { account, user: Some(name), .. } => {
                         let found: Option<UserRecord> = transaction.find(&account, &fold(&name))?;

@@ -52,6 +52,7 @@ pub(crate) struct Discovery {
     jwks_uri: String,
     pub(crate) authorization_endpoint: Option<String>,
     pub(crate) token_endpoint: Option<String>,
+    pub(crate) userinfo_endpoint: Option<String>,
 }
 
 impl Issuers {

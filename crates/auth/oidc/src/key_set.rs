@@ -1,8 +1,11 @@
-//! The JSON Web Key Set of an issuer (RFC 7517). Each key is bound to one algorithm (RFC 7518).
+//! The JSON Web Key Set of an issuer (RFC 7517). Each key is bound to the algorithms of its type (RFC 7518).
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ring::signature::{ECDSA_P256_SHA256_FIXED, RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents, UnparsedPublicKey};
+use ring::signature::{
+    ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_2048_8192_SHA384,
+    RSA_PKCS1_2048_8192_SHA512, RsaPublicKeyComponents, UnparsedPublicKey,
+};
 use serde::Deserialize;
 
 use crate::token::Token;
@@ -15,15 +18,24 @@ const KEYS_MAX: usize = 100;
 pub(crate) enum Algorithm {
     /// RSASSA-PKCS1-v1_5 with SHA-256.
     Rs256,
+    /// RSASSA-PKCS1-v1_5 with SHA-384.
+    Rs384,
+    /// RSASSA-PKCS1-v1_5 with SHA-512.
+    Rs512,
     /// ECDSA with P-256 and SHA-256.
     Es256,
+    /// ECDSA with P-384 and SHA-384.
+    Es384,
 }
 
 impl Algorithm {
     pub(crate) fn parse(name: &str) -> Option<Self> {
         match name {
             "RS256" => Some(Self::Rs256),
+            "RS384" => Some(Self::Rs384),
+            "RS512" => Some(Self::Rs512),
             "ES256" => Some(Self::Es256),
+            "ES384" => Some(Self::Es384),
             _ => None,
         }
     }
@@ -34,6 +46,8 @@ pub(crate) struct KeySet(Vec<Key>);
 
 struct Key {
     id: Option<String>,
+    /// The only algorithm of the key, if the issuer names one.
+    algorithm: Option<Algorithm>,
     material: Material,
 }
 
@@ -44,6 +58,7 @@ enum Material {
     },
     /// The public key as an uncompressed curve point.
     P256(Vec<u8>),
+    P384(Vec<u8>),
 }
 
 #[derive(Deserialize)]
@@ -93,31 +108,43 @@ impl Key {
             return None;
         }
         let decode = |text: Option<String>| URL_SAFE_NO_PAD.decode(text?.trim_end_matches('=')).ok();
-        let (algorithm, material) = match raw.kty.as_str() {
-            "RSA" => ("RS256", Material::Rsa { modulus: decode(raw.n)?, exponent: decode(raw.e)? }),
-            "EC" if raw.crv.as_deref() == Some("P-256") => {
-                let (x, y) = (decode(raw.x)?, decode(raw.y)?);
-                let whole = x.len() == 32 && y.len() == 32;
-                let point = [&[4][..], &x, &y].concat();
-                ("ES256", Material::P256(Some(point).filter(|_| whole)?))
-            }
+        let point = |size: usize| {
+            let (x, y) = (decode(raw.x)?, decode(raw.y)?);
+            (x.len() == size && y.len() == size).then(|| [&[4][..], &x, &y].concat())
+        };
+        let material = match (raw.kty.as_str(), raw.crv.as_deref()) {
+            ("RSA", _) => Material::Rsa { modulus: decode(raw.n)?, exponent: decode(raw.e)? },
+            ("EC", Some("P-256")) => Material::P256(point(32)?),
+            ("EC", Some("P-384")) => Material::P384(point(48)?),
             _ => return None,
         };
-        raw.alg.is_none_or(|alg| alg == algorithm).then_some(Self { id: raw.kid, material })
+        let algorithm = match raw.alg {
+            Some(name) => Some(Algorithm::parse(&name)?),
+            None => None,
+        };
+        Some(Self { id: raw.kid, algorithm, material })
     }
 
     fn verifies(&self, token: &Token) -> bool {
+        if self.algorithm.is_some_and(|own| own != token.algorithm) {
+            return false;
+        }
         let (signed, signature) = (token.signed.as_bytes(), token.signature.as_slice());
+        let rsa = |n, e, parameters| RsaPublicKeyComponents { n, e }.verify(parameters, signed, signature).is_ok();
+        let ecdsa = |point, curve| UnparsedPublicKey::new(curve, point).verify(signed, signature).is_ok();
         match (&self.material, token.algorithm) {
             (Material::Rsa { modulus, exponent }, Algorithm::Rs256) => {
-                RsaPublicKeyComponents { n: modulus, e: exponent }
-                    .verify(&RSA_PKCS1_2048_8192_SHA256, signed, signature)
-                    .is_ok()
+                rsa(modulus, exponent, &RSA_PKCS1_2048_8192_SHA256)
             }
-            (Material::P256(point), Algorithm::Es256) => {
-                UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).verify(signed, signature).is_ok()
+            (Material::Rsa { modulus, exponent }, Algorithm::Rs384) => {
+                rsa(modulus, exponent, &RSA_PKCS1_2048_8192_SHA384)
             }
-            (Material::Rsa { .. }, Algorithm::Es256) | (Material::P256(_), Algorithm::Rs256) => false,
+            (Material::Rsa { modulus, exponent }, Algorithm::Rs512) => {
+                rsa(modulus, exponent, &RSA_PKCS1_2048_8192_SHA512)
+            }
+            (Material::P256(point), Algorithm::Es256) => ecdsa(point, &ECDSA_P256_SHA256_FIXED),
+            (Material::P384(point), Algorithm::Es384) => ecdsa(point, &ECDSA_P384_SHA384_FIXED),
+            _ => false,
         }
     }
 }
@@ -125,7 +152,9 @@ impl Key {
 #[cfg(test)]
 mod tests {
     use ring::rand::SystemRandom;
-    use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
+    use ring::signature::{
+        ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, EcdsaSigningAlgorithm, KeyPair,
+    };
 
     use super::*;
 
@@ -137,15 +166,20 @@ mod tests {
 
     impl Signer {
         fn new() -> Self {
+            Self::of(&ECDSA_P256_SHA256_FIXED_SIGNING)
+        }
+
+        fn of(curve: &'static EcdsaSigningAlgorithm) -> Self {
             let random = SystemRandom::new();
-            let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &random).unwrap();
-            Self(EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.as_ref(), &random).unwrap())
+            let pkcs8 = EcdsaKeyPair::generate_pkcs8(curve, &random).unwrap();
+            Self(EcdsaKeyPair::from_pkcs8(curve, pkcs8.as_ref(), &random).unwrap())
         }
 
         fn set(&self, more: &str) -> KeySet {
             let point = self.0.public_key().as_ref();
-            let (x, y) = (encode(&point[1..33]), encode(&point[33..]));
-            let json = format!(r#"{{"keys":[{{"kty":"EC","crv":"P-256","kid":"k","x":"{x}","y":"{y}"{more}}}]}}"#);
+            let size = point.len() / 2;
+            let (x, y, bits) = (encode(&point[1..=size]), encode(&point[size + 1..]), size * 8);
+            let json = format!(r#"{{"keys":[{{"kty":"EC","crv":"P-{bits}","kid":"k","x":"{x}","y":"{y}"{more}}}]}}"#);
             KeySet::parse(json.as_bytes()).unwrap()
         }
 
@@ -171,6 +205,13 @@ mod tests {
         let mut damaged = signer.token(r#"{"alg":"ES256","kid":"k"}"#);
         damaged.signed.push('x');
         assert!(!signer.set("").verifies(&damaged));
+    }
+
+    #[test]
+    fn a_curve_has_one_algorithm() {
+        let signer = Signer::of(&ECDSA_P384_SHA384_FIXED_SIGNING);
+        assert!(signer.set("").verifies(&signer.token(r#"{"alg":"ES384"}"#)));
+        assert!(!signer.set("").verifies(&signer.token(r#"{"alg":"ES256"}"#)));
     }
 
     #[test]

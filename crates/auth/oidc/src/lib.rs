@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //!
-//! * A key is used only with its own algorithm, regardless of the token's header.
+//! * A key is used only with its own algorithm, or with one of its type if it names none.
 //! * Only public internet addresses are contacted, unless the operator has allowed others.
 //! * Redirects are not followed.
 
@@ -18,5 +18,5 @@ mod token;
 
 pub use error::Error;
 pub use issuers::Issuers;
-pub use relying_party::{Attempt, Registration, RelyingParty};
+pub use relying_party::{Attempt, Policies, Registration, RelyingParty, Tokens};
 pub use token::{Claims, Token};

@@ -7,16 +7,16 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use env::Env;
-use http::Request;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{HeaderValue, Request};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use tokio::sync::OnceCell;
 
 use crate::error::Error;
 use crate::issuers::Issuers;
-use crate::token::Token;
+use crate::token::{Claims, Token};
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
@@ -31,8 +31,27 @@ pub struct Registration {
     pub client_secret: Option<String>,
     /// The OAuth scopes that a login requests, separated by spaces.
     pub scopes: String,
-    /// The name of the claim that lists the user's policies.
-    pub policy_claim: String,
+    /// The source of a user's policies.
+    pub policies: Policies,
+    /// Whether the provider's UserInfo endpoint supplies the claims that a token lacks.
+    pub reads_userinfo: bool,
+}
+
+/// The source of the policies of an OIDC user.
+#[derive(Clone)]
+pub enum Policies {
+    /// The claim with this name or path lists them.
+    Claim(String),
+    /// All users have the policies with these names.
+    Fixed(Vec<String>),
+}
+
+/// The tokens of a completed login.
+pub struct Tokens {
+    /// The ID token. Its signature is not verified yet.
+    pub id: String,
+    /// The access token, if the registration reads the UserInfo endpoint.
+    pub access: Option<String>,
 }
 
 impl fmt::Debug for Registration {
@@ -66,6 +85,7 @@ pub struct RelyingParty {
 struct Endpoints {
     authorization: String,
     token: String,
+    userinfo: Option<String>,
 }
 
 impl RelyingParty {
@@ -100,13 +120,13 @@ impl RelyingParty {
         Ok(format!("{endpoint}{}{query}", if endpoint.contains('?') { '&' } else { '?' }))
     }
 
-    /// Exchanges an authorization code for an ID token. The token's signature is not verified yet.
+    /// Exchanges an authorization code for tokens.
     ///
     /// # Errors
     ///
     /// [`Error::BadToken`] if the state or nonce belongs to another attempt; [`Error::Unreachable`] if the provider
     /// returns no token.
-    pub async fn redeem(&self, attempt: &Attempt<'_>, state: &str, code: &str) -> Result<String, Error> {
+    pub async fn redeem(&self, attempt: &Attempt<'_>, state: &str, code: &str) -> Result<Tokens, Error> {
         let foreign = || Error::BadToken("This login was not started in this browser.");
         if state != attempt.hash("state") {
             return Err(foreign());
@@ -134,7 +154,34 @@ impl RelyingParty {
             return Err(Error::Unreachable(format!("{address} returned no ID token: {reason}")));
         };
         let is_own = Token::parse(token)?.claims.text("nonce") == Some(&attempt.hash("nonce"));
-        if is_own { Ok(token.to_owned()) } else { Err(foreign()) }
+        let access = said["access_token"].as_str().filter(|_| self.registration.reads_userinfo).map(str::to_owned);
+        if is_own { Ok(Tokens { id: token.to_owned(), access }) } else { Err(foreign()) }
+    }
+
+    /// Completes the verified `claims` with those of the UserInfo endpoint (OpenID Connect Core 1.0 §5.3).
+    ///
+    /// # Errors
+    ///
+    /// [`Error::BadToken`] if the provider rejects `access_token`, or if it belongs to another user;
+    /// [`Error::Unreachable`].
+    pub async fn add_userinfo(&self, claims: &mut Claims, access_token: &str) -> Result<(), Error> {
+        let unpublished = || Error::Unreachable("the provider publishes no UserInfo endpoint".to_owned());
+        let address = self.endpoints().await?.userinfo.as_ref().ok_or_else(unpublished)?;
+        let rejected = || Error::BadToken("The provider has rejected the access token.");
+        let bearer = HeaderValue::try_from(format!("Bearer {access_token}")).map_err(|_| rejected())?;
+        let request = Request::get(address).header(AUTHORIZATION, bearer).body(Bytes::new());
+        let response = self.issuers.send(address, request).await?;
+        if response.status().is_client_error() {
+            return Err(rejected());
+        }
+        let others =
+            serde_json::from_slice::<Map<_, _>>(response.body()).ok().filter(|_| response.status().is_success());
+        let others = others.ok_or_else(|| Error::Unreachable(format!("{address} returned no JSON claims")))?;
+        if others.get("sub") != claims.value("sub") {
+            return Err(Error::BadToken("The access token belongs to a different user."));
+        }
+        claims.complete(others);
+        Ok(())
     }
 
     /// Checks that the provider has issued and signed `token`.
@@ -154,8 +201,9 @@ impl RelyingParty {
         let issuer = &self.registration.issuer;
         let discover = async || {
             let found = self.issuers.discover(issuer).await?;
+            let userinfo = found.userinfo_endpoint;
             let both = found.authorization_endpoint.zip(found.token_endpoint);
-            both.map(|(authorization, token)| Endpoints { authorization, token }).ok_or_else(|| {
+            both.map(|(authorization, token)| Endpoints { authorization, token, userinfo }).ok_or_else(|| {
                 Error::Unreachable(format!("{issuer} publishes no authorization endpoint or no token endpoint"))
             })
         };

@@ -51,8 +51,8 @@ impl Token {
         if header.crit.is_some() {
             return Err(Error::BadToken("The token requires unsupported extensions."));
         }
-        let algorithm =
-            Algorithm::parse(&header.alg).ok_or(Error::BadToken("The token must be signed with RS256 or ES256."))?;
+        let algorithm = Algorithm::parse(&header.alg)
+            .ok_or(Error::BadToken("The token must be signed with RS256, RS384, RS512, ES256 or ES384."))?;
         let claims: Map<String, Value> = serde_json::from_slice(&decode(claims)?).map_err(|_| malformed())?;
         Ok(Self {
             algorithm,
@@ -83,11 +83,22 @@ impl Claims {
 
     /// Returns the values of a claim that is a string or a list of strings.
     pub fn texts(&self, name: &str) -> Vec<&str> {
-        match self.0.get(name) {
-            Some(Value::String(text)) => vec![text],
-            Some(Value::Array(list)) => list.iter().filter_map(Value::as_str).collect(),
-            _ => Vec::new(),
+        texts(self.0.get(name))
+    }
+
+    /// Returns the names in the claim `path`. If no claim has that name, its dots separate the names of nested objects.
+    /// Only a single string is split at commas, because a group name in a list may itself contain a comma.
+    pub fn names_in(&self, path: &str) -> Vec<&str> {
+        match nested(&self.0, path) {
+            Some(Value::String(text)) => text.split(',').map(str::trim).collect(),
+            value => texts(value),
         }
+    }
+
+    /// Adds those of the `others` that the token lacks.
+    pub(crate) fn complete(&mut self, mut others: Map<String, Value>) {
+        others.append(&mut self.0);
+        self.0 = others;
     }
 
     /// Returns a claim of any JSON type.
@@ -99,6 +110,20 @@ impl Claims {
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
+}
+
+fn texts(value: Option<&Value>) -> Vec<&str> {
+    match value {
+        Some(Value::String(text)) => vec![text],
+        Some(Value::Array(list)) => list.iter().filter_map(Value::as_str).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Finds the value at `path`. A name may contain dots, as do client IDs and claims that are URLs.
+fn nested<'a>(object: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+    let below = |(dot, _)| nested(object.get(&path[..dot])?.as_object()?, &path[dot + 1..]);
+    object.get(path).or_else(|| path.match_indices('.').find_map(below))
 }
 
 #[cfg(test)]
@@ -118,6 +143,15 @@ mod tests {
         assert_eq!(read.claims.texts("aud"), ["a", "b"]);
         assert_eq!((read.claims.seconds("exp"), read.claims.text("sub")), (Some(5), Some("s")));
         assert_eq!(read.signature, b"signature");
+    }
+
+    #[test]
+    fn a_path_names_a_claim_or_a_nested_one() {
+        let claims = r#"{"a.b":"x, y","a":{"b":"hidden","c.d":{"roles":["r,s",1]}}}"#;
+        let claims = Token::parse(&token(r#"{"alg":"RS512"}"#, claims)).unwrap().claims;
+        assert_eq!(claims.names_in("a.b"), ["x", "y"]);
+        assert_eq!(claims.names_in("a.c.d.roles"), ["r,s"]);
+        assert!(["a", "a.c", "a.b.c", "", "."].iter().all(|path| claims.names_in(path).is_empty()));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use env::Files;
 use ldap::{Lookup, Search, ServiceAccount};
-use oidc::Registration;
+use oidc::{Policies, Registration};
 use serde::Deserialize;
 
 use super::{Error, secret};
@@ -36,9 +36,17 @@ pub(super) struct LoginSettings {
     oidc_scopes: Option<String>,
     /// Read the names of a user's IAM policies from this claim of the OpenID Connect ID token [default: policy].
     ///
-    /// The claim is a list, or one string with commas between the names.
+    /// The claim is a list, or one string with commas between the names. Dots select a nested claim.
     #[arg(long, value_name = "NAME", env = "STONECROP_OIDC_POLICY_CLAIM")]
     oidc_policy_claim: Option<String>,
+    /// Give these IAM policies to every user of the OpenID Connect provider, instead of reading a claim.
+    ///
+    /// Separate several names with commas. The provider must admit only your own users to the client.
+    #[arg(long, value_name = "NAMES", env = "STONECROP_OIDC_POLICY")]
+    oidc_policy: Option<String>,
+    /// Read the claims that a token lacks from the UserInfo endpoint of the OpenID Connect provider.
+    #[arg(long, env = "STONECROP_OIDC_USERINFO")]
+    oidc_userinfo: bool,
     /// Enable single sign-on with this LDAP server: `ldaps://HOST`, or `ldap://HOST` for StartTLS.
     ///
     /// Requires --ldap-group-base, and either --ldap-user-dn or --ldap-user-base. With `ldap://`, a loopback host is
@@ -91,8 +99,15 @@ impl LoginSettings {
 
     fn oidc(&self, files: &dyn Files) -> Result<Option<Registration>, Error> {
         let client_secret = secret(files, self.oidc_client_secret.clone(), self.oidc_client_secret_file.clone())?;
-        let all = [&self.oidc_issuer, &self.oidc_client_id, &client_secret, &self.oidc_scopes, &self.oidc_policy_claim];
-        if all.into_iter().all(Option::is_none) {
+        let all = [
+            &self.oidc_issuer,
+            &self.oidc_client_id,
+            &client_secret,
+            &self.oidc_scopes,
+            &self.oidc_policy_claim,
+            &self.oidc_policy,
+        ];
+        if all.into_iter().all(Option::is_none) && !self.oidc_userinfo {
             return Ok(None);
         }
         let needed = self.oidc_issuer.clone().zip(self.oidc_client_id.clone());
@@ -104,12 +119,18 @@ impl LoginSettings {
         let given = self.oidc_scopes.as_deref().unwrap_or("profile email").split([' ', ',']);
         let scopes: Vec<_> =
             ["openid"].into_iter().chain(given.filter(|scope| !["", "openid"].contains(scope))).collect();
+        let policies = match (&self.oidc_policy, &self.oidc_policy_claim) {
+            (None, claim) => Policies::Claim(claim.clone().unwrap_or_else(|| "policy".to_owned())),
+            (Some(names), None) => Policies::Fixed(names.split(',').map(|name| name.trim().to_owned()).collect()),
+            _ => return Err(Error::Together("--oidc-policy and --oidc-policy-claim cannot be combined")),
+        };
         Ok(Some(Registration {
             issuer: issuer.trim_end_matches("/.well-known/openid-configuration").to_owned(),
             client_id,
             client_secret,
             scopes: scopes.join(" "),
-            policy_claim: self.oidc_policy_claim.clone().unwrap_or_else(|| "policy".to_owned()),
+            policies,
+            reads_userinfo: self.oidc_userinfo,
         }))
     }
 

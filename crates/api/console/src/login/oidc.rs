@@ -27,9 +27,11 @@ pub(crate) async fn finish(request: &PageRequest) -> Result<Response> {
         return Err(Failure::new(StatusCode::FORBIDDEN, format!("The identity provider rejected the login: {error}")));
     }
     let attempt = Attempt { verifier, redirect_uri: &redirect_uri(request) };
-    let token = provider(request)?.redeem(&attempt, request.parameter("state"), request.required("code")?).await?;
-    let keys = super::temporary(request, "AssumeRoleWithWebIdentity", &[("WebIdentityToken", &token)]).await?;
-    let claims = Token::parse(&token)?.claims;
+    let tokens = provider(request)?.redeem(&attempt, request.parameter("state"), request.required("code")?).await?;
+    let mut parameters = vec![("WebIdentityToken", tokens.id.as_str())];
+    parameters.extend(tokens.access.as_deref().map(|token| ("WebIdentityAccessToken", token)));
+    let keys = super::temporary(request, "AssumeRoleWithWebIdentity", &parameters).await?;
+    let claims = Token::parse(&tokens.id)?.claims;
     let name = ["preferred_username", "email", "sub"].into_iter().find_map(|claim| claims.text(claim));
     Ok(ATTEMPT.write(request, "", super::begin(request, keys, name, &decode(next)?).await?))
 }

@@ -187,6 +187,11 @@ fn check_limits<'a>(query: &AccessQuery<'_>, identity: &IdentityPolicies<'a>) ->
     if identity.boundary.is_some_and(|policy| policy.allows(query).is_none()) {
         return Err(Denied::Unmentioned(PolicySource::Boundary));
     }
+    check_session(query, identity)
+}
+
+/// Checks that the session policies allow the request.
+fn check_session<'a>(query: &AccessQuery<'_>, identity: &IdentityPolicies<'a>) -> Result<(), Denied<'a>> {
     let leaves = |policies: &[Arc<Policy>]| policies.iter().any(|policy| policy.allows(query).is_some());
     match identity.session {
         Some(policies) if !leaves(policies) => Err(Denied::Unmentioned(PolicySource::Session)),
@@ -209,8 +214,12 @@ fn combine<'a>(
         // Cross-account access: the resource's owner allows it, and the caller's account has delegated it.
         (Ok(_), Some((_, allowed))) => Decision::Allowed(allowed),
         (Ok(_), None) => Decision::Denied(Denied::Unmentioned(PolicySource::Resource)),
-        // A principal that is matched directly needs no delegation. Boundaries and session policies do not limit it.
-        (Err(_), Some((Naming::Direct, allowed))) if owns || is_alone(query.principal) => Decision::Allowed(allowed),
+        // A principal that is matched directly needs no delegation, and no boundary limits it. The ARN of a user also
+        // matches the user's sessions, so only a session with its own ARN is exempt from its session policies.
+        (Err(_), Some((Naming::Direct, allowed))) if owns || is_alone(query.principal) => {
+            let limits = if query.principal.session_arn().is_some() { Ok(()) } else { check_session(query, identity) };
+            limits.map_or_else(Decision::Denied, |()| Decision::Allowed(allowed))
+        }
         (Err(_), Some((Naming::Role, allowed))) if owns || is_alone(query.principal) => match limits {
             Ok(()) => Decision::Allowed(allowed),
             Err(denied) => Decision::Denied(denied),

@@ -236,6 +236,9 @@ fn boundaries_and_sessions_only_take_away() {
         // The boundary and session policies do not limit a caller that the bucket policy matches directly.
         (user(&home), vec![], Some(puts()), None, by_name("user/ann"), Ok(())),
         (session(&home), vec![], None, Some(vec![puts()]), by_name("session"), Ok(())),
+        // A grant to a user is not a direct match of the user's session.
+        (user(&home), vec![], None, Some(vec![puts()]), by_name("user/ann"), Err(PolicySource::Session)),
+        (user(&home), vec![], None, Some(vec![all()]), by_name("user/ann"), Ok(())),
         // The boundary and session policies do limit a caller that is matched by a wildcard or by its role.
         (user(&home), vec![], Some(puts()), None, by_name("*"), Err(PolicySource::Boundary)),
         (session(&home), vec![], None, Some(vec![puts()]), by_name("role/backup"), Err(PolicySource::Session)),
