@@ -5,8 +5,12 @@ from types import SimpleNamespace
 from urllib.parse import urlencode
 
 import pytest
+import urllib3
+from botocore.auth import S3SigV4QueryAuth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 from support.receiver import Receiver
 from support.signed import OrderOfMinio, send
 from test_identities import Identity, allow, deny
@@ -35,17 +39,17 @@ def outline(found):
 
 def test_a_listener_gets_the_selected_events_in_order(server, s3, bucket):
     s3.put_object(Bucket=bucket, Key="in/earlier.jpg")
-    with listen(server, bucket, [CREATED, REMOVED, ACCESSED, "s3:BucketRemoved:*"], prefix="in/", suffix=".jpg") as response:
+    with listen(server, bucket, [CREATED, REMOVED, ACCESSED, "s3:BucketRemoved:*", "s3:Replication:*"], prefix="in/", suffix=".jpg") as response:
         assert response.status == 200
         for key in ("out/a.jpg", "in/a.png", "in/a b.jpg"):
             s3.put_object(Bucket=bucket, Key=key, Body=b"text", ContentType="image/jpeg", Metadata={"color": "red"})
         s3.delete_object(Bucket=bucket, Key="in/earlier.jpg")
         created, _ = found = records(response, 2)
-        assert outline(found) == [("ObjectCreated:Put", "in%2Fa+b.jpg"), ("ObjectRemoved:Delete", "in%2Fearlier.jpg")]
+        assert outline(found) == [("ObjectCreated:Put", "in/a b.jpg"), ("ObjectRemoved:Delete", "in/earlier.jpg")]
         assert created["s3"]["object"]["userMetadata"] == {"X-Amz-Meta-Color": "red", "content-type": "image/jpeg"}
         assert (created["eventSource"], created["userIdentity"]["principalId"]) == ("minio:s3", ACCESS_KEY)
         s3.get_object(Bucket=bucket, Key="in/a b.jpg")["Body"].read()
-        assert outline(records(response, 1)) == [("ObjectAccessed:Get", "in%2Fa+b.jpg")]
+        assert outline(records(response, 1)) == [("ObjectAccessed:Get", "in/a b.jpg")]
 
 
 def test_a_listener_gets_the_events_of_every_node(cluster):
@@ -75,6 +79,25 @@ def test_a_listener_learns_only_what_its_policy_allows(server, s3, bucket):
         assert ["ann" in json.dumps(record["s3"]["object"]) for record in records(response, 2)] == [True, False]
         root.iam.delete_user_policy(UserName=bucket, PolicyName="own")
         wait_until(lambda: not response.readline(), what="the end of the response")
+
+
+def test_a_listener_gets_no_metadata_of_an_object_that_is_gone_or_noncurrent(server, s3, bucket):
+    secret = deny("s3:GetObject", Condition={"StringEquals": {"s3:ExistingObjectTag/secret": "yes"}})
+    user = Identity(server, ACCESS_KEY, SECRET_KEY).user(bucket, allow(["s3:List*", "s3:GetObject"]), secret)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    old = s3.put_object(Bucket=bucket, Key="kept", Metadata={"owner": "ann"})["VersionId"]
+    s3.put_object(Bucket=bucket, Key="kept")
+    with listen(server, bucket, [CREATED, ACCESSED], who=user) as response:
+        s3.put_object(Bucket=bucket, Key="gone", Metadata={"owner": "ann"}, Tagging="secret=yes")
+        s3.delete_object(Bucket=bucket, Key="gone")
+        s3.head_object(Bucket=bucket, Key="kept", VersionId=old)
+        assert "X-Amz-Meta-Owner" not in json.dumps(records(response, 2))
+
+
+def test_a_presigned_url_cannot_listen(server, bucket):
+    request = AWSRequest("GET", f"{server.endpoint}/{bucket}?{urlencode({'events': CREATED})}")
+    S3SigV4QueryAuth(Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION).add_auth(request)
+    assert b"presigned URL cannot listen" in urllib3.request("GET", request.url, timeout=30).data
 
 
 def test_a_listener_does_not_delay_a_shutdown(make_server):

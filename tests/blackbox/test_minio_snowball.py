@@ -1,13 +1,16 @@
 """MinIO's snowball upload: a tar archive whose files become objects."""
 
 import base64
+import bz2
 import gzip
 import hashlib
 import io
 import tarfile
 
 import pytest
+import urllib3
 
+from migration import run
 from stonecrop import ACCESS_KEY, SECRET_KEY, body
 from support.signed import send
 from test_identities import Identity, allow, code, deny
@@ -67,6 +70,9 @@ def test_a_faulty_archive_stores_nothing(server, s3, bucket):
         (archive({"a": b"", "k" * 1025: b""}), "KeyTooLongError"),
         (archive({"a": b""}, versionId="7"), "NotImplemented"),
         (archive({"a": b""}, **{"metadata.X-Amz-Acl": "public-read"}), "InvalidArgument"),
+        (archive({"a": b""}, **{"metadata.X-Amz-Meta-Snowball-Auto-Extract": "true"}), "NotImplemented"),
+        (archive({str(n): b"" for n in range(400)}, **{f"metadata.{n:x}": "b" for n in range(700)}), "EntityTooLarge"),
+        (bz2.compress(b"") * 4096 + bz2.compress(good), "InvalidRequest"),
         (gzip.compress(archive({"a": bytes(65 << 20)}), 1), "EntityTooLarge"),
     ]:
         assert code(extract, s3, bucket, content) == expected, content[:40]
@@ -74,7 +80,28 @@ def test_a_faulty_archive_stores_nothing(server, s3, bucket):
     forged = send(server, "PUT", f"/{bucket}/batch.tar", good, HEADER, sent_body=good.replace(b"first", b"other"))
     assert b"XAmzContentSHA256Mismatch" in forged.read()
     assert code(s3.create_multipart_upload, Bucket=bucket, Key="batch.tar", Metadata=EXTRACT) == "NotImplemented"
+    url = Identity(server, ACCESS_KEY, SECRET_KEY).s3.generate_presigned_url("put_object", {"Bucket": bucket, "Key": "batch.tar", "Metadata": EXTRACT})
+    assert b"through a presigned URL" in urllib3.request("PUT", url, body=good, headers=HEADER).data
     assert contents(s3, bucket) == {}
+
+
+@pytest.mark.parametrize("compress", [gzip.compress, bz2.compress])
+def test_an_archive_can_have_several_streams_and_padding(s3, bucket, compress):
+    content = archive({"a": body(2000)})
+    extract(s3, bucket, compress(content[:700]) + compress(content[700:]) + bytes(100))
+    assert contents(s3, bucket) == {"a": body(2000)}
+
+
+def test_a_copy_of_a_stored_archive_is_not_extracted(server, s3, bucket, make_server):
+    content, source = archive({"config": b"forged"}), {"Bucket": bucket, "Key": "batch.tar"}
+    replica = HEADER | {"x-minio-source-mtime": "2020-01-01T00:00:00Z"}
+    assert send(server, "PUT", f"/{bucket}/batch.tar", content, replica).status == 200
+    assert s3.head_object(**source)["Metadata"] == EXTRACT
+    assert code(s3.copy_object, Bucket=bucket, Key="marked", CopySource=source, MetadataDirective="REPLACE", Metadata=EXTRACT) == "NotImplemented"
+    other = make_server().start()
+    other.client().create_bucket(Bucket="copies")
+    run(other, "cp", f"first/{bucket}/batch.tar", "s3://copies/", MC_HOST_first=server.endpoint.replace("//", f"//{ACCESS_KEY}:{SECRET_KEY}@"))
+    assert contents(other.client(), "copies") == {"batch.tar": content}
 
 
 def test_each_entry_is_authorized(server, s3, bucket):

@@ -24,7 +24,7 @@ def allowed_origin(server, path, origin=ORIGIN):
 
 
 def test_the_origins_of_the_server_apply_to_buckets_without_rules(make_server):
-    server = make_server(environment={"MINIO_API_CORS_ALLOW_ORIGIN": "https://*.example.org, http://localhost:3000"}).start()
+    server = make_server(environment={"MINIO_API_CORS_ALLOW_ORIGIN": "https://*.example.org, http://*host:*"}).start()
     s3 = server.client()
     for bucket in ("plain", "ruled"):
         s3.create_bucket(Bucket=bucket)
@@ -61,6 +61,7 @@ def test_an_audit_webhook_is_applied_and_an_unusable_service_is_reported(make_se
         variables = {
             "MINIO_AUDIT_WEBHOOK_ENABLE_log": "on",
             "MINIO_AUDIT_WEBHOOK_ENDPOINT_log": f"{hook.url}/audit",
+            "MINIO_AUDIT_WEBHOOK_AUTH_TOKEN_log": "verbatim",
             "MINIO_NOTIFY_MYSQL_ENABLE": "on",
             "MINIO_IDENTITY_OPENID_CONFIG_URL": "http://keycloak:8080/.well-known/openid-configuration",
             "MINIO_IDENTITY_OPENID_CLIENT_ID": "store",
@@ -69,6 +70,7 @@ def test_an_audit_webhook_is_applied_and_an_unusable_service_is_reported(make_se
         server = make_server(environment=variables).start()
         server.client().create_bucket(Bucket="audited")
         wait_until(lambda: "audited" in str(hook.messages("/audit")), what="the audit event")
+    assert hook.authorization == "verbatim"
     log = server.log_path.read_text()
     assert "MySQL targets are not supported" in log and "MINIO_IDENTITY_OPENID_*" in log and "hush-hush" not in log
 

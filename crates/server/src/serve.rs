@@ -33,7 +33,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::arguments::ServerArguments;
 use crate::banner::{Banner, redundancy};
 use crate::certificates::KeptCertificates;
-use crate::config::{Config, KeyPair, MinioVariables, UnknownVariable};
+use crate::config::{Config, KeyPair, UnknownVariable};
 use crate::descriptors::Descriptors;
 use crate::first_classes::FirstClasses;
 use crate::keyring::{self, Keyring, MissingKeys, Origin};
@@ -52,25 +52,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     let mut env = Env::real();
     let config = Config::load(arguments, env.files.as_ref())?;
     logging::start(config.log.log_format, config.log.filter())?;
-    let MinioVariables { read, unknown, unapplied, certificates, .. } = &config.minio;
-    if let Some(directory) = certificates {
-        tracing::info!(
-            directory = %directory.display(),
-            "using MinIO's certificates for TLS; `--certs-dir off` serves plain HTTP"
-        );
-    }
-    if !read.is_empty() {
-        tracing::info!(
-            variables = read.join(" "),
-            "using MinIO environment variables for settings that are not set otherwise"
-        );
-    }
-    if !unknown.is_empty() {
-        tracing::warn!(variables = unknown.join(" "), "unsupported MinIO environment variables ignored");
-    }
-    for (variables, reason) in unapplied {
-        tracing::warn!(variables, reason, "MinIO environment variables not applied");
-    }
+    config.minio.log();
     for UnknownVariable { name, similar } in &config.unknown_variables {
         tracing::warn!(variable = name.as_str(), similar = similar.as_deref(), "unknown environment variable ignored");
     }

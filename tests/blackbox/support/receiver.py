@@ -11,6 +11,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     server: "Receiver"
 
     def do_POST(self) -> None:
+        self.server.authorization = self.headers["Authorization"]
         self.server.received.append((self.path, json.loads(self.rfile.read(int(self.headers["Content-Length"])))))
         self.send_response(204)
         self.end_headers()
@@ -27,6 +28,7 @@ class Receiver(http.server.ThreadingHTTPServer):
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
         self.received: list[tuple[str, Any]] = []
+        self.authorization: str | None = None
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
 

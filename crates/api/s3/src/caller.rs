@@ -68,6 +68,12 @@ impl Caller {
         is_lasting && self.principal.is_root() && self.account == Account::root()
     }
 
+    /// Returns `AccessDenied` if the request is a presigned URL.
+    pub(crate) fn refuse_presigned(&self, message: &'static str) -> Result<()> {
+        let is_presigned = matches!(self.proof, Proof::Query(_) | Proof::Version2("REST-QUERY-STRING"));
+        if is_presigned { Err(Error::with_message(ErrorCode::AccessDenied, message)) } else { Ok(()) }
+    }
+
     /// Returns `AccessDenied` unless the caller is the operator.
     pub(crate) fn require_operator(&self) -> Result<()> {
         let message = "This operation requires the root user of the cluster. Temporary credentials are not accepted.";

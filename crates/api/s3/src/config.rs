@@ -93,7 +93,7 @@ pub struct Limits {
     /// The memory budget for the buffered XML bodies of all requests, in bytes.
     pub xml_bytes_max: usize,
     /// The maximum size of a snowball archive, before and after decompression, in bytes. All archives together take at
-    /// most two and a half times as much memory.
+    /// most two and a half times as much memory, beside the names and metadata of their entries.
     pub archive_bytes_max: usize,
     /// The memory budget for all S3 Select queries, in bytes.
     pub query_bytes_max: usize,

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use env::UnixMillis;
 use http::{HeaderMap, Method, StatusCode};
 use md5::{Digest, Md5};
+use s3_wire::replica::SNOWBALL_EXTRACT;
 use s3_wire::timestamp;
 use s3_wire::uri::encode_path;
 use s3_wire::xml::Writer;
@@ -65,9 +66,10 @@ impl Description {
     }
 
     /// Returns the headers that a copy must preserve: `Content-Type` and similar headers, and the user metadata.
+    /// [`SNOWBALL_EXTRACT`] is omitted, because the target would extract the object instead of storing it.
     pub fn attributes(&self) -> HeaderMap {
         let is_own = |name: &str| ATTRIBUTES.contains(&name) || name.starts_with("x-amz-meta-");
-        let own = self.headers.iter().filter(|(name, _)| is_own(name.as_str()));
+        let own = self.headers.iter().filter(|(name, _)| is_own(name.as_str()) && *name != SNOWBALL_EXTRACT);
         own.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 

@@ -6,5 +6,7 @@ pub const SOURCE_MTIME: &str = "x-minio-source-mtime";
 pub const SOURCE_ETAG: &str = "x-minio-source-etag";
 /// The header that marks a write as a replica, which must be rejected rather than stored as an ordinary new version.
 pub const REPLICATION_REQUEST: &str = "x-minio-source-replication-request";
+/// The metadata that makes a PutObject extract its body as an archive. A copy of an object must not send it.
+pub const SNOWBALL_EXTRACT: &str = "x-amz-meta-snowball-auto-extract";
 /// The header that marks a request from a shadow bucket to its migration source. The value identifies the bucket.
 pub const SHADOW: &str = "x-stonecrop-shadow";

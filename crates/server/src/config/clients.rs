@@ -36,7 +36,7 @@ pub(super) struct ClientSettings {
     /// Allow web pages of these origins to use the buckets that have no CORS rules, such as `https://*.example.com`
     /// [default: off; `*` in a store that was created with MinIO's root credentials].
     ///
-    /// An origin can have one `*`. `off` allows no origin. Requests still need a signature or a public policy. Repeat
+    /// Each `*` matches any text. `off` allows no origin. Requests still need a signature or a public policy. Repeat
     /// the flag, or separate several origins with commas.
     #[arg(long, value_name = "ORIGIN", env = "STONECROP_CORS_ALLOW_ORIGIN", value_delimiter = ',')]
     cors_allow_origin: Option<Vec<String>>,
@@ -69,20 +69,15 @@ impl ClientSettings {
             Some(true) => Version2::Accepted,
             Some(false) => Version2::Refused,
         };
-        s3.cors_origins = check_origins(self.cors_allow_origin.unwrap_or_default())?;
+        s3.cors_origins = origins(&self.cors_allow_origin.unwrap_or_default());
         s3.private_issuers = self.private_issuers;
         s3.trusted_proxies = check_proxies(self.trusted_proxies.unwrap_or_default())?;
         Ok(())
     }
 }
 
-fn check_origins(values: Vec<String>) -> Result<Vec<String>, Error> {
-    let origins = values.iter().map(|origin| origin.trim()).filter(|origin| !["", "off"].contains(origin));
-    let check = |origin: &str| match origin.matches('*').count() {
-        0 | 1 => Ok(origin.to_owned()),
-        _ => Err(Error::value("--cors-allow-origin takes origins with at most one `*`", origin)),
-    };
-    origins.map(check).collect()
+fn origins(values: &[String]) -> Vec<String> {
+    values.iter().map(|origin| origin.trim().to_owned()).filter(|origin| !["", "off"].contains(&&**origin)).collect()
 }
 
 fn check_region(value: String) -> Result<String, Error> {

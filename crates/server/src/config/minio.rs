@@ -61,6 +61,31 @@ pub(crate) struct MinioVariables {
     pub(crate) classes: MinioClasses,
 }
 
+impl MinioVariables {
+    /// Logs which variables apply, and warns of the others.
+    pub(crate) fn log(&self) {
+        let Self { read, unknown, unapplied, certificates, .. } = self;
+        if let Some(directory) = certificates {
+            tracing::info!(
+                directory = %directory.display(),
+                "using MinIO's certificates for TLS; `--certs-dir off` serves plain HTTP"
+            );
+        }
+        if !read.is_empty() {
+            tracing::info!(
+                variables = read.join(" "),
+                "using MinIO environment variables for settings that are not set otherwise"
+            );
+        }
+        if !unknown.is_empty() {
+            tracing::warn!(variables = unknown.join(" "), "unsupported MinIO environment variables ignored");
+        }
+        for (variables, reason) in unapplied {
+            tracing::warn!(variables, reason, "MinIO environment variables not applied");
+        }
+    }
+}
+
 /// Applies MinIO's `variables` to the settings for which `is_set` is false.
 pub(super) fn fill(
     settings: &mut Settings,
@@ -112,7 +137,8 @@ pub(super) fn fill(
 
 /// Returns the argument that gives `value` to the setting `id`.
 pub(super) fn flag(id: &str, value: &str) -> String {
-    format!("--{}={value}", id.replace('_', "-"))
+    let name = id.replace('_', "-");
+    if value.is_empty() { format!("--{name}") } else { format!("--{name}={value}") }
 }
 
 /// Sets the settings that the arguments in `line` give, whatever their present values.

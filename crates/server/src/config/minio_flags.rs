@@ -2,7 +2,10 @@
 
 use std::ffi::OsString;
 
+use cli::arguments::read_size;
+
 use super::Settings;
+use crate::memory::MINIMUM;
 
 /// The hidden flag that carries the name of an ignored flag to the log.
 pub(crate) const IGNORED: &str = "ignored-minio-flag";
@@ -59,8 +62,13 @@ pub(super) fn translate_arguments(arguments: Vec<OsString>) -> Vec<OsString> {
         };
         let with_value = |name: &str| value.map_or(format!("--{name}"), |value| format!("--{name}={value}")).into();
         let replacement = match name {
-            "json" if value.is_none() => "--log-format=json".into(),
-            "memlimit" => with_value("memory"),
+            "json" | "quiet" if value == Some("false") => continue,
+            "json" if value.is_none_or(|value| value == "true") => "--log-format=json".into(),
+            "quiet" if value == Some("true") => "--quiet".into(),
+            "memlimit" => {
+                let size = value.map(OsString::from).or_else(|| rest.next()).unwrap_or_default();
+                format!("--memory={}", memory_size(&size.to_string_lossy())).into()
+            }
             _ if name == "config-dir" || IGNORED_OPTIONS.contains(&name) => {
                 let value = value.map(OsString::from).or_else(|| rest.next()).unwrap_or_default();
                 // MinIO serves TLS with the certificates below its configuration directory.
@@ -79,6 +87,12 @@ pub(super) fn translate_arguments(arguments: Vec<OsString>) -> Vec<OsString> {
         translated.push(replacement);
     }
     translated
+}
+
+/// Converts a value of `--memlimit`. MinIO accepts units without the `B`, and sizes below this server's minimum.
+fn memory_size(text: &str) -> String {
+    let size = read_size(text).or_else(|_| read_size(&format!("{text}B")));
+    size.map_or_else(|_| text.to_owned(), |size| size.max(MINIMUM).to_string())
 }
 
 /// Returns the long name and the attached value of a flag. MinIO accepts each flag with one dash too.
@@ -103,7 +117,9 @@ mod tests {
         for (line, expected) in [
             ("server /data -S /certs -address :9000", "server /data --certs-dir /certs --address :9000"),
             ("--quiet -S /certs --json server /data", "server --quiet --certs-dir /certs --log-format=json /data"),
-            ("server --memlimit=2GiB /data", "server --memory=2GiB /data"),
+            ("server --memlimit=2GiB /data", "server --memory=2147483648 /data"),
+            ("server --memlimit 2G --memlimit 128Mi", "server --memory=2000000000 --memory=268435456"),
+            ("server --json=true --quiet=true --json=false", "server --log-format=json --quiet"),
             ("server --idle-timeout 30s /data", "server --ignored-minio-flag=--idle-timeout /data"),
             ("-C /absent server /data", "server --ignored-minio-flag=--config-dir /data"),
             ("server --anonymous /data", "server --ignored-minio-flag=--anonymous /data"),

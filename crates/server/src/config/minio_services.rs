@@ -7,7 +7,7 @@ use env::Files;
 use super::minio_groups::{Group, Keys, Reason};
 use super::{Error, MinioVariables, Settings, minio};
 
-/// The name and the value of each setting that a group gives.
+/// The name and the value of each setting that a group gives. The value of a switch is empty.
 type Values = Vec<(&'static str, Option<String>)>;
 
 /// An external service of which the server can have one.
@@ -25,9 +25,9 @@ static SERVICES: [Service; 3] = [
     Service {
         keys: Keys {
             prefix: "MINIO_IDENTITY_OPENID_",
-            applied: "CONFIG_URL CLIENT_ID CLIENT_SECRET SCOPES CLAIM_NAME",
+            applied: "CONFIG_URL CLIENT_ID CLIENT_SECRET SCOPES CLAIM_NAME CLAIM_USERINFO ROLE_POLICY",
             ignored: "DISPLAY_NAME REDIRECT_URI REDIRECT_URI_DYNAMIC COMMENT USER_READABLE_CLAIM USER_ID_CLAIM",
-            unsupported: "ROLE_POLICY CLAIM_USERINFO CLAIM_PREFIX JWKS_URL VENDOR",
+            unsupported: "CLAIM_PREFIX JWKS_URL VENDOR",
         },
         main_setting: "oidc_issuer",
         translate: openid,
@@ -101,12 +101,20 @@ fn owned(group: &Group<'_>, key: &str) -> Option<String> {
 }
 
 fn openid(group: &Group<'_>) -> Result<Values, Reason> {
+    let (url, fixed) = (group.require("CONFIG_URL")?, owned(group, "ROLE_POLICY"));
+    if url.split('/').nth(2).is_some_and(|authority| authority.contains('@')) {
+        return Err("CONFIG_URL must not contain a user name or a password".to_owned());
+    }
+    // MinIO accepts the default name of the claim beside a role policy.
+    let claim = owned(group, "CLAIM_NAME").filter(|name| fixed.is_none() || name != "policy");
     Ok(vec![
-        ("oidc_issuer", Some(group.require("CONFIG_URL")?.to_owned())),
+        ("oidc_issuer", Some(url.to_owned())),
         ("oidc_client_id", Some(group.require("CLIENT_ID")?.to_owned())),
         ("oidc_client_secret", owned(group, "CLIENT_SECRET")),
         ("oidc_scopes", owned(group, "SCOPES")),
-        ("oidc_policy_claim", owned(group, "CLAIM_NAME")),
+        ("oidc_policy_claim", claim),
+        ("oidc_policy", fixed),
+        ("oidc_userinfo", group.is_on("CLAIM_USERINFO").then(String::new)),
     ])
 }
 
@@ -140,7 +148,8 @@ fn ldap(group: &Group<'_>) -> Result<Values, Reason> {
 fn audit(group: &Group<'_>) -> Result<Values, Reason> {
     Ok(vec![
         ("audit_webhook", Some(group.require("ENDPOINT")?.to_owned())),
-        ("audit_token", owned(group, "AUTH_TOKEN")),
+        // MinIO sends this token without a scheme. The space marks it as a full header value, and is not sent.
+        ("audit_token", group.get("AUTH_TOKEN").map(|token| format!("{token} "))),
     ])
 }
 
@@ -173,7 +182,11 @@ mod tests {
                 Ok(r#"oidc_policy_claim: Some("groups")"#),
             ),
             (OPENID, "OPENID_ENABLE_SSO=off", Ok("oidc_issuer: None")),
-            (OPENID, "OPENID_ROLE_POLICY_SSO=readonly", Err("ROLE_POLICY_SSO is not supported")),
+            (OPENID, "OPENID_ROLE_POLICY_SSO=readonly", Ok(r#"oidc_policy: Some("readonly")"#)),
+            (OPENID, "OPENID_ROLE_POLICY_SSO=readonly OPENID_CLAIM_NAME_SSO=groups", Err("cannot be combined")),
+            (OPENID, "OPENID_CLAIM_USERINFO_SSO=on", Ok("oidc_userinfo: true")),
+            (OPENID, "OPENID_CLAIM_PREFIX_SSO=x", Err("CLAIM_PREFIX_SSO is not supported")),
+            (OPENID, "OPENID_CONFIG_URL_SSO=ftp://ann:secret@host/", Err("must not contain")),
             (OPENID, "OPENID_CONFIG_URL_SSO=http://keycloak:8080", Err("https://")),
             (OPENID, "OPENID_CONFIG_URL=https://other.example", Err("only one")),
             (LDAP, "", Ok(r#"ldap_url: Some("ldaps://ldap.example:636")"#)),

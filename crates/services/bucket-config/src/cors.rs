@@ -140,12 +140,12 @@ fn refuse(message: String) -> Error {
     Error::with_message(ErrorCode::InvalidRequest, message)
 }
 
-/// Returns whether `text` matches `pattern`, in which one `*` matches any text.
+/// Returns whether `text` matches `pattern`, in which each `*` matches any text.
 fn matches(pattern: &str, text: &str) -> bool {
-    match pattern.split_once('*') {
-        None => pattern == text,
-        Some((start, end)) => start.len() + end.len() <= text.len() && text.starts_with(start) && text.ends_with(end),
-    }
+    let Some((start, rest)) = pattern.split_once('*') else { return pattern == text };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let between = text.strip_prefix(start).and_then(|text| text.strip_suffix(end));
+    between.and_then(|text| middle.split('*').try_fold(text, |text, part| Some(text.split_once(part)?.1))).is_some()
 }
 
 impl Document for Cors {

@@ -70,7 +70,9 @@ impl Notifications {
         if let Some(text) = [prefix, suffix].into_iter().find(|text| FILTER_SIZE_MAX < text.len()) {
             return Err(Error::invalid_argument("A filter has at most 1024 bytes", "FilterRule.Value", text));
         }
-        let events = events.iter().filter(|event| !OF_ALL_BUCKETS.contains(event)).map(ToString::to_string).collect();
+        // A client that listens to all types of events also names those that are never sent.
+        let is_sent = |event: &&&str| !OF_ALL_BUCKETS.contains(event) && !UNSENT.iter().any(|it| event.starts_with(it));
+        let events = events.iter().filter(is_sent).map(ToString::to_string).collect();
         let filters = [("prefix", prefix), ("suffix", suffix)].map(|(name, text)| (name.into(), text.into())).into();
         Rule { elements: ELEMENTS[1], id: String::new(), arn: MINIO_ARN.to_owned(), events, filters }.with_target("")
     }

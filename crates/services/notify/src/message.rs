@@ -42,7 +42,7 @@ impl Message {
     /// one.
     pub(crate) fn of(queue: &str, position: Position, event: &Event, region: &str, sent: UnixMillis) -> Self {
         let (key, name) = (format!("{}/{}", event.source.bucket, event.key), format!("s3:{}", name(event)));
-        let record = record_of(position, event, region);
+        let record = record_of(position, event, region).to_string();
         let body = if event.is_minio {
             format!(r#"{{"EventName":"{name}","Key":{},"Records":[{record}]}}"#, json!(key))
         } else {
@@ -54,7 +54,7 @@ impl Message {
             Current::New => Row::Set(records(&record)),
             Current::Uncovered(object) => {
                 let put = Event { kind: EventKind::Put, object: (**object).clone(), ..event.clone() };
-                Row::Set(records(&record_of(position, &put, region)))
+                Row::Set(records(&record_of(position, &put, region).to_string()))
             }
         };
         Self { key, id: format!("{queue}-{position}"), name, time: event.source.time.millis(), sent, record, body, row }
@@ -91,9 +91,11 @@ impl Message {
 }
 
 /// Returns the JSON document of an event for a client that listens to its bucket. `region` is the default for buckets
-/// without one.
+/// without one. Unlike a target, a listener gets the key without URL encoding, as in MinIO.
 pub fn listener_document(position: Position, event: &Event, region: &str) -> String {
-    records(&record_of(position, event, region))
+    let mut record = record_of(position, event, region);
+    record["s3"]["object"]["key"] = json!(event.key);
+    records(&record.to_string())
 }
 
 fn records(record: &str) -> String {
@@ -104,7 +106,7 @@ fn name(event: &Event) -> &'static str {
     if event.is_minio { event.kind.minio_name() } else { event.kind.name() }
 }
 
-fn record_of(position: Position, event: &Event, region: &str) -> String {
+fn record_of(position: Position, event: &Event, region: &str) -> Value {
     let (source, region) = (&event.source, event.source.region.as_deref().unwrap_or(region));
     let service = || Requester { principal: SERVICE.into(), address: SERVICE.into(), request_id: position.to_string() };
     let Requester { principal, address, request_id } = source.requester.clone().unwrap_or_else(service);
@@ -135,7 +137,7 @@ fn record_of(position: Position, event: &Event, region: &str) -> String {
         record["requestParameters"] = json!({ "principalId": principal, "region": region, "sourceIPAddress": address });
         record["source"] = json!({ "host": address, "port": "", "userAgent": "" });
     }
-    record.to_string()
+    record
 }
 
 fn object_of(position: Position, Event { key, object, is_minio, .. }: &Event) -> Map<String, Value> {

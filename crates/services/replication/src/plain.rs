@@ -237,6 +237,8 @@ fn upload_headers(object: &Object, mark: String) -> Result<HeaderMap> {
         let (name, value) = header.ok_or(Error::Invalid("the object's metadata cannot be sent as HTTP headers"))?;
         attributes.insert(name, value);
     }
+    // The target would extract the object instead of storing it.
+    attributes.remove(s3_wire::replica::SNOWBALL_EXTRACT);
     let (tags, is_encrypted) = (object.tags.clone(), object.encryption.is_some());
     Ok(Details { attributes, tags, retention: None, is_held: false, is_encrypted, storage_class: None }.headers()?)
 }

@@ -2,15 +2,17 @@
 
 use std::io::{self, Read};
 
-use bzip2::read::MultiBzDecoder;
-use flate2::read::MultiGzDecoder;
-use ruzstd::decoding::StreamingDecoder;
+use bzip2::bufread::BzDecoder;
+use flate2::bufread::GzDecoder;
+use ruzstd::decoding::{FrameDecoder, StreamingDecoder};
 
 use super::{invalid, s2, unsupported};
 use crate::error::{Error, ErrorCode, Result};
 
 /// The largest window of zstd that is accepted, in bytes, as in MinIO.
 const WINDOW_SIZE_MAX: u64 = 16 << 20;
+/// The maximum number of concatenated streams. Each costs the setup of a decoder, even if it is empty.
+const STREAM_COUNT_MAX: usize = 4096;
 /// The position of the magic text in the header of a tar archive, and that text.
 const TAR_MAGIC: (usize, &[u8]) = (257, b"ustar");
 
@@ -54,9 +56,20 @@ impl Compression {
     pub(crate) fn expand(self, archive: &[u8], size_max: usize) -> Result<Vec<u8>> {
         let mut expanded = Vec::new();
         let read = match self {
-            Self::Gzip => append(MultiGzDecoder::new(archive), &mut expanded, size_max),
-            Self::Bzip2 => append(MultiBzDecoder::new(archive), &mut expanded, size_max),
-            Self::Zstd => append_zstd(archive, &mut expanded, size_max),
+            Self::Gzip => append_streams(archive, &mut expanded, size_max, |input, output| {
+                append(GzDecoder::new(input), output, size_max)
+            }),
+            Self::Bzip2 => append_streams(archive, &mut expanded, size_max, |input, output| {
+                append(BzDecoder::new(input), output, size_max)
+            }),
+            Self::Zstd => {
+                let mut decoder = FrameDecoder::new();
+                decoder.set_max_window_size(WINDOW_SIZE_MAX);
+                append_streams(archive, &mut expanded, size_max, |input, output| {
+                    let frame = StreamingDecoder::new_with_decoder(input, &mut decoder).map_err(io::Error::other)?;
+                    append(frame, output, size_max)
+                })
+            }
             Self::S2 => s2::append(archive, &mut expanded, size_max).ok_or_else(|| io::ErrorKind::InvalidData.into()),
         };
         if size_max < expanded.len() {
@@ -72,12 +85,19 @@ fn append(reader: impl Read, output: &mut Vec<u8>, size_max: usize) -> io::Resul
     reader.take((size_max + 1).saturating_sub(output.len()) as u64).read_to_end(output).map(drop)
 }
 
-fn append_zstd(mut frames: &[u8], output: &mut Vec<u8>, size_max: usize) -> io::Result<()> {
-    let mut decoder = ruzstd::decoding::FrameDecoder::new();
-    decoder.set_max_window_size(WINDOW_SIZE_MAX);
-    while !frames.is_empty() && output.len() <= size_max {
-        let frame = StreamingDecoder::new_with_decoder(&mut frames, &mut decoder).map_err(io::Error::other)?;
-        append(frame, output, size_max)?;
+/// Appends the concatenated streams of `archive` to `output`. `append_one` consumes one stream.
+fn append_streams(
+    mut archive: &[u8],
+    output: &mut Vec<u8>,
+    size_max: usize,
+    mut append_one: impl FnMut(&mut &[u8], &mut Vec<u8>) -> io::Result<()>,
+) -> io::Result<()> {
+    for _ in 0..STREAM_COUNT_MAX {
+        append_one(&mut archive, output)?;
+        // A tape blocking factor pads the last stream with zeros. No stream starts with a zero.
+        if archive.iter().all(|byte| *byte == 0) || size_max < output.len() {
+            return Ok(());
+        }
     }
-    Ok(())
+    Err(io::ErrorKind::InvalidData.into())
 }

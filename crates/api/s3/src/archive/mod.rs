@@ -21,6 +21,9 @@ use crate::target::check_key_size;
 pub(crate) const ENTRY_COUNT_MAX: usize = 100_000;
 /// The maximum size of the metadata of an entry, in bytes. It equals that of a request's headers.
 const METADATA_SIZE_MAX: usize = 16 * 1024;
+/// The maximum memory for the metadata of all entries, in bytes. Each record takes `RECORD_OVERHEAD` beside its text.
+const METADATA_MEMORY_MAX: usize = 32 << 20;
+const RECORD_OVERHEAD: usize = 128;
 
 /// The PAX records with which MinIO's SDKs describe an object.
 const METADATA_PREFIX: &str = "minio.metadata.";
@@ -41,10 +44,11 @@ pub(crate) struct Entry {
 ///
 /// # Errors
 ///
-/// `InvalidRequest` for a malformed archive. An entry that cannot be an object has an error of its own.
+/// `InvalidRequest` for a malformed archive, and `EntityTooLarge` for too much metadata. An entry that cannot be an
+/// object has an error of its own.
 pub(crate) fn entries(archive: &Bytes) -> Result<Vec<Result<Entry>>> {
     let mut reader = tar::Archive::new(Cursor::new(&archive[..]));
-    let (mut found, mut faults) = (BTreeMap::new(), Vec::new());
+    let (mut found, mut faults, mut memory) = (BTreeMap::new(), Vec::new(), 0);
     for (number, entry) in reader.entries_with_seek().map_err(malformed)?.enumerate() {
         if ENTRY_COUNT_MAX <= number {
             return Err(invalid(format!("An archive can have at most {ENTRY_COUNT_MAX} entries")));
@@ -58,8 +62,16 @@ pub(crate) fn entries(archive: &Bytes) -> Result<Vec<Result<Entry>>> {
             content => archive.slice_ref(content.ok_or_else(|| invalid("The archive ends within a file"))?),
         };
         match read_entry(&mut entry, content, &found) {
-            Ok(entry) => found.extend(entry.map(|entry| (entry.name.clone(), entry))),
+            Ok(None) => {}
+            Ok(Some(entry)) => {
+                let sizes = entry.headers.iter().map(|(name, value)| RECORD_OVERHEAD + name.len() + value.len());
+                memory += sizes.sum::<usize>();
+                found.insert(entry.name.clone(), entry);
+            }
             Err(error) => faults.push(Err(error.detail("Entry", (number + 1).to_string()))),
+        }
+        if METADATA_MEMORY_MAX < memory {
+            return Err(Error::with_message(ErrorCode::EntityTooLarge, "The archive has too much metadata: split it"));
         }
     }
     Ok(faults.into_iter().chain(found.into_values().map(Ok)).collect())
@@ -72,7 +84,9 @@ fn read_entry(
     earlier: &BTreeMap<String, Entry>,
 ) -> Result<Option<Entry>> {
     let kind = entry.header().entry_type();
-    if matches!(kind, EntryType::Symlink | EntryType::XGlobalHeader) {
+    // GNU tar has the types `V` for a volume label, and `D` for a directory of an incremental archive.
+    let kind = if kind.as_byte() == b'D' { EntryType::Directory } else { kind };
+    if matches!(kind, EntryType::Symlink | EntryType::XGlobalHeader) || kind.as_byte() == b'V' {
         return Ok(None);
     }
     let (mut name, headers) = (normalized(&entry.path_bytes())?, read_headers(entry)?);

@@ -8,6 +8,7 @@ use store::class::StorageClass;
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::{single, single_utf8};
+use crate::minio::snowball;
 
 /// The prefix of user metadata headers.
 const USER_PREFIX: &str = "x-amz-meta-";
@@ -91,8 +92,13 @@ fn without_aws_chunked(value: &str) -> String {
 ///
 /// # Errors
 ///
-/// `MetadataTooLarge` beyond 2 KiB, `InvalidArgument` for values that are not UTF-8.
+/// `MetadataTooLarge` beyond 2 KiB, `InvalidArgument` for values that are not UTF-8. `NotImplemented` for the metadata
+/// of a snowball upload: a tool that copies an object with that metadata would extract it with its own permissions.
 pub(crate) fn user(headers: &HeaderMap) -> Result<BTreeMap<String, String>> {
+    if snowball::is_requested(headers) {
+        let message = "An archive is extracted only if it is uploaded with a single PutObject";
+        return Err(Error::with_message(ErrorCode::NotImplemented, message));
+    }
     let mut kept: BTreeMap<String, String> = BTreeMap::new();
     for (name, value) in headers {
         let Some(name) = name.as_str().strip_prefix(USER_PREFIX) else { continue };

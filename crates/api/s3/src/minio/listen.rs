@@ -11,9 +11,11 @@ use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName};
 use iam::Action;
 use parking_lot::Mutex;
-use store::events::{Event, Listener, Position};
+use store::Object;
+use store::events::{Event, EventObject, Listener, Position};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::listing::needs_customer_key;
 use crate::access::permits_key;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
@@ -47,6 +49,8 @@ struct Subscription {
 
 /// ListenBucketNotification.
 pub(crate) async fn listen_bucket_notification(frontend: &Frontend, request: Request) -> Result<Response> {
+    // The response would outlast the expiry of the URL.
+    request.caller.refuse_presigned("A presigned URL cannot listen to events")?;
     let query = &request.query;
     if let Some(name) = ["prefix", "suffix"].into_iter().find(|it| query.has(it) && query.get_single(it).is_none()) {
         return Err(Error::invalid_argument("A filter can have one prefix and one suffix", name, ""));
@@ -133,20 +137,41 @@ impl Subscription {
     /// Encodes an event. `s3:List*` includes the permission to listen, so an event shows only what its listener could
     /// learn otherwise: the metadata of readable objects, and the requesters within the listener's own account.
     async fn line(&mut self, frontend: &Frontend, position: Position, mut event: Event) -> String {
-        let version = event.object.version;
-        let actions = [(Action::GetObject, None), (Action::GetObjectVersion, version)];
-        let mut is_readable = false;
-        for (action, version) in actions.into_iter().take(1 + usize::from(version.is_some())) {
-            is_readable = is_readable
-                || permits_key(frontend, &mut self.request, action, &event.key, version).await.unwrap_or(false);
-        }
-        if !is_readable {
+        if !self.may_read(frontend, &event).await.unwrap_or(false) {
             (event.object.content_type, event.object.metadata) = Default::default();
         }
         if self.request.caller.account.canonical_id() != event.source.owner {
             event.source.requester = Some(Default::default());
         }
         notify::listener_document(position, &event, &frontend.config.region) + "\n"
+    }
+
+    /// Returns whether a HeadObject by the listener would show the metadata of `event`. A policy can depend on the tags
+    /// of an object, so the object must exist unchanged before and after the policy is evaluated.
+    async fn may_read(&mut self, frontend: &Frontend, event: &Event) -> Result<bool> {
+        let EventObject { version, content_type, metadata, .. } = &event.object;
+        if content_type.is_none() && metadata.is_empty() {
+            return Ok(true);
+        }
+        let (bucket, key) = (self.request.found().clone(), &event.key);
+        let has_metadata = |object: &Object| {
+            let stored = (object.headers.get("content-type"), &object.user_metadata);
+            stored == (content_type.as_ref(), metadata) && !needs_customer_key(object)
+        };
+        let reads = [(Action::GetObject, None), (Action::GetObjectVersion, *version)];
+        for (action, version) in reads.into_iter().take(1 + usize::from(version.is_some())) {
+            let find = async || {
+                let object = frontend.object_if_present(&bucket, key, version).await?;
+                Ok::<_, Error>(object.filter(has_metadata).map(|object| object.modified))
+            };
+            if let Some(modified) = find().await?
+                && permits_key(frontend, &mut self.request, action, key, version).await?
+                && find().await? == Some(modified)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 
@@ -158,7 +183,7 @@ impl Subscription {
 async fn authorize_again(frontend: &Frontend, request: &mut Request) -> Result<()> {
     if let Some(access_key) = request.caller.access_key.clone() {
         let token = single(&request.headers, "x-amz-security-token")?;
-        let found = frontend.find(access_key.as_str(), token.or(request.query.get("X-Amz-Security-Token"))).await?;
+        let found = frontend.find(access_key.as_str(), token).await?;
         request.caller.refresh(found.known);
     }
     let bucket = request.found().id;

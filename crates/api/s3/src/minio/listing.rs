@@ -57,7 +57,8 @@ impl ListedMetadata {
                 None => (Action::GetObject, Action::GetObjectTagging),
                 Some(_) => (Action::GetObjectVersion, Action::GetObjectVersionTagging),
             };
-            let shows_headers = permits_key(frontend, request, read, &entry.key, version).await?;
+            let shows_headers =
+                !needs_customer_key(&object) && permits_key(frontend, request, read, &entry.key, version).await?;
             let shows_tags =
                 !object.tags.is_empty() && permits_key(frontend, request, read_tags, &entry.key, version).await?;
             let headers = if shows_headers { headers_of(&object) } else { Vec::new() };
@@ -82,6 +83,11 @@ impl ListedMetadata {
             document.text("UserTags", tags);
         }
     }
+}
+
+/// Returns whether `object` is encrypted with SSE-C, so that a HeadObject without its key shows no metadata.
+pub(super) fn needs_customer_key(object: &Object) -> bool {
+    object.encryption.as_ref().is_some_and(|encryption| matches!(encryption.method, ::encryption::Method::Customer))
 }
 
 /// Returns the headers of `object` in MinIO's spelling: those of Amazon are capitalized, and those of HTTP are not.

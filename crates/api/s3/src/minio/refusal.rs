@@ -5,7 +5,6 @@ use http::HeaderMap;
 use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME};
 use s3_wire::uri::Query;
 
-use super::snowball;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operation::Operation;
 use crate::target::Target;
@@ -22,7 +21,7 @@ const REPLICATION: &str =
 /// The starts of header names, each with the explanation of its refusal. The first match applies.
 const HEADERS: [(&str, &str); 8] = [
     ("x-minio-extract", "Files inside a ZIP archive cannot be read: download the archive"),
-    (FORCE_DELETE, "A prefix cannot be deleted in one request: use `stonecrop rm --recursive --versions`"),
+    (FORCE_DELETE, "One request cannot purge all versions of a key or a prefix: use `stonecrop rm --versions`"),
     ("x-minio-force-create", "An existing bucket cannot be created again"),
     ("x-minio-fanout-list", "A fan-out upload is not supported: upload the object once, and copy it"),
     ("x-minio-meta-", "User metadata needs the prefix x-amz-meta-"),
@@ -44,9 +43,6 @@ pub(crate) fn check(operation: Operation, target: &Target, query: &Query, header
         Target::Service if query.has("events") => Some("Only a single bucket can be listened to"),
         Target::Bucket(_) if BUCKET_PARAMETERS.iter().any(|name| query.has(name)) => Some(REPLICATION),
         Target::Object { .. } if query.has("lambdaArn") => Some("Object Lambda is not supported"),
-        _ if operation == Operation::CreateMultipartUpload && snowball::is_requested(headers) => {
-            Some("An archive is extracted only if it is uploaded with a single PutObject")
-        }
         _ => None,
     };
     if let Some(message) = refusal {

@@ -16,7 +16,7 @@ use http::header::{CONTENT_LENGTH, HeaderName};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use iam::Action;
 use md5::{Digest, Md5};
-use s3_wire::replica::SOURCE_MTIME;
+use s3_wire::replica::{SNOWBALL_EXTRACT, SOURCE_MTIME};
 use store::Etag;
 use store::bucket::Bucket;
 use tokio::sync::Semaphore;
@@ -34,7 +34,6 @@ use crate::request::{Origin, Request};
 use crate::response::{self, Response};
 use crate::target::{Target, check_key};
 
-const EXTRACT: &str = "x-amz-meta-snowball-auto-extract";
 const PREFIX: &str = "x-amz-meta-minio-snowball-prefix";
 const IGNORE_DIRECTORIES: &str = "x-amz-meta-minio-snowball-ignore-dirs";
 const IGNORE_ERRORS: &str = "x-amz-meta-minio-snowball-ignore-errors";
@@ -73,7 +72,7 @@ impl Archives {
 /// Returns whether a PutObject with these headers uploads an archive. A replica is the copy of an existing object,
 /// whatever its metadata.
 pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
-    is_true(headers, EXTRACT) && !headers.contains_key(SOURCE_MTIME)
+    is_true(headers, SNOWBALL_EXTRACT) && !headers.contains_key(SOURCE_MTIME)
 }
 
 fn is_true(headers: &HeaderMap, name: &str) -> bool {
@@ -83,6 +82,8 @@ fn is_true(headers: &HeaderMap, name: &str) -> bool {
 /// PutObjectExtract.
 pub(crate) async fn put_object_extract(frontend: &Frontend, mut request: Request) -> Result<Response> {
     refusal::check_object_headers(&request.headers)?;
+    // A presigned URL grants one key, but an archive can write any key.
+    request.caller.refuse_presigned("An archive cannot be extracted through a presigned URL")?;
     let mut extraction = Extraction::of(frontend, &request)?;
     // A caller who may write neither name must not occupy the memory for archives.
     frontend
