@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use http::StatusCode;
 use parking_lot::Mutex;
 use s3_client::Service;
 
@@ -159,12 +160,10 @@ impl Import {
                 }
                 Err(error) if self.options.buckets.len() == 1 => return Err(error),
                 Err(Error::Refused { message, .. }) => message,
-                Err(Error::Service { place, source }) => match (&source, source.refusal()) {
-                    (s3_client::Error::Refused { status, .. }, Some(refusal)) if status.is_client_error() => {
-                        format!("{place} returned an error: {}", refusal.message)
-                    }
-                    _ => return Err(Error::Service { place, source }),
-                },
+                Err(Error::Service { place, source }) if let Some(message) = refusal_of_bucket(&source) => {
+                    self.check_credentials().await?;
+                    format!("{place} returned an error: {message}")
+                }
                 Err(error) => return Err(error),
             };
             if self.refused.lock().insert(name.clone()) {
@@ -175,7 +174,25 @@ impl Import {
         Ok(pairs)
     }
 
+    /// Fails if a store rejects the credentials. The response to a HEAD of a bucket does not tell that from a denial.
+    async fn check_credentials(&self) -> Result<()> {
+        for store in [&self.source, &self.target] {
+            match store.service.buckets().await {
+                Err(error) if !error.has_code(&["AccessDenied"]) => return Err(store.error()(error)),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     fn acts(&self) -> bool {
         self.options.mode == Mode::Act
     }
+}
+
+/// Returns the message of a store that has refused a bucket for a reason that a retry would not change.
+fn refusal_of_bucket(error: &s3_client::Error) -> Option<String> {
+    let s3_client::Error::Refused { status, .. } = error else { return None };
+    let is_transient = matches!(*status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS);
+    error.refusal().filter(|_| status.is_client_error() && !is_transient).map(|refusal| refusal.message)
 }
