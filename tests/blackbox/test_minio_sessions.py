@@ -7,6 +7,7 @@ from datetime import datetime, timezone
 from types import SimpleNamespace
 
 import pytest
+from botocore.auth import SigV4Auth
 
 from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.signed import send
@@ -49,10 +50,28 @@ def test_a_restricted_session_cannot_widen_itself(server, bucket):
 
 def test_a_session_without_a_role_has_a_bounded_duration_and_no_tags(server):
     client = Identity(server, ACCESS_KEY, SECRET_KEY).sts
-    expires = client.assume_role(**PLACEHOLDER, DurationSeconds=7 * 86_400)["Credentials"]["Expiration"]
-    assert round((expires - datetime.now(timezone.utc)).total_seconds() / 3600) == 36
+    for more, hours in [({}, 1), ({"Policy": policy(allow("s3:*"))}, 36)]:
+        expires = client.assume_role(**PLACEHOLDER, **more, DurationSeconds=7 * 86_400)["Credentials"]["Expiration"]
+        assert round((expires - datetime.now(timezone.utc)).total_seconds() / 3600) == hours
     assert code(client.assume_role, **PLACEHOLDER, Tags=[{"Key": "a", "Value": "b"}]) == "ValidationError"
-    assert code(client.assume_role, RoleArn="arn:aws:iam:123456789012:role/mistyped", RoleSessionName="any") == "AccessDenied"
+    for mistyped in ("arn:aws:iam:123456789012:role/reader", "arn:aws:sts::123456789012:assumed-role/reader/x"):
+        assert code(client.assume_role, RoleArn=mistyped, RoleSessionName="any") == "AccessDenied"
+
+
+@pytest.mark.parametrize(("fields", "status"), [("PolicyArns=", 200), ("PolicyArns=ARN", 400), ("PolicyArns.member.0.arn=ARN", 400), ("Policy=", 400)])
+def test_a_malformed_restriction_gives_no_session(server, fields, status):
+    form = f"Action=AssumeRole&Version=2011-06-15&{fields}".encode()
+    headers = {"Content-Type": "application/x-www-form-urlencoded"}
+    assert send(server, "POST", "/", form, headers, signer=lambda keys, _, region: SigV4Auth(keys, "sts", region)).status == status
+
+
+def test_a_session_without_a_role_ends_with_its_key(server, bucket):
+    root = Identity(server, ACCESS_KEY, SECRET_KEY)
+    user = root.user(bucket, allow("s3:*"))
+    session = restricted(user, allow("s3:*"))
+    assert code(session.s3.list_buckets) is None
+    root.iam.update_access_key(UserName=bucket, AccessKeyId=user.access_key, Status="Inactive")
+    assert code(session.s3.list_buckets) == "InvalidToken"
 
 
 @pytest.fixture

@@ -32,6 +32,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         subject: SessionSubject::Policy { account, name: certificate.name.clone() },
         duration: Duration::from_secs(seconds.into()),
         ends_by: Some(certificate.expires),
+        ends_with_key: false,
         policy: parameters.owned("Policy"),
         policy_arns: Vec::new(),
         tags: BTreeMap::new(),

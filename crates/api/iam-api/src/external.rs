@@ -36,7 +36,7 @@ pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document:
     let mut token = Token::parse(text)?;
     provider.verify(&token).await?;
     let audience = check_claims(call, slice::from_ref(client_id), &token.claims)?;
-    if *reads_userinfo {
+    if *reads_userinfo && matches!(policies, Policies::Claim(claim) if token.claims.names_in(claim).is_empty()) {
         // The web identity token may itself be an access token.
         let access_token = call.parameters.optional("WebIdentityAccessToken").unwrap_or(text);
         provider.add_userinfo(&mut token.claims, access_token).await?;

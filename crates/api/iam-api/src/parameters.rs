@@ -108,6 +108,24 @@ impl Parameters {
         (1..=ELEMENTS_MAX).map_while(element).cloned().collect()
     }
 
+    /// Parses the ARNs of the managed session policies.
+    ///
+    /// # Errors
+    ///
+    /// `ValidationError` for a malformed list or an empty `Policy`, which would leave the session unrestricted.
+    pub(crate) fn session_policy_arns(&self) -> Result<Vec<String>> {
+        let arns = self.members("PolicyArns", "arn");
+        // SDKs send an empty list as the bare name with an empty value.
+        let is_given = |(name, value): &(&String, &String)| name.starts_with("PolicyArns") && !value.is_empty();
+        if self.0.iter().filter(is_given).count() != arns.len() {
+            return Err(CallError::validation("PolicyArns must have the form PolicyArns.member.1.arn."));
+        }
+        if self.0.contains_key("Policy") && self.optional("Policy").is_none() {
+            return Err(CallError::validation("Policy must not be empty."));
+        }
+        Ok(arns)
+    }
+
     /// Parses the tags: `Tags.member.1.Key`, `Tags.member.1.Value` and so on.
     ///
     /// # Errors

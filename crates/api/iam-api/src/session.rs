@@ -21,7 +21,7 @@ const ROLE_SECONDS: u32 = 3600;
 const USER_SECONDS: u32 = 43_200;
 const USER_SECONDS_MAX: u32 = 129_600;
 
-/// The longest duration that MinIO accepts. A session without a role is shortened to that of a user.
+/// The longest duration that MinIO accepts. A session without a role is shortened to the limits of GetSessionToken.
 const MINIO_SECONDS_MAX: u32 = 365 * 86_400;
 
 /// The maximum duration of a root user's session, which is also the default.
@@ -92,8 +92,9 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         subject,
         duration: Duration::from_secs(seconds.into()),
         ends_by: None,
+        ends_with_key: false,
         policy: parameters.owned("Policy"),
-        policy_arns: parameters.members("PolicyArns", "arn"),
+        policy_arns: parameters.session_policy_arns()?,
         tags: attributes.tags,
         transitive: attributes.transitive,
         source_identity: attributes.source_identity.clone(),
@@ -111,9 +112,10 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
 }
 
 /// Returns the parameter `RoleArn`, unless it is missing or a placeholder. MinIO has no roles, so its clients pass any
-/// text that their SDK accepts. A mistyped ARN of IAM is no placeholder, and fails later.
+/// text that their SDK accepts. A mistyped ARN of a role is no placeholder, and fails later.
 pub(crate) fn role_arn<'a>(call: &'a Call<'_>) -> Option<&'a str> {
-    call.parameters.optional("RoleArn").filter(|arn| arn.contains(":iam:") && !arn.starts_with("arn:minio:"))
+    let names_role = |arn: &&str| (arn.contains(":iam:") || arn.contains("role/")) && !arn.starts_with("arn:minio:");
+    call.parameters.optional("RoleArn").filter(names_role)
 }
 
 /// Handles AssumeRole without a role, as in MinIO. The session has the permissions of the caller that its session
@@ -126,11 +128,15 @@ async fn assume_own_identity(call: &Call<'_>, document: &mut Writer) -> Result<(
         return Err(CallError::denied("Session credentials can call AssumeRole only with the ARN of a role"));
     }
     let asked = parameters.number("DurationSeconds")?.unwrap_or(ROLE_SECONDS);
-    let seconds = check_duration(asked, MINIO_SECONDS_MAX)?.min(USER_SECONDS_MAX);
+    let (policy, policy_arns) = (parameters.owned("Policy"), parameters.session_policy_arns()?);
+    let is_whole_root = known.principal.is_root() && policy.is_none() && policy_arns.is_empty();
+    let longest = if is_whole_root { ROOT_SECONDS_MAX } else { USER_SECONDS_MAX };
+    let seconds = check_duration(asked, MINIO_SECONDS_MAX)?.min(longest);
     let request = SessionRequest {
         ends_by: known.expires(),
-        policy: parameters.owned("Policy"),
-        policy_arns: parameters.members("PolicyArns", "arn"),
+        ends_with_key: true,
+        policy,
+        policy_arns,
         token_size_min: token_size_min(call)?,
         ..SessionRequest::own(known, Duration::from_secs(seconds.into()))
     };

@@ -23,7 +23,9 @@ impl SnapshotVisibility {
     pub(crate) fn of(request: &Request) -> Self {
         let account = request.caller.account.canonical_id();
         match &request.access {
-            _ if request.caller.principal.is_root() => Self::Account(account.to_owned()),
+            _ if request.caller.principal.is_root() && request.caller.policies().session.is_none() => {
+                Self::Account(account.to_owned())
+            }
             Some(access)
                 if request.may_list && request.caller.principal.canonical_id() == Some(&access.bucket.owner) =>
             {

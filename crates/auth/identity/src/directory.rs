@@ -195,6 +195,10 @@ fn load_session(
     token: &str,
 ) -> std::result::Result<Known, LookUpError> {
     let record = session::open(seals, access_key, token).ok_or(LookUpError::BadToken)?;
+    match record.parent_key.as_ref().map(|key| load_key(transaction, seals, key)) {
+        Some(Err(LookUpError::UnknownKey)) => return Err(LookUpError::BadToken),
+        loaded => drop(loaded.transpose()?),
+    }
     let SessionRecord { account, issued, expires, .. } = &record;
     let account = account::load(transaction, account)?.ok_or(LookUpError::BadToken)?;
     let named = account::account_of(&account);

@@ -144,6 +144,7 @@ fn golden_sessions() {
         source_identity: limit.map(text),
         provider: limit.map(text),
         root_binding: None,
+        parent_key: None,
     };
     let (name, id) = (text("name"), text("ID"));
     let subjects = variants!(Subject {
@@ -173,6 +174,7 @@ fn golden_sessions() {
     add(2, "transitive", SessionRecord { transitive: vec![text("tag")], ..record(&Subject::Root, Some("limit")) });
     let root_binding = Some(session_binding(&SecretKey::parse("root-secret").unwrap()));
     add(7, "root-binding", SessionRecord { root_binding, ..record(&Subject::Root, None) });
+    add(7, "parent-key", SessionRecord { parent_key: Some(text("KEY")), ..record(&Subject::Root, None) });
     samples.check();
 }
 

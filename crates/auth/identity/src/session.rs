@@ -57,6 +57,9 @@ pub(crate) struct SessionRecord {
     /// secret ends the session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) root_binding: Option<String>,
+    /// The stored access key whose deactivation or deletion ends the session.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) parent_key: Option<String>,
 }
 
 impl SessionRecord {
@@ -143,6 +146,8 @@ pub struct SessionRequest {
     pub duration: Duration,
     /// An upper bound on the session's expiry time, regardless of `duration`.
     pub ends_by: Option<UnixMillis>,
+    /// Whether a session of the caller itself is valid only while the caller's access key is.
+    pub ends_with_key: bool,
     /// An inline session policy, which restricts the session's permissions.
     pub policy: Option<String>,
     /// The ARNs of managed session policies, which restrict the session's permissions.
@@ -174,6 +179,7 @@ impl SessionRequest {
             subject,
             duration,
             ends_by: None,
+            ends_with_key: false,
             policy: None,
             policy_arns: Vec::new(),
             tags: BTreeMap::new(),
@@ -218,6 +224,12 @@ impl Directory {
         let root_binding = match &request.subject {
             SessionSubject::Own { credential, .. } if credential.access_key == self.documents.root_key => {
                 Some(session_binding(&credential.secret_key))
+            }
+            _ => None,
+        };
+        let parent_key = match &request.subject {
+            SessionSubject::Own { credential, .. } if request.ends_with_key && root_binding.is_none() => {
+                Some(credential.access_key.as_str().to_owned())
             }
             _ => None,
         };
@@ -278,6 +290,7 @@ impl Directory {
             source_identity: request.source_identity,
             provider: request.provider,
             root_binding,
+            parent_key,
         };
         let access_key = self.documents.random_id("ASIA");
         let mut plain = serde_json::to_vec(&record).expect("sessions have only string keys");

@@ -162,6 +162,7 @@ async fn sessions_end_with_the_role_and_with_the_user() {
         subject: SessionSubject::Role { account: account(), name: "role".to_owned(), session_name: "s".to_owned() },
         duration: Duration::from_secs(900),
         ends_by: None,
+        ends_with_key: false,
         policy: Some(allow("s3:GetObject")),
         policy_arns: Vec::new(),
         tags: BTreeMap::new(),

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use env::Env;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderValue, Request};
+use http::{HeaderValue, Request, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
 use serde_json::{Map, Value};
@@ -171,7 +171,7 @@ impl RelyingParty {
         let bearer = HeaderValue::try_from(format!("Bearer {access_token}")).map_err(|_| rejected())?;
         let request = Request::get(address).header(AUTHORIZATION, bearer).body(Bytes::new());
         let response = self.issuers.send(address, request).await?;
-        if response.status().is_client_error() {
+        if matches!(response.status(), StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
             return Err(rejected());
         }
         let others =
