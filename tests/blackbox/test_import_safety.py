@@ -162,7 +162,7 @@ def test_a_refused_bucket_does_not_stop_the_others(make_server):
     assert list(differences) == ["s3://closed"] and differences["s3://closed"].startswith("missing: the bucket is not imported")
     assert summary["same"] == 1
     mistaken = run(new, "import", old.endpoint, code=1, AWS_SECRET_ACCESS_KEY="wrong")
-    assert "signature" in mistaken and "not imported" not in mistaken
+    assert "secret key does not match" in mistaken and "not imported" not in mistaken
 
 
 def test_an_exact_import_of_an_empty_bucket_deletes_only_on_request(old, new, old_bucket):
