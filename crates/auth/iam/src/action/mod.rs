@@ -15,7 +15,7 @@ pub enum ActionResource {
 macro_rules! actions {
     ($($resource:ident { $($variant:ident $name:literal,)* })*) => {
         /// A policy action: those of S3, IAM and STS (Service Authorization Reference, "Actions defined by Amazon S3"
-        /// and its equivalents), and Stonecrop's extensions.
+        /// and its equivalents), MinIO's admin actions, and Stonecrop's extensions.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "the name beside each action in the table documents it")]
         pub enum Action { $($($variant,)*)* }
@@ -331,6 +331,73 @@ actions! {
         GetSessionToken "sts:GetSessionToken",
         SetSourceIdentity "sts:SetSourceIdentity",
         TagSession "sts:TagSession",
+        AdminAddUserToGroup "admin:AddUserToGroup",
+        AdminAttachUserOrGroupPolicy "admin:AttachUserOrGroupPolicy",
+        AdminBandwidthMonitor "admin:BandwidthMonitor",
+        AdminCancelBatchJob "admin:CancelBatchJob",
+        AdminConfigUpdate "admin:ConfigUpdate",
+        AdminConsoleLog "admin:ConsoleLog",
+        AdminCreatePolicy "admin:CreatePolicy",
+        AdminCreateServiceAccount "admin:CreateServiceAccount",
+        AdminCreateUser "admin:CreateUser",
+        AdminDataUsageInfo "admin:DataUsageInfo",
+        AdminDecommission "admin:Decommission",
+        AdminDeletePolicy "admin:DeletePolicy",
+        AdminDeleteUser "admin:DeleteUser",
+        AdminDescribeBatchJob "admin:DescribeBatchJob",
+        AdminDisableGroup "admin:DisableGroup",
+        AdminDisableUser "admin:DisableUser",
+        AdminEnableGroup "admin:EnableGroup",
+        AdminEnableUser "admin:EnableUser",
+        AdminExportBucketMetadata "admin:ExportBucketMetadata",
+        AdminExportIAM "admin:ExportIAM",
+        AdminForceUnlock "admin:ForceUnlock",
+        AdminGetBucketQuota "admin:GetBucketQuota",
+        AdminGetBucketTarget "admin:GetBucketTarget",
+        AdminGetGroup "admin:GetGroup",
+        AdminGetPolicy "admin:GetPolicy",
+        AdminGetUser "admin:GetUser",
+        AdminHeal "admin:Heal",
+        AdminImportBucketMetadata "admin:ImportBucketMetadata",
+        AdminImportIAM "admin:ImportIAM",
+        AdminInspectData "admin:InspectData",
+        AdminKMSCreateKey "admin:KMSCreateKey",
+        AdminKMSKeyStatus "admin:KMSKeyStatus",
+        AdminLicenseInfo "admin:LicenseInfo",
+        AdminListBatchJobs "admin:ListBatchJobs",
+        AdminListGroups "admin:ListGroups",
+        AdminListServiceAccounts "admin:ListServiceAccounts",
+        AdminListTemporaryAccounts "admin:ListTemporaryAccounts",
+        AdminListTier "admin:ListTier",
+        AdminListUserPolicies "admin:ListUserPolicies",
+        AdminListUsers "admin:ListUsers",
+        AdminOBDInfo "admin:OBDInfo",
+        AdminProfiling "admin:Profiling",
+        AdminPrometheus "admin:Prometheus",
+        AdminRebalance "admin:Rebalance",
+        AdminRemoveServiceAccount "admin:RemoveServiceAccount",
+        AdminRemoveUserFromGroup "admin:RemoveUserFromGroup",
+        AdminReplicationDiff "admin:ReplicationDiff",
+        AdminServerInfo "admin:ServerInfo",
+        AdminServerTrace "admin:ServerTrace",
+        AdminServerUpdate "admin:ServerUpdate",
+        AdminServiceFreeze "admin:ServiceFreeze",
+        AdminServiceRestart "admin:ServiceRestart",
+        AdminServiceStop "admin:ServiceStop",
+        AdminSetBucketQuota "admin:SetBucketQuota",
+        AdminSetBucketTarget "admin:SetBucketTarget",
+        AdminSetTier "admin:SetTier",
+        AdminSiteReplicationAdd "admin:SiteReplicationAdd",
+        AdminSiteReplicationDisable "admin:SiteReplicationDisable",
+        AdminSiteReplicationInfo "admin:SiteReplicationInfo",
+        AdminSiteReplicationOperation "admin:SiteReplicationOperation",
+        AdminSiteReplicationRemove "admin:SiteReplicationRemove",
+        AdminSiteReplicationResync "admin:SiteReplicationResync",
+        AdminStartBatchJob "admin:StartBatchJob",
+        AdminStorageInfo "admin:StorageInfo",
+        AdminTopLocksInfo "admin:TopLocksInfo",
+        AdminUpdatePolicyAssociation "admin:UpdatePolicyAssociation",
+        AdminUpdateServiceAccount "admin:UpdateServiceAccount",
     }
 }
 
@@ -346,9 +413,29 @@ impl Action {
     pub fn matching(pattern: &str) -> Vec<Self> {
         ActionSet::matching(pattern).iter().collect()
     }
+
+    /// Returns whether this is an `admin:` action, which applies to the cluster.
+    pub fn is_admin(self) -> bool {
+        self.name().starts_with("admin:")
+    }
 }
 
 impl ActionSet {
+    /// Returns the actions that `pattern` grants in an `Allow` statement. Only a pattern that starts with `admin:`
+    /// grants admin actions.
+    pub(crate) fn granted_by(pattern: &str) -> Self {
+        let names_admin = pattern.split_once(':').is_some_and(|(service, _)| service.eq_ignore_ascii_case("admin"));
+        let set = Self::matching(pattern);
+        if names_admin { set } else { set.without_admin() }
+    }
+
+    /// Returns this set without its admin actions.
+    pub(crate) fn without_admin(&self) -> Self {
+        let mut others = Self::default();
+        self.iter().filter(|action| !action.is_admin()).for_each(|action| others.insert(action));
+        others
+    }
+
     /// Returns the actions whose names match `pattern`, ignoring case. `*` and `?` are wildcards.
     pub(crate) fn matching(pattern: &str) -> Self {
         let pattern = crate::policy::Pattern::glob(&pattern.to_ascii_lowercase());

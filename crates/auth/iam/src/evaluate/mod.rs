@@ -12,6 +12,7 @@ pub use decision::{Allowed, Decision, Denied, PolicySource};
 use std::sync::Arc;
 
 use crate::Action;
+use crate::account::Account;
 use crate::acl::{Acl, AclNaming, Holder, IgnoredGrants};
 use crate::condition::{ConditionKey, Context, Values};
 use crate::ownership::{ObjectOwnership, PublicAccessBlock};
@@ -95,6 +96,12 @@ pub fn evaluate<'a>(
         resource: request.resource,
         context: &caller,
     };
+    // Admin actions apply to the cluster. No other account has them, and no resource-based policy affects them.
+    let is_admin = request.action.is_admin();
+    if is_admin && request.principal.canonical_id() != Some(Account::root().canonical_id()) {
+        return Decision::Denied(Denied::Unmentioned(PolicySource::Identity));
+    }
+    let resource = resource.filter(|_| !is_admin);
     if let Some(denied) = find_denial(&query, identity, resource) {
         return Decision::Denied(denied);
     }

@@ -233,7 +233,7 @@ impl Reader<'_> {
         }
         let mut named = ActionSet::default();
         for text in texts {
-            let set = ActionSet::matching(text);
+            let set = if effect == Effect::Allow { ActionSet::granted_by(text) } else { ActionSet::matching(text) };
             self.check_action(text, &set)?;
             if !all_but && !self.apply(&set, coverage) {
                 return Err(PolicyError::ActionDoesNotApply);
@@ -245,7 +245,11 @@ impl Reader<'_> {
                 named.extend(ActionSet::matching("stonecrop:*"));
             }
         }
-        Ok(if all_but { named.complement() } else { named })
+        Ok(match effect {
+            Effect::Allow if all_but => named.complement().without_admin(),
+            Effect::Deny if all_but => named.complement(),
+            Effect::Allow | Effect::Deny => named,
+        })
     }
 
     /// Validates an action pattern. A bucket policy must match an S3 action. Other policies may use unknown actions,
@@ -254,7 +258,10 @@ impl Reader<'_> {
         match self.owner {
             Owner::Bucket(_) if set.iter().any(|action| action.name().starts_with("s3")) => Ok(()),
             Owner::Bucket(_) => Err(PolicyError::BadAction),
-            Owner::Role if set.iter().any(|action| !action.name().starts_with("sts:")) => Err(PolicyError::NotSts),
+            // Stored trust policies may contain admin actions, which earlier releases accepted as unknown actions.
+            Owner::Role if set.without_admin().iter().any(|action| !action.name().starts_with("sts:")) => {
+                Err(PolicyError::NotSts)
+            }
             Owner::Identity | Owner::Role => {
                 let prefaced =
                     text.split_once(':').is_some_and(|(service, name)| !service.is_empty() && !name.is_empty());
