@@ -18,6 +18,8 @@ pub struct Principal {
     user_id: String,
     tags: BTreeMap<String, String>,
     session: Session,
+    /// Values of MinIO's condition keys, by their names without a prefix.
+    claims: BTreeMap<String, Vec<String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +110,7 @@ impl Principal {
             user_id: user_id.to_owned(),
             tags: BTreeMap::new(),
             session: Session::default(),
+            claims: BTreeMap::new(),
         }
     }
 
@@ -121,6 +124,13 @@ impl Principal {
     #[must_use]
     pub fn with_session(self, session: Session) -> Self {
         Self { session, ..self }
+    }
+
+    /// Sets the values of a condition key of MinIO's dialect. `name` has no prefix: `email` defines `jwt:email`.
+    #[must_use]
+    pub fn with_claim(mut self, name: &str, values: Vec<String>) -> Self {
+        self.claims.insert(name.to_owned(), values);
+        self
     }
 
     /// Returns the ARN for `GetCallerIdentity` and error messages. For a role session, this is the session's ARN.
@@ -215,6 +225,21 @@ impl Principal {
             Kind::FederatedUser | Kind::Federated { .. } => "FederatedUser",
             Kind::Service { .. } => "Service",
         }
+    }
+
+    /// Returns the values of a condition key of MinIO's dialect. `name` has no prefix.
+    pub(crate) fn minio_values(&self, name: &str) -> Vec<&str> {
+        if let Some(values) = self.claims.get(name) {
+            return values.iter().map(String::as_str).collect();
+        }
+        vec![match (name, &self.kind) {
+            ("username" | "userid", Kind::Anonymous) => "",
+            ("username" | "userid", _) => self.user_name().unwrap_or(&self.user_id),
+            ("principaltype", Kind::Anonymous | Kind::Root) => self.kind_name(),
+            ("principaltype", _) if self.session.token_issued.is_some() => "AssumedRole",
+            ("principaltype", _) => "User",
+            _ => return Vec::new(),
+        }]
     }
 
     /// Returns the values of a condition key that describes the caller, or `None` for any other key.

@@ -11,6 +11,7 @@ pub use value::{Value, Values};
 pub(crate) use operator::Operator;
 pub(crate) use value::parse_date;
 
+use crate::Action;
 use crate::policy::{PolicyError, Version};
 use operator::Quantifier;
 use test::Test;
@@ -19,6 +20,21 @@ use test::Test;
 pub trait Context {
     /// Returns the values of `key` in this request.
     fn values(&self, key: &ConditionKey) -> Values<'_>;
+
+    /// Returns the values of `key` for a policy in MinIO's dialect.
+    fn minio_values(&self, key: &ConditionKey) -> Values<'_> {
+        self.values(key)
+    }
+
+    /// Returns the action that a MinIO policy must allow in place of an action, if it depends on the operation.
+    fn minio_action(&self, _: Action) -> Option<&'static str> {
+        None
+    }
+
+    /// Returns the keys of the object's stored tags. Only MinIO's dialect can test them.
+    fn object_tag_keys(&self) -> Values<'_> {
+        Values::Missing
+    }
 }
 
 /// A request context in which every condition key is missing.

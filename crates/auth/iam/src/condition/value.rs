@@ -99,6 +99,15 @@ impl<'a> Values<'a> {
         }
     }
 
+    /// Returns the string forms of all values.
+    pub(crate) fn into_texts(self) -> Vec<Cow<'a, str>> {
+        match self {
+            Self::Missing => Vec::new(),
+            Self::One(value) => vec![value.into_text()],
+            Self::Many(values) => values.into_iter().map(Value::into_text).collect(),
+        }
+    }
+
     /// Returns the string to substitute for a policy variable, or `None` for a missing or multivalued key.
     pub(crate) fn into_single_text(self) -> Option<Cow<'a, str>> {
         match self {

@@ -141,6 +141,18 @@ impl Context for WithPrincipal<'_> {
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         self.principal.values(key).unwrap_or_else(|| self.context.values(key))
     }
+
+    fn minio_values(&self, key: &ConditionKey) -> Values<'_> {
+        self.context.minio_values(key)
+    }
+
+    fn minio_action(&self, action: Action) -> Option<&'static str> {
+        self.context.minio_action(action)
+    }
+
+    fn object_tag_keys(&self) -> Values<'_> {
+        self.context.object_tag_keys()
+    }
 }
 
 /// Returns the first explicit deny in any of the policies.
@@ -149,9 +161,8 @@ fn find_denial<'a>(
     identity: &IdentityPolicies<'a>,
     resource: Option<&ResourcePolicies<'a>>,
 ) -> Option<Denied<'a>> {
-    let in_policy = |source: PolicySource, policy: &'a Policy| {
-        policy.denies(query).map(|statement| Denied::Explicitly { source, sid: statement.sid() })
-    };
+    let in_policy =
+        |source: PolicySource, policy: &'a Policy| policy.denies(query).map(|sid| Denied::Explicitly { source, sid });
     let granted = identity.granted.iter().find_map(|policy| in_policy(PolicySource::Identity, policy));
     let boundary = || identity.boundary.and_then(|policy| in_policy(PolicySource::Boundary, policy));
     let session = || {
@@ -179,9 +190,7 @@ fn evaluate_identity<'a>(query: &AccessQuery<'_>, identity: &IdentityPolicies<'a
         Some(Allowed::Root)
     } else {
         identity.granted.iter().find_map(|policy| {
-            policy
-                .allows(query)
-                .map(|(_, statement)| Allowed::Policy { source: PolicySource::Identity, sid: statement.sid() })
+            policy.allows(query).map(|(_, sid)| Allowed::Policy { source: PolicySource::Identity, sid })
         })
     };
     let granted = granted.ok_or(Denied::Unmentioned(PolicySource::Identity))?;
@@ -271,10 +280,10 @@ fn began(query: &AccessQuery<'_>, resource: &ResourcePolicies<'_>) -> bool {
 /// Evaluates the resource's policy and ACLs. Returns the grant that matches the caller most directly.
 fn evaluate_owner<'a>(query: &AccessQuery<'_>, resource: &ResourcePolicies<'a>) -> Option<(Naming, Allowed<'a>)> {
     let by_policy = resource.policy.filter(|policy| policy_counts(query, resource, policy)).and_then(|policy| {
-        let (naming, statement) = policy.allows(query)?;
+        let (naming, sid) = policy.allows(query)?;
         // A wildcard principal does not include services, because they act on behalf of others.
         let named = !query.principal.is_service() || naming == Naming::Direct;
-        named.then_some((naming, Allowed::Policy { source: PolicySource::Resource, sid: statement.sid() }))
+        named.then_some((naming, Allowed::Policy { source: PolicySource::Resource, sid }))
     });
     [by_policy, evaluate_acls(query, resource)].into_iter().flatten().max_by_key(|(naming, _)| *naming)
 }

@@ -76,4 +76,24 @@ pub enum PolicyError {
     /// Two statements have the same `Sid`.
     #[error("Statement IDs (SID) in a single policy must be unique.")]
     DuplicateSid,
+    /// `Statement` is not a list, which MinIO's dialect requires.
+    #[error("Statement must be a list")]
+    StatementNotAList,
+    /// MinIO's dialect lacks an action, or the statement mixes actions of several services.
+    #[error("unsupported action '{0}': MinIO has no such action, or the statement mixes actions of several services")]
+    UnsupportedAction(String),
+    /// A resource is invalid in MinIO's dialect.
+    #[error("invalid resource '{0}'")]
+    UnsupportedResource(String),
+    /// MinIO's dialect lacks a condition key.
+    #[error("invalid condition key '{0}'")]
+    UnknownKey(String),
+    /// MinIO's dialect does not permit a condition key with an action or an operator.
+    #[error("the condition key '{key}' cannot be used with '{with}'")]
+    UnsupportedKey {
+        /// The condition key.
+        key: String,
+        /// The action or operator.
+        with: String,
+    },
 }

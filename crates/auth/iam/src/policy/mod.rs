@@ -2,11 +2,13 @@
 //!
 //! `parse` turns a document (`json`) into a [`Policy`], or into the [`PolicyError`] that AWS would return. It compiles
 //! each statement's actions into a bit set, and its resources and condition values into patterns and networks.
+//! `minio` compiles and evaluates the statements of MinIO's dialect.
 
 mod error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod json;
+mod minio;
 mod parse;
 mod pattern;
 mod principal;
@@ -55,8 +57,18 @@ impl Version {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Policy {
     id: Option<String>,
-    statements: Vec<Statement>,
+    statements: Statements,
 }
+
+/// The statements of a policy, in the policy's dialect.
+#[derive(Clone, Debug, PartialEq)]
+enum Statements {
+    Amazon(Vec<Statement>),
+    Minio(Vec<minio::Statement>),
+}
+
+/// The `Sid` element of a statement, if it has one.
+type Sid<'a> = Option<&'a str>;
 
 /// The `Effect` element of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,46 +104,78 @@ impl Policy {
         self.id.as_deref()
     }
 
+    /// Returns whether the policy is in MinIO's dialect.
+    pub fn is_minio(&self) -> bool {
+        matches!(self.statements, Statements::Minio(_))
+    }
+
+    /// Returns whether the policy has no statements, which only MinIO's dialect permits.
+    pub fn is_empty(&self) -> bool {
+        matches!(&self.statements, Statements::Minio(all) if all.is_empty())
+    }
+
     /// Returns whether the policy is public: whether a statement allows access that is not restricted to fixed
     /// principals, networks or sources (S3 user guide, "The meaning of public").
     pub fn is_public(&self) -> bool {
-        self.statements.iter().any(Statement::is_public)
+        match &self.statements {
+            Statements::Amazon(all) => all.iter().any(Statement::is_public),
+            Statements::Minio(all) => all.iter().any(minio::Statement::is_public),
+        }
     }
 
     /// Returns whether a statement allows something to the principal `*`, whatever its conditions are.
     pub fn allows_everyone(&self) -> bool {
-        self.statements.iter().any(Statement::allows_everyone)
+        match &self.statements {
+            Statements::Amazon(all) => all.iter().any(Statement::allows_everyone),
+            Statements::Minio(all) => all.iter().any(minio::Statement::allows_everyone),
+        }
     }
 
     /// Returns whether a decision about `action` may depend on a condition key that satisfies `is_sought`. The caller
     /// must then supply the values of that key.
     pub fn needs(&self, action: Action, is_sought: impl Fn(&ConditionKey) -> bool) -> bool {
-        let about = self.statements.iter().filter(|statement| statement.actions.contains(action));
-        about.flat_map(Statement::keys).any(is_sought)
+        match &self.statements {
+            Statements::Amazon(all) => {
+                let about = all.iter().filter(|statement| statement.actions.contains(action));
+                about.flat_map(Statement::keys).any(is_sought)
+            }
+            Statements::Minio(all) => all.iter().any(|statement| statement.needs(action, &is_sought)),
+        }
     }
 
     /// Returns whether a statement may exclude the caller from some objects of `bucket`.
     pub(crate) fn may_exclude_objects(&self, query: &AccessQuery<'_>, bucket: &str) -> bool {
-        self.statements.iter().any(|statement| statement.may_exclude_objects(query, bucket))
+        match &self.statements {
+            Statements::Amazon(all) => all.iter().any(|statement| statement.may_exclude_objects(query, bucket)),
+            Statements::Minio(all) => all.iter().any(|statement| statement.may_exclude_objects(query, bucket)),
+        }
     }
 
     /// Returns the first `Deny` statement that applies to the request.
-    pub(crate) fn denies(&self, query: &AccessQuery<'_>) -> Option<&Statement> {
-        let denials = self.statements.iter().filter(|statement| statement.effect == Effect::Deny);
-        denials.into_iter().find(|statement| statement.applies(query) != Naming::None)
+    pub(crate) fn denies(&self, query: &AccessQuery<'_>) -> Option<Sid<'_>> {
+        match &self.statements {
+            Statements::Amazon(all) => {
+                let mut denials = all.iter().filter(|statement| statement.effect == Effect::Deny);
+                denials.find(|statement| statement.applies(query) != Naming::None).map(Statement::sid)
+            }
+            Statements::Minio(all) => minio::find(all, Effect::Deny, query),
+        }
     }
 
     /// Returns the applicable `Allow` statement that matches the caller most directly, and the kind of match.
-    pub(crate) fn allows(&self, query: &AccessQuery<'_>) -> Option<(Naming, &Statement)> {
-        let allowing = self.statements.iter().filter(|statement| statement.effect == Effect::Allow);
-        let mut best: Option<(Naming, &Statement)> = None;
+    pub(crate) fn allows(&self, query: &AccessQuery<'_>) -> Option<(Naming, Sid<'_>)> {
+        let allowing = match &self.statements {
+            Statements::Amazon(all) => all.iter().filter(|statement| statement.effect == Effect::Allow),
+            Statements::Minio(all) => return minio::find(all, Effect::Allow, query).map(|sid| (Naming::Direct, sid)),
+        };
+        let mut best: Option<(Naming, Sid<'_>)> = None;
         for statement in allowing {
             let naming = statement.applies(query);
             if naming == Naming::Direct {
-                return Some((naming, statement));
+                return Some((naming, statement.sid()));
             }
             if best.map_or(Naming::None, |(naming, _)| naming) < naming {
-                best = Some((naming, statement));
+                best = Some((naming, statement.sid()));
             }
         }
         best

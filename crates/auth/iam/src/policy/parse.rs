@@ -2,7 +2,7 @@
 
 use super::json::Json;
 use super::resource::{Coverage, ResourcePattern, Resources};
-use super::{Effect, Policy, PolicyError, Principals, Statement, Version, principal};
+use super::{Effect, Policy, PolicyError, Principals, Statement, Statements, Version, principal};
 use crate::action::{ActionResource, ActionSet};
 use crate::condition::{Condition, ConditionKey, Operator};
 
@@ -58,12 +58,15 @@ impl Policy {
         parse(text, Owner::Identity)
     }
 
-    /// Parses the bucket policy of `bucket`.
+    /// Parses the bucket policy of `bucket`. The element `"Dialect": "MinIO"` selects MinIO's dialect.
     ///
     /// # Errors
     ///
     /// [`PolicyError`] if the document is invalid.
     pub fn of_bucket(text: &str, bucket: &str) -> Result<Self, PolicyError> {
+        if let Some(parsed) = Self::of_minio_bucket(text, bucket) {
+            return parsed;
+        }
         if BUCKET_POLICY_SIZE_MAX < text.len() {
             return Err(PolicyError::TooLong);
         }
@@ -106,7 +109,7 @@ fn parse(text: &str, owner: Owner<'_>) -> Result<Policy, PolicyError> {
     let reader = Reader { owner, version };
     let statements: Vec<_> = statements.iter().map(|json| reader.statement(json)).collect::<Result<_, _>>()?;
     reader.check_sids(&statements)?;
-    Ok(Policy { id: fields.text("Id")?.map(str::to_owned), statements })
+    Ok(Policy { id: fields.text("Id")?.map(str::to_owned), statements: Statements::Amazon(statements) })
 }
 
 /// The fields of a JSON object, checked to have only known names.
@@ -126,6 +129,13 @@ impl<'a> Fields<'a> {
 
     fn text(&self, name: &str) -> Result<Option<&'a str>, PolicyError> {
         self.get(name).map(|value| value.as_text().ok_or(PolicyError::Syntax)).transpose()
+    }
+
+    /// Returns whether a statement has only admin actions and no resource. Admin actions apply to the cluster.
+    fn omits_admin_resource(&self) -> bool {
+        let actions = self.get("Action").and_then(Json::texts);
+        self.get("Resource").or(self.get("NotResource")).is_none()
+            && actions.is_some_and(|actions| actions.iter().all(|action| action.starts_with("admin:")))
     }
 
     /// Returns a policy element, such as `Action`, or its `Not` form. Exactly one of the two must be present.
@@ -193,6 +203,9 @@ impl Reader<'_> {
             } else {
                 Ok((Resources::Own, everything))
             };
+        }
+        if matches!(self.owner, Owner::Identity) && fields.omits_admin_resource() {
+            return Ok((Resources::Own, everything));
         }
         match fields.either("Resource", "NotResource")? {
             Either::Only(json) => self.patterns(json).map(|(patterns, coverage)| (Resources::Only(patterns), coverage)),

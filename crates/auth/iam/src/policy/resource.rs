@@ -32,7 +32,7 @@ pub(super) enum Resources {
     Only(Vec<ResourcePattern>),
     /// `NotResource`: none of the patterns may match.
     AllBut(Vec<ResourcePattern>),
-    /// A trust policy has no resource element. Its resource is always the role.
+    /// The statement has no resource element. It applies to the role of a trust policy, or to the cluster.
     Own,
 }
 
