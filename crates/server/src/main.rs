@@ -45,8 +45,7 @@ mod warnings;
 
 use std::process::ExitCode;
 
-use cli::dispatch::{self, mc};
-use cli::{exit, manual};
+use cli::{dispatch, exit, manual, mc};
 
 use arguments::{Cli, Command};
 use hooks::HOOKS;

@@ -6,7 +6,8 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`arguments`] | flags, their variables, help texts and examples |
-//! | [`dispatch`] | converts flags and the environment into a call of a command; emulates `mc` |
+//! | [`dispatch`] | converts flags and the environment into a call of a command |
+//! | [`mc`] | the grammar and the output of MinIO's client |
 //! | `admin` | `stonecrop admin`, a client of the admin API |
 //! | `commands` | all other commands; most are methods of `shell::Shell` |
 //! | `services` | resolves `s3://`, aliases and paths to endpoints and credentials |
@@ -19,11 +20,12 @@
 //!
 //! * A file or object appears complete or not at all, even if the command is killed.
 //! * No key can escape the folder that it is copied into.
-//! * Only `arguments`, `dispatch` and `admin` read the environment of the process.
+//! * Only `arguments`, `dispatch`, `mc` and `admin` read the environment of the process.
 //! * This crate does not depend on the storage crates, so it compiles in parallel with them.
 
 pub mod arguments;
 pub mod dispatch;
+pub mod mc;
 
 mod admin;
 mod commands;

@@ -1,7 +1,6 @@
 //! Runs parsed commands: converts their flags and the environment into options, and their results into exit codes.
 
 mod backup;
-pub mod mc;
 mod replicate;
 pub(crate) mod shell;
 

@@ -52,10 +52,14 @@ pub(crate) fn with_shell(
     service: &ServiceArguments,
     work: impl AsyncFnOnce(&Shell) -> Result<ExitCode>,
 ) -> anyhow::Result<ExitCode> {
+    run_in(&open(hooks, service), work)
+}
+
+/// Runs `work` with `shell`, prints its error, and returns the exit code.
+pub(crate) fn run_in(shell: &Shell, work: impl AsyncFnOnce(&Shell) -> Result<ExitCode>) -> anyhow::Result<ExitCode> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
-    let shell = open(hooks, service);
-    let done = runtime.block_on(work(&shell));
+    let done = runtime.block_on(work(shell));
     // Do not wait for tasks that are blocked on standard input or on a hung file system.
     runtime.shutdown_background();
     Ok(match done {
@@ -82,29 +86,34 @@ pub(crate) fn just(
 /// Creates a `Shell` from the command's arguments and the environment.
 pub(crate) fn open(hooks: &ServerHooks, service: &ServiceArguments) -> Shell {
     let env = Env::real();
+    let output = Output::new(if service.json { Form::Json } else { Form::Text });
+    Shell::new(&env, client_config(hooks, &env, service), output)
+}
+
+/// Returns the client configuration from the command's arguments and the environment.
+pub(crate) fn client_config(hooks: &ServerHooks, env: &Env, service: &ServiceArguments) -> ClientConfig {
     let variables: BTreeMap<String, String> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
-    let ServiceArguments { endpoint, region, profile, no_sign_request, ca_bundle, insecure, opaque_etags, json } =
+    let ServiceArguments { endpoint, region, profile, no_sign_request, ca_bundle, insecure, opaque_etags, .. } =
         service.clone();
     let ca_bundle = ca_bundle.map(PathBuf::from);
-    let kept = kept_keys(hooks, &env, &variables);
+    let kept = kept_keys(hooks, env, &variables);
     // In `cp --no-sign-request s3://public/key ALIAS/bucket`, the flag is meant for the `s3://` path only.
     let has_s3_path = std::env::args_os().any(|word| word.as_encoded_bytes().starts_with(b"s3://"));
-    let client_config = ClientConfig {
+    ClientConfig {
         variables,
         endpoint,
         region,
         profile,
         ca_bundle,
         is_insecure: insecure,
-        is_mc: super::mc::is_called(&Vec::from_iter(std::env::args_os().take(1))),
+        is_mc: crate::mc::is_called(&Vec::from_iter(std::env::args_os().take(1))),
         has_opaque_etags: opaque_etags,
         is_anonymous: no_sign_request,
         has_anonymous_aliases: no_sign_request && !has_s3_path,
         kept,
-    };
-    Shell::new(&env, client_config, Output::new(if json { Form::Json } else { Form::Text }))
+    }
 }
 
 /// Returns the root credentials of the local server, if this user can read them.

@@ -16,6 +16,20 @@ pub(crate) struct Output {
     /// The progress bar in the last line of the terminal.
     bar: Mutex<Option<ProgressBar>>,
     failures: AtomicU64,
+    has_progress: bool,
+    dialect: Option<Box<dyn Dialect>>,
+}
+
+/// The wording of another client, which replaces Stonecrop's.
+pub(crate) trait Dialect: Send + Sync {
+    /// Formats an error.
+    fn failure(&self, error: &Error) -> Message;
+}
+
+/// One result or error in both output formats.
+pub(crate) struct Message {
+    pub(crate) json: serde_json::Value,
+    pub(crate) text: String,
 }
 
 /// The output format.
@@ -27,16 +41,20 @@ pub(crate) enum Form {
     Json,
 }
 
-#[derive(Serialize)]
-struct Failure<'a> {
-    status: &'static str,
-    error: &'a str,
-}
-
 impl Output {
     /// Creates an output with this format.
     pub(crate) fn new(form: Form) -> Self {
-        Self { form, bar: Mutex::new(None), failures: AtomicU64::new(0) }
+        Self { form, bar: Mutex::new(None), failures: AtomicU64::new(0), has_progress: true, dialect: None }
+    }
+
+    /// Disables the progress bar.
+    pub(crate) fn without_progress(self) -> Self {
+        Self { has_progress: false, ..self }
+    }
+
+    /// Selects the wording of another client.
+    pub(crate) fn in_dialect(self, dialect: impl Dialect + 'static) -> Self {
+        Self { dialect: Some(Box::new(dialect)), ..self }
     }
 
     pub(crate) fn is_json(&self) -> bool {
@@ -45,7 +63,7 @@ impl Output {
 
     /// Returns whether a progress bar should be shown: the format is text and standard error is a terminal.
     pub(crate) fn is_watched(&self) -> bool {
-        self.form == Form::Text && stderr().is_terminal()
+        self.has_progress && self.form == Form::Text && stderr().is_terminal()
     }
 
     /// Prints one result: `event` in JSON format, or `text` otherwise.
@@ -77,21 +95,31 @@ impl Output {
     /// Reports the failure of one item. The command continues, and exits with an error at the end.
     pub(crate) fn fail(&self, error: &Error) {
         self.failures.fetch_add(1, Ordering::Relaxed);
-        let text = error.to_string();
+        let Message { json, text } = match &self.dialect {
+            Some(dialect) => dialect.failure(error),
+            None => Message {
+                json: serde_json::json!({ "status": "error", "error": error.to_string() }),
+                text: format!("stonecrop: {error}"),
+            },
+        };
         if self.is_json() {
             // JSON errors go to standard output, so that programs read one stream. If that stream is closed, printing
             // the next result ends the command.
-            let _ = self.report(&Failure { status: "error", error: &text }, String::new);
+            let _ = self.report(&json, String::new);
         } else {
-            self.notice(&text);
+            self.write_error(&text);
         }
     }
 
     /// Prints a message to standard error without counting a failure.
     pub(crate) fn notice(&self, text: &str) {
+        self.write_error(&format!("stonecrop: {text}"));
+    }
+
+    fn write_error(&self, line: &str) {
         let _bar = self.clear_bar();
         // A closed standard error is ignored.
-        let _ = writeln!(stderr(), "stonecrop: {text}");
+        let _ = writeln!(stderr(), "{line}");
     }
 
     /// Redraws the progress bar, with `text` truncated to the width of the terminal.

@@ -1,0 +1,28 @@
+//! `mc ready`: the health check of a server.
+
+use clap::Args;
+
+use crate::{Result, Shell};
+
+#[derive(Debug, Args)]
+pub(super) struct Ready {
+    /// Select the server by its alias. `local` is port 9000 of this machine, unless an alias has that name.
+    alias: String,
+    /// Wait only until all objects can be read, even if writes still fail.
+    #[arg(long)]
+    cluster_read: bool,
+    /// Wait until the cluster could still read and write all objects without the node that answers.
+    #[arg(long, conflicts_with = "cluster_read")]
+    maintenance: bool,
+}
+
+impl Ready {
+    pub(super) async fn run(self, shell: &Shell) -> Result<()> {
+        let path = match self {
+            Self { cluster_read: true, .. } => "/minio/health/cluster/read",
+            Self { maintenance: true, .. } => "/minio/health/cluster?maintenance=true",
+            _ => "/minio/health/cluster",
+        };
+        shell.wait_until_ready(&self.alias, path).await
+    }
+}
