@@ -48,7 +48,7 @@ pub(crate) async fn list_policies(call: &Call<'_>, document: &mut Writer) -> Res
 
 /// Handles CreatePolicyVersion.
 pub(crate) async fn create_policy_version(call: &Call<'_>, document: &mut Writer) -> Result<()> {
-    let text = call.parameters.required("PolicyDocument")?.to_owned();
+    let text = identity::PolicyText::amazon(call.parameters.required("PolicyDocument")?.to_owned());
     let becomes_default = call.parameters.is_true("SetAsDefault");
     let version = call.directory().policies().create_version(call.account(), arn(call)?, text, becomes_default).await?;
     document.open("PolicyVersion");

@@ -4,16 +4,24 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use env::{Entropy, UnixMillis};
 
+use crate::dialect::PolicyText;
 use crate::error::{Error, Result};
+use crate::key_change::KeyChange;
 use crate::name::fold;
 use crate::record::{AccountRecord, KeyOwner, KeyRecord, UseRecord, UserRecord};
 use crate::seal::Seals;
-use crate::transaction::{Transaction, check_limit};
+use crate::transaction::{Quotas, Transaction, check_limit};
 use crate::user::Users;
 use crate::{account, name};
 
 /// Maximum number of access keys per user or root user.
 const KEYS_MAX: usize = 20;
+
+/// Maximum number of access keys under [`Quotas::Minio`]. MinIO's root user often has one for each application.
+const MINIO_KEYS_MAX: usize = 1000;
+
+/// Maximum total size of the policies of one owner's access keys, in bytes. One document stores them all.
+const POLICIES_SIZE_MAX: usize = 1 << 20;
 
 /// Identifies the owner of access keys: a user, or the root user of an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,16 +54,25 @@ pub struct AccessKeyEntry {
     pub created: UnixMillis,
     /// The expiry time of the access key, if any.
     pub expires: Option<UnixMillis>,
+    /// The policy that restricts the key to a part of its owner's permissions, if any.
+    pub policy: Option<PolicyText>,
+    /// A short name for display.
+    pub name: Option<String>,
+    /// A free-text description.
+    pub description: Option<String>,
 }
 
 impl AccessKeyEntry {
-    fn of(key: &KeyRecord, user: Option<&str>) -> Self {
+    pub(crate) fn of(key: &KeyRecord, user: Option<&str>) -> Self {
         Self {
             id: key.id.clone(),
             user: user.map(str::to_owned),
             active: key.active,
             created: UnixMillis(key.created),
             expires: key.expires.map(UnixMillis),
+            policy: key.policy.clone(),
+            name: key.name.clone(),
+            description: key.description.clone(),
         }
     }
 }
@@ -70,7 +87,7 @@ pub(crate) fn random_secret(entropy: &dyn Entropy) -> String {
 /// Builds the stored record of an active access key. The secret is encrypted with the key ID as associated data.
 pub(crate) fn seal(seals: &Seals, entropy: &dyn Entropy, id: &str, secret: &str, created: u64) -> KeyRecord {
     let sealed = STANDARD.encode(seals.keys.seal(secret.as_bytes(), id.as_bytes(), entropy));
-    KeyRecord { id: id.to_owned(), sealed, active: true, created, expires: None }
+    KeyRecord { id: id.to_owned(), sealed, active: true, created, ..KeyRecord::default() }
 }
 
 /// Decrypts the secret of `key`. Returns `None` if decryption fails.
@@ -80,13 +97,13 @@ pub(crate) fn open(seals: &Seals, key: &KeyRecord) -> Option<zeroize::Zeroizing<
 }
 
 /// The record that stores a list of access keys: an account (for its root user) or a user.
-enum Holder {
+pub(crate) enum Holder {
     Root(AccountRecord),
     User(UserRecord),
 }
 
 impl Holder {
-    fn load(transaction: &Transaction<'_>, holder: &KeyHolder) -> Result<Self> {
+    pub(crate) fn load(transaction: &Transaction<'_>, holder: &KeyHolder) -> Result<Self> {
         match &holder.user {
             Some(user) => {
                 let found = transaction.find(&holder.account, &fold(user))?;
@@ -99,21 +116,21 @@ impl Holder {
         }
     }
 
-    fn keys(&mut self) -> &mut Vec<KeyRecord> {
+    pub(crate) fn keys(&mut self) -> &mut Vec<KeyRecord> {
         match self {
             Self::Root(account) => &mut account.keys,
             Self::User(user) => &mut user.keys,
         }
     }
 
-    fn user(&self) -> Option<String> {
+    pub(crate) fn user(&self) -> Option<String> {
         match self {
             Self::Root(_) => None,
             Self::User(user) => Some(user.name.clone()),
         }
     }
 
-    fn save(&self, transaction: &mut Transaction<'_>, holder: &KeyHolder) {
+    pub(crate) fn save(&self, transaction: &mut Transaction<'_>, holder: &KeyHolder) {
         match self {
             Self::Root(account) => transaction.write(AccountRecord::document_name(&holder.account), account),
             Self::User(user) => transaction.put(&holder.account, &fold(&user.name), user),
@@ -128,13 +145,24 @@ impl Holder {
 /// [`Error::NoSuchEntity`], [`Error::LimitExceeded`].
 pub(crate) fn add(transaction: &mut Transaction<'_>, holder: &KeyHolder, record: &KeyRecord) -> Result<Option<String>> {
     let mut owner = Holder::load(transaction, holder)?;
-    check_limit(owner.keys().len(), KEYS_MAX, "AccessKeysPerUser")?;
+    let keys_max = match transaction.quotas {
+        Quotas::Amazon => KEYS_MAX,
+        Quotas::Minio => MINIO_KEYS_MAX,
+    };
+    check_limit(owner.keys().len(), keys_max, "AccessKeysPerUser")?;
     owner.keys().push(record.clone());
+    check_policy_sizes(owner.keys())?;
     owner.save(transaction, holder);
     let user = holder.user.as_deref().map(fold);
     let named = KeyOwner { account: holder.account.clone(), user };
     transaction.write(KeyOwner::document_name(&record.id), &named);
     Ok(owner.user())
+}
+
+/// Checks the total size of the policies of one owner's access keys.
+pub(crate) fn check_policy_sizes(keys: &[KeyRecord]) -> Result<()> {
+    let size = keys.iter().flat_map(|key| &key.policy).map(|policy| policy.document.len()).sum();
+    check_limit(size, POLICIES_SIZE_MAX, "AccessKeyPolicyBytesPerUser")
 }
 
 impl Users<'_> {
@@ -144,23 +172,7 @@ impl Users<'_> {
     ///
     /// [`Error::NoSuchEntity`], [`Error::LimitExceeded`]; [`Error::Validation`] if `expires` is not in the future.
     pub async fn create_access_key(self, holder: KeyHolder, expires: Option<UnixMillis>) -> Result<NewAccessKey> {
-        let now = self.documents.now();
-        if expires.is_some_and(|expires| expires.0 <= now) {
-            return Err(Error::Validation("The expiration time of the access key must be in the future.".to_owned()));
-        }
-        let seals = self.documents.seals().await?;
-        let secret_key = random_secret(self.documents.env.entropy.as_ref());
-        let mut record =
-            seal(&seals, self.documents.env.entropy.as_ref(), &self.documents.random_id("AKIA"), &secret_key, now);
-        record.expires = expires.map(|expires| expires.0);
-        let user = self
-            .documents
-            .change({
-                let record = record.clone();
-                move |transaction| add(transaction, &holder, &record)
-            })
-            .await?;
-        Ok(NewAccessKey { entry: AccessKeyEntry::of(&record, user.as_deref()), secret_key })
+        self.create_access_key_with(holder, None, KeyChange { expires: Some(expires), ..KeyChange::default() }).await
     }
 
     /// Activates or deactivates an access key.
@@ -169,16 +181,7 @@ impl Users<'_> {
     ///
     /// [`Error::NoSuchEntity`].
     pub async fn set_access_key_active(self, holder: KeyHolder, id: String, active: bool) -> Result<()> {
-        self.documents
-            .change(move |transaction| {
-                let mut owner = Holder::load(transaction, &holder)?;
-                let key = owner.keys().iter_mut().find(|key| key.id == id);
-                let key = key.ok_or_else(|| Error::no_such("Access Key", &id))?;
-                key.active = active;
-                owner.save(transaction, &holder);
-                Ok(())
-            })
-            .await
+        self.update_access_key(holder, id, KeyChange { active: Some(active), ..KeyChange::default() }).await
     }
 
     /// Deletes an access key permanently.

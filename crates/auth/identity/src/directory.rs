@@ -25,6 +25,9 @@ use crate::transaction::Transaction;
 use crate::user::Users;
 use crate::{access_key, account, policy, session};
 
+/// The policy of a member of a disabled group.
+const DENY_ALL: &str = r#"{"Statement":{"Sid":"DisabledGroup","Effect":"Deny","Action":"*","Resource":"*"}}"#;
+
 /// The result of an access key lookup.
 pub struct Found {
     /// The owner of the access key.
@@ -167,15 +170,19 @@ fn load_key(transaction: &Transaction<'_>, seals: &Seals, access_key: &str) -> s
     let owner: KeyOwner = transaction.read(&KeyOwner::document_name(access_key))?.ok_or(LookUpError::UnknownKey)?;
     let account = account::load(transaction, &owner.account)?.ok_or(LookUpError::UnknownKey)?;
     let named = account::account_of(&account);
-    let (keys, principal, policies) = match &owner.user {
+    let (keys, principal, mut policies) = match &owner.user {
         None => (account.keys, Principal::root(&named), EffectivePolicies::default()),
         Some(user) => {
-            let user: UserRecord = transaction.find(&owner.account, user)?.ok_or(LookUpError::UnknownKey)?;
+            let user: Option<UserRecord> = transaction.find(&owner.account, user)?;
+            let user = user.filter(|user| user.status.is_enabled()).ok_or(LookUpError::UnknownKey)?;
             let (principal, policies) = user_of(transaction, &named, &user)?;
             (user.keys, principal, policies)
         }
     };
     let key = keys.into_iter().find(|key| key.id == access_key && key.active).ok_or(LookUpError::UnknownKey)?;
+    if let Some(text) = &key.policy {
+        policies.session = Some(vec![Arc::new(text.compile()?)]);
+    }
     let secret_key = open_secret(seals, &key)?;
     let credential = Credential { access_key: parsed, secret_key, account: named };
     Ok(Known::lasting(credential, principal, policies, key.expires.map(UnixMillis)))
@@ -195,10 +202,10 @@ fn load_session(
     token: &str,
 ) -> std::result::Result<Known, LookUpError> {
     let record = session::open(seals, access_key, token).ok_or(LookUpError::BadToken)?;
-    match record.parent_key.as_ref().map(|key| load_key(transaction, seals, key)) {
+    let key_policy = match record.parent_key.as_ref().map(|key| load_key(transaction, seals, key)) {
         Some(Err(LookUpError::UnknownKey)) => return Err(LookUpError::BadToken),
-        loaded => drop(loaded.transpose()?),
-    }
+        loaded => loaded.transpose()?.and_then(|parent| parent.policies.session),
+    };
     let SessionRecord { account, issued, expires, .. } = &record;
     let account = account::load(transaction, account)?.ok_or(LookUpError::BadToken)?;
     let named = account::account_of(&account);
@@ -206,7 +213,7 @@ fn load_session(
         Subject::Root | Subject::RestrictedRoot => (Principal::root(&named), EffectivePolicies::default()),
         Subject::User { name, id } => {
             let user: Option<UserRecord> = transaction.find(named.account_id(), name)?;
-            let user = user.filter(|user| user.id == *id).ok_or(LookUpError::BadToken)?;
+            let user = user.filter(|user| user.id == *id && user.status.is_enabled()).ok_or(LookUpError::BadToken)?;
             user_of(transaction, &named, &user)?
         }
         Subject::Role { name, id, session_name } => {
@@ -224,7 +231,11 @@ fn load_session(
         }
         Subject::External { name, policies } => external_of(transaction, &named, name, policies)?,
     };
-    policies.session = session_policies(transaction, &record)?;
+    policies.session = match (key_policy, session_policies(transaction, &record)?) {
+        // The key has received its policy after the start of the session. Only one restriction can apply.
+        (Some(_), Some(_)) => return Err(LookUpError::BadToken),
+        (of_key, own) => of_key.or(own),
+    };
     let session = Session {
         token_issued: i64::try_from(*issued).ok(),
         multi_factor_age: None,
@@ -264,15 +275,33 @@ fn user_of(
     user: &UserRecord,
 ) -> Result<(Principal, EffectivePolicies)> {
     let mut granted = Vec::new();
-    compile(transaction, account, &user.grants, PolicyLimit::InUser, &mut granted)?;
-    for group in &user.groups {
-        if let Some(group) = transaction.find::<GroupRecord>(account.account_id(), group)? {
-            compile(transaction, account, &group.grants, PolicyLimit::InGroup, &mut granted)?;
-        }
+    let in_effect = grants_in_effect(transaction, account.account_id(), user)?;
+    if in_effect.is_empty() {
+        // Without an explicit deny, a bucket policy could allow requests that the suspended policies deny.
+        granted.push(Arc::new(Policy::of_identity(DENY_ALL, PolicyLimit::Managed)?));
+    }
+    for (grants, limit) in in_effect {
+        compile(transaction, account, &grants, limit, &mut granted)?;
     }
     let boundary = boundary(transaction, account, user.boundary.as_deref())?;
     let principal = Principal::user(account, &user.path, &user.name, &user.id).with_tags(user.tags.clone());
     Ok((principal, EffectivePolicies { granted, boundary, session: None }))
+}
+
+/// Returns the policies of a user and of its groups. As on MinIO, a member of a disabled group has none at all.
+pub(crate) fn grants_in_effect(
+    transaction: &Transaction<'_>,
+    account: &str,
+    user: &UserRecord,
+) -> Result<Vec<(Grants, PolicyLimit)>> {
+    let mut grants = vec![(user.grants.clone(), PolicyLimit::InUser)];
+    for group in &user.groups {
+        match transaction.find::<GroupRecord>(account, group)? {
+            Some(group) if !group.status.is_enabled() => return Ok(Vec::new()),
+            group => grants.extend(group.map(|group| (group.grants, PolicyLimit::InGroup))),
+        }
+    }
+    Ok(grants)
 }
 
 /// Returns the principal of a role session, with the role's policies and permissions boundary.
@@ -316,7 +345,7 @@ fn compile(
 fn managed(transaction: &Transaction<'_>, account: &Account, arn: &str) -> Result<Arc<Policy>> {
     let document = policy::effective_document(transaction, account.account_id(), arn)?;
     let document = document.ok_or_else(|| Error::Damaged { name: arn.to_owned() })?;
-    Ok(Arc::new(Policy::of_identity(&document, PolicyLimit::Managed)?))
+    Ok(Arc::new(document.compile()?))
 }
 
 fn boundary(transaction: &Transaction<'_>, account: &Account, arn: Option<&str>) -> Result<Option<Arc<Policy>>> {
@@ -334,7 +363,7 @@ fn session_policies(transaction: &Transaction<'_>, record: &SessionRecord) -> Re
     }
     for arn in &record.policy_arns {
         if let Some(document) = policy::effective_document(transaction, &record.account, arn)? {
-            policies.push(Arc::new(Policy::of_identity(&document, PolicyLimit::Managed)?));
+            policies.push(Arc::new(document.compile()?));
         }
     }
     Ok(Some(policies))

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use meta::level::FeatureLevel;
 
 use crate::error::{Error, Result};
-use crate::managed;
 use crate::name::{self, fold};
 use crate::record::PolicyRecord;
 use crate::session::Subject;
 use crate::transaction::Transaction;
+use crate::{managed, version};
 
 /// The feature level required for session tokens of external users.
 const LEVEL: FeatureLevel = 4;
@@ -26,9 +26,17 @@ pub(crate) fn subject(
     wanted: &[String],
 ) -> Result<Subject> {
     transaction.require_level(LEVEL)?;
+    // An LDAP group that happens to be named `readonly` must not gain access to all buckets.
+    let selects_minio_policies =
+        !name.starts_with("ldap:") && transaction.require_level(version::EXTENDED_LEVEL).is_ok();
     let mut policies = BTreeMap::new();
     for policy in wanted.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {
-        policies.extend(find(transaction, account, policy)?.map(|found| (fold(policy), found.id)));
+        let is_selectable = |found: &Named| {
+            let of_minio = managed::MINIO.iter().find(|builtin| builtin.id == found.id);
+            of_minio.is_none_or(|builtin| selects_minio_policies && builtin.name == policy)
+        };
+        let found = find(transaction, account, policy)?.filter(is_selectable);
+        policies.extend(found.map(|found| (fold(policy), found.id)));
     }
     match policies.len() {
         0 => Err(Error::no_such("policy", &wanted.join(", "))),
@@ -48,6 +56,6 @@ pub(crate) fn find(transaction: &Transaction<'_>, account: &str, name: &str) -> 
     if let Some(own) = transaction.find::<PolicyRecord>(account, &fold(name))? {
         return Ok(Some(Named { arn: crate::arn::of(account, "policy", &own.path, &own.name), id: own.id }));
     }
-    let builtin = managed::ALL.iter().find(|builtin| builtin.name.eq_ignore_ascii_case(name));
+    let builtin = managed::all().find(|builtin| builtin.name.eq_ignore_ascii_case(name));
     Ok(builtin.map(|builtin| Named { arn: managed::arn(builtin), id: builtin.id.to_owned() }))
 }

@@ -9,12 +9,15 @@ use iam::SecretKey;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::dialect::PolicyText;
+use crate::holder::Status;
 use crate::provision_state::{Begun, ProvisionState};
 use crate::record::*;
 use crate::root_secret::session_binding;
 use crate::seal::Seals;
 use crate::session::{SessionRecord, Subject};
 use crate::transfer::Receipt;
+use crate::version;
 
 const TIME: u64 = 1_700_000_000_000;
 
@@ -25,14 +28,22 @@ fn text(text: &str) -> String {
 fn add<R: Serialize + DeserializeOwned>(samples: &mut Samples, name: &str, record: &R) {
     let bytes = encode(record);
     assert_eq!(encode(&decode::<R>(name, &bytes).unwrap()), bytes, "{name} is read as something else");
-    samples.add(1, name, bytes);
+    assert_eq!(bytes[0] == version::EXTENDED, name.contains("extended"), "{name} has the wrong version");
+    samples.add(if bytes[0] == version::EXTENDED { version::EXTENDED_LEVEL } else { 1 }, name, bytes);
 }
 
 #[test]
 fn golden_identities() {
     let mut samples = Samples::new("identities");
     let tags = BTreeMap::from([(text("tag"), text("value"))]);
-    let key = |expires| KeyRecord { id: text("KEY"), sealed: text("c2VhbGVk"), active: true, created: TIME, expires };
+    let key = |expires| KeyRecord {
+        id: text("KEY"),
+        sealed: text("c2VhbGVk"),
+        active: true,
+        created: TIME,
+        expires,
+        ..KeyRecord::default()
+    };
     let keys = vec![key(None), key(Some(TIME))];
     let grants = Grants { inline: [(text("policy"), text("{}"))].into(), attached: [text("arn:policy")].into() };
     let (name, path, id) = (text("Name"), text("/path/"), text("ID"));
@@ -63,7 +74,14 @@ fn golden_identities() {
         grants: grants.clone(),
         boundary: boundary.clone(),
         keys,
+        status: Status::Enabled,
     };
+    let policy = Some(PolicyText::minio(text("{}")));
+    let described = KeyRecord { policy, name: Some(text("name")), description: Some(text("description")), ..key(None) };
+    add(&mut samples, "user-extended-key", &UserRecord { keys: vec![described], ..user.clone() });
+    add(&mut samples, "user-extended-status", &UserRecord { status: Status::Disabled, ..user.clone() });
+    let of_minio = Grants { attached: [text("arn:aws:iam::aws:policy/readwrite")].into(), ..Grants::default() };
+    add(&mut samples, "user-extended-policy", &UserRecord { grants: of_minio, ..user.clone() });
     add(&mut samples, "user", &user);
     add(&mut samples, "user-least", &UserRecord { boundary: None, grants: Grants::default(), ..user });
     let members = [text("name")].into();
@@ -73,9 +91,11 @@ fn golden_identities() {
         id: id.clone(),
         created: TIME,
         members,
+        status: Status::Enabled,
         grants: grants.clone(),
     };
     add(&mut samples, "group", &group);
+    add(&mut samples, "group-extended", &GroupRecord { status: Status::Disabled, ..group });
     let role = RoleRecord {
         name: name.clone(),
         path: path.clone(),
@@ -90,7 +110,7 @@ fn golden_identities() {
     };
     add(&mut samples, "role", &role);
     add(&mut samples, "role-least", &RoleRecord { description: None, boundary: None, ..role });
-    let version = |document| VersionRecord { created: TIME, document: text(document) };
+    let version = |document| VersionRecord { created: TIME, text: PolicyText::amazon(text(document)) };
     let policy = PolicyRecord {
         name,
         path,
@@ -106,6 +126,8 @@ fn golden_identities() {
         boundaries: 5,
     };
     add(&mut samples, "policy", &policy);
+    let versions = [(1, VersionRecord { created: TIME, text: PolicyText::minio(text("{}")) })].into();
+    add(&mut samples, "policy-extended", &PolicyRecord { versions, ..policy.clone() });
     add(&mut samples, "policy-least", &PolicyRecord { description: None, ..policy });
     let provider = ProviderRecord {
         url: text("https://issuer"),

@@ -99,9 +99,29 @@ pub(crate) fn attach(
     if holder.grants().attached.contains(policy) {
         return Ok(());
     }
-    check_limit(holder.grants().attached.len(), ATTACHED_MAX, "PoliciesAttached")?;
+    check_limit(holder.grants().attached.len(), transaction.quotas.scale(ATTACHED_MAX), "PoliciesAttached")?;
     policy::count_use(transaction, account, policy, PolicyUse::Attached, 1)?;
     holder.grants().attached.insert(policy.to_owned());
+    holder.save(transaction, account);
+    Ok(())
+}
+
+/// Detaches a managed policy.
+///
+/// # Errors
+///
+/// [`Error::NoSuchEntity`], also if the policy is not attached.
+pub(crate) fn detach(
+    transaction: &mut Transaction<'_>,
+    account: &str,
+    (kind, name): &(HolderKind, String),
+    policy: &str,
+) -> Result<()> {
+    let mut holder = AnyHolder::load(transaction, account, *kind, name)?;
+    if !holder.grants().attached.remove(policy) {
+        return Err(Error::no_such("attached policy", policy));
+    }
+    policy::count_use(transaction, account, policy, PolicyUse::Attached, -1)?;
     holder.save(transaction, account);
     Ok(())
 }
@@ -219,18 +239,7 @@ impl Policies<'_> {
     ///
     /// [`Error::NoSuchEntity`], also if the policy is not attached.
     pub async fn detach(self, account: String, holder: (HolderKind, String), policy: String) -> Result<()> {
-        let (kind, name) = holder;
-        self.documents
-            .change(move |transaction| {
-                let mut holder = AnyHolder::load(transaction, &account, kind, &name)?;
-                if !holder.grants().attached.remove(&policy) {
-                    return Err(Error::no_such("attached policy", &policy));
-                }
-                policy::count_use(transaction, &account, &policy, PolicyUse::Attached, -1)?;
-                holder.save(transaction, &account);
-                Ok(())
-            })
-            .await
+        self.documents.change(move |transaction| detach(transaction, &account, &holder, &policy)).await
     }
 
     /// Returns one page of the attached managed policies.

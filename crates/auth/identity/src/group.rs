@@ -4,10 +4,10 @@ use env::UnixMillis;
 
 use crate::arn;
 use crate::error::{Error, Result};
-use crate::holder::{self, Holder, require};
+use crate::holder::{self, Holder, Status, require};
 use crate::name::{self, Listing, fold};
 use crate::record::{GroupRecord, UserRecord};
-use crate::transaction::{Page, Transaction, check_limit};
+use crate::transaction::{Page, Quotas, Transaction, check_limit};
 use crate::user::User;
 use crate::user::Users;
 
@@ -27,13 +27,15 @@ pub struct Group {
     pub arn: String,
     /// The creation time.
     pub created: UnixMillis,
+    /// The status.
+    pub status: Status,
 }
 
 impl Group {
     fn of(account: &str, record: GroupRecord) -> Self {
         let arn = arn::of(account, GroupRecord::WHAT, &record.path, &record.name);
-        let GroupRecord { name, path, id, created, .. } = record;
-        Self { name, path, id, arn, created: UnixMillis(created) }
+        let GroupRecord { name, path, id, created, status, .. } = record;
+        Self { name, path, id, arn, created: UnixMillis(created), status }
     }
 }
 
@@ -45,14 +47,20 @@ impl Group {
 pub(crate) fn add(transaction: &mut Transaction<'_>, account: &str, group: &str, user: &str) -> Result<()> {
     let mut group_record: GroupRecord = require(transaction, account, group)?;
     let mut user_record: UserRecord = require(transaction, account, user)?;
-    let (group, user) = (fold(group), fold(user));
-    if !user_record.groups.contains(&group) {
-        check_limit(user_record.groups.len(), GROUPS_PER_USER_MAX, "GroupsPerUser")?;
+    join(transaction.quotas, &mut group_record, &mut user_record)?;
+    holder::save(transaction, account, &group_record);
+    holder::save(transaction, account, &user_record);
+    Ok(())
+}
+
+/// Enters a membership in both records.
+pub(crate) fn join(quotas: Quotas, group: &mut GroupRecord, user: &mut UserRecord) -> Result<()> {
+    let folded = fold(&group.name);
+    if !user.groups.contains(&folded) {
+        check_limit(user.groups.len(), quotas.scale(GROUPS_PER_USER_MAX), "GroupsPerUser")?;
     }
-    group_record.members.insert(user.clone());
-    user_record.groups.insert(group.clone());
-    transaction.put(account, &group, &group_record);
-    transaction.put(account, &user, &user_record);
+    group.members.insert(fold(&user.name));
+    user.groups.insert(folded);
     Ok(())
 }
 
@@ -66,7 +74,7 @@ impl Users<'_> {
         name::check("groupName", &name, NAME_LENGTH_MAX)?;
         name::check_path(&path)?;
         let (id, created) = (self.documents.random_id("AGPA"), self.documents.now());
-        let record = GroupRecord { name, path, id, created, members: Default::default(), grants: Default::default() };
+        let record = GroupRecord { path, ..GroupRecord::new(name, id, created) };
         self.documents
             .change(move |transaction| {
                 holder::add(transaction, &account, &record)?;
@@ -126,6 +134,21 @@ impl Users<'_> {
                     }
                     transaction.remove::<GroupRecord>(&account, &before);
                 }
+                holder::save(transaction, &account, &group);
+                Ok(())
+            })
+            .await
+    }
+
+    /// Enables or disables a group.
+    ///
+    /// # Errors
+    ///
+    /// [`crate::Error::NoSuchEntity`].
+    pub async fn set_group_status(self, account: String, name: String, status: Status) -> Result<()> {
+        self.documents
+            .change(move |transaction| {
+                let group = GroupRecord { status, ..require(transaction, &account, &name)? };
                 holder::save(transaction, &account, &group);
                 Ok(())
             })

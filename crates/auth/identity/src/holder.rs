@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::documents::Documents;
 use crate::error::{Error, Result};
 use crate::grants::set_boundary;
@@ -10,6 +12,24 @@ use crate::name::fold;
 use crate::record::{Grants, GroupRecord, Record, RoleRecord, UserRecord};
 use crate::tags;
 use crate::transaction::{Transaction, check_limit};
+
+/// The status of a user or group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Status {
+    /// The entity is in effect.
+    #[default]
+    Enabled,
+    /// The keys and sessions of a disabled user are rejected. The members of a disabled group have no permissions.
+    Disabled,
+}
+
+impl Status {
+    /// Returns whether the status is [`Status::Enabled`].
+    pub fn is_enabled(&self) -> bool {
+        *self == Self::Enabled
+    }
+}
 
 /// The record of an entity that has policies: a user, group or role.
 pub(crate) trait Holder: Record + 'static {
@@ -113,7 +133,7 @@ pub(crate) fn check_free<H: Holder>(transaction: &Transaction<'_>, account: &str
 pub(crate) fn add<H: Holder>(transaction: &mut Transaction<'_>, account: &str, record: &H) -> Result<()> {
     check_free::<H>(transaction, account, record.name())?;
     let (limit, what) = H::QUOTA;
-    check_limit(transaction.count::<H>(account)?, limit, what)?;
+    check_limit(transaction.count::<H>(account)?, transaction.quotas.scale(limit), what)?;
     save(transaction, account, record);
     Ok(())
 }

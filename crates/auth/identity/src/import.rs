@@ -3,12 +3,13 @@
 //! An identity is created atomically with all its policies, because a missing policy might contain a `Deny`. An
 //! existing identity is never overwritten.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use iam::{AccessKey, Account, SecretKey};
 use zeroize::Zeroizing;
 
 use crate::access_key::{self, KeyHolder};
+use crate::dialect::PolicyText;
 use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::grants::{self, HolderKind};
@@ -139,7 +140,7 @@ fn compare(
     let (account, folded) = (root.account_id(), &fold(name));
     Ok(match identity {
         ForeignIdentity::Policy(document) => transaction.find(account, folded)?.map(|own: PolicyRecord| {
-            own.name == name && own.versions.get(&own.default).is_some_and(|version| version.document == *document)
+            own.name == name && own.versions.get(&own.default).is_some_and(|version| version.text.document == *document)
         }),
         ForeignIdentity::Group(policies) => transaction
             .find(account, folded)?
@@ -175,25 +176,32 @@ fn make(
     created: u64,
 ) -> Result<()> {
     let root = Account::root();
-    let (account, path, grants) = (root.account_id(), "/".to_owned(), Grants::default());
+    let account = root.account_id();
     let (kind, policies) = match identity {
         ForeignIdentity::Policy(document) => {
-            return policy::set_document(transaction, account, name, id, VersionRecord { created, document });
+            return policy::set_document(
+                transaction,
+                account,
+                name,
+                id,
+                VersionRecord { created, text: PolicyText::amazon(document) },
+            );
         }
         ForeignIdentity::Key { user, active, expires, .. } => {
-            let record = KeyRecord { id: name.to_owned(), sealed: id, active, created, expires };
+            let record =
+                KeyRecord { id: name.to_owned(), sealed: id, active, created, expires, ..KeyRecord::default() };
             let holder = KeyHolder { account: account.to_owned(), user: Some(user) };
             return access_key::add(transaction, &holder, &record).map(drop);
         }
         ForeignIdentity::Group(policies) => {
-            let record = GroupRecord { name: name.to_owned(), path, id, created, members: BTreeSet::new(), grants };
+            let record = GroupRecord::new(name.to_owned(), id, created);
             holder::add(transaction, account, &record)?;
             (HolderKind::Group, policies)
         }
         ForeignIdentity::User { policies, groups: joined, boundary: limit } => {
-            let (tags, groups, keys, mut boundary) = (BTreeMap::new(), BTreeSet::new(), Vec::new(), None);
+            let mut boundary = None;
             grants::set_boundary(transaction, account, &mut boundary, limit.as_deref().map(policy_arn).as_deref())?;
-            let record = UserRecord { name: name.to_owned(), path, id, created, tags, groups, grants, boundary, keys };
+            let record = UserRecord { boundary, ..UserRecord::new(name.to_owned(), id, created) };
             holder::add(transaction, account, &record)?;
             joined.iter().try_for_each(|group| group::add(transaction, account, group, name))?;
             (HolderKind::User, policies)

@@ -68,7 +68,7 @@ impl Known {
         self.expires
     }
 
-    /// Returns whether session policies restrict the credentials.
+    /// Returns whether session policies or the access key's own policy restrict the credentials.
     pub fn is_restricted(&self) -> bool {
         self.policies.session.is_some()
     }
@@ -86,7 +86,7 @@ pub struct EffectivePolicies {
     pub(crate) granted: Vec<Arc<Policy>>,
     /// The permissions boundary.
     pub(crate) boundary: Option<Arc<Policy>>,
-    /// The session policies, if the session has any.
+    /// The session policies, or the access key's own policy.
     pub(crate) session: Option<Vec<Arc<Policy>>>,
 }
 

@@ -7,7 +7,7 @@
 //! The other operations are grouped into [`Accounts`], [`Users`] (with groups and access keys), [`Roles`], [`Policies`]
 //! and [`Providers`]. They read and write `record`s in the shared `documents`. Each operation is one `transaction`,
 //! which commits atomically or is retried. `seal` encrypts secrets: "seal" and "open" mean authenticated encryption and
-//! decryption.
+//! decryption. [`minio`] has the operations of MinIO's admin protocol on the same records.
 //!
 //! Invariants:
 //!
@@ -21,6 +21,7 @@ mod access_key;
 mod account;
 mod arn;
 mod cache;
+mod dialect;
 mod directory;
 mod documents;
 mod error;
@@ -31,10 +32,12 @@ mod grants;
 mod group;
 mod holder;
 mod import;
+mod key_change;
 mod known;
 mod last_use;
 mod lost_seal;
 mod managed;
+pub mod minio;
 mod name;
 mod policy;
 mod policy_use;
@@ -50,14 +53,18 @@ mod tags;
 mod transaction;
 mod transfer;
 mod user;
+mod version;
 
 pub use access_key::{AccessKeyEntry, KeyHolder, NewAccessKey};
 pub use account::{AccountEntry, Accounts, NewAccount, Summary};
+pub use dialect::{Dialect, PolicyText};
 pub use directory::{Directory, Found};
 pub use error::{Error, LookUpError, Result};
 pub use grants::{Attached, HolderKind};
 pub use group::Group;
+pub use holder::Status;
 pub use import::ForeignIdentity;
+pub use key_change::KeyChange;
 pub use known::{EffectivePolicies, Known};
 pub use last_use::LastUse;
 pub use lost_seal::ReplacedSeal;

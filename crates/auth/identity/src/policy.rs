@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use env::UnixMillis;
-use iam::{Policy, PolicyLimit};
 
+use crate::dialect::{Dialect, PolicyText};
 use crate::documents::Documents;
 use crate::error::{Error, Result};
 use crate::holder::check_bare;
@@ -58,6 +58,8 @@ pub struct PolicyVersion {
     pub created: UnixMillis,
     /// The policy document.
     pub document: String,
+    /// The dialect of the document.
+    pub dialect: Dialect,
 }
 
 /// Selects the managed policies of a listing by their owner.
@@ -170,12 +172,16 @@ pub(crate) fn check_exists(transaction: &Transaction<'_>, account: &str, wanted:
 }
 
 /// Returns the document of the default version of the policy with the ARN `wanted`.
-pub(crate) fn effective_document(transaction: &Transaction<'_>, account: &str, wanted: &str) -> Result<Option<String>> {
+pub(crate) fn effective_document(
+    transaction: &Transaction<'_>,
+    account: &str,
+    wanted: &str,
+) -> Result<Option<PolicyText>> {
     if let Some(builtin) = managed::find(wanted) {
-        return Ok(Some(builtin.document.to_owned()));
+        return Ok(Some(builtin.text()));
     }
     let found = find(transaction, account, wanted)?;
-    Ok(found.and_then(|(_, mut record)| record.versions.remove(&record.default)).map(|version| version.document))
+    Ok(found.and_then(|(_, mut record)| record.versions.remove(&record.default)).map(|version| version.text))
 }
 
 /// Adds `difference` to a usage count of a policy. Built-in policies have no stored counts.
@@ -217,7 +223,8 @@ pub(crate) fn set_document(
     let mut record = match transaction.find(account, &folded)? {
         Some(record) => record,
         None => {
-            check_limit(transaction.count::<PolicyRecord>(account)?, POLICIES_MAX, "PoliciesPerAccount")?;
+            let limit = transaction.quotas.scale(POLICIES_MAX);
+            check_limit(transaction.count::<PolicyRecord>(account)?, limit, "PoliciesPerAccount")?;
             let (name, path, description, tags) = (name.to_owned(), "/".to_owned(), None, BTreeMap::new());
             let (versions, updated, default, newest) = (BTreeMap::new(), created, 0, 0);
             let (attachments, boundaries) = (0, 0);
@@ -273,7 +280,8 @@ impl Policies<'_> {
         name::check_path(&path)?;
         description.as_deref().map(name::check_description).transpose()?;
         tags::check(&tags)?;
-        Policy::of_identity(&document, PolicyLimit::Managed)?;
+        let text = PolicyText::amazon(document);
+        text.compile()?;
         let created = self.documents.now();
         let record = PolicyRecord {
             name,
@@ -283,7 +291,7 @@ impl Policies<'_> {
             updated: created,
             description,
             tags,
-            versions: BTreeMap::from([(1, VersionRecord { created, document })]),
+            versions: BTreeMap::from([(1, VersionRecord { created, text })]),
             default: 1,
             newest: 1,
             attachments: 0,
@@ -352,7 +360,7 @@ impl Policies<'_> {
                 if filter.scope != PolicyScope::Account {
                     let uses = policy_use::count(transaction, &account)?;
                     let uses = |own| uses.get(&managed::arn(own)).copied().unwrap_or_default();
-                    let own = managed::ALL.iter().map(|own| ManagedPolicy::of_builtin(own, uses(own)));
+                    let own = managed::all().map(|own| ManagedPolicy::of_builtin(own, uses(own)));
                     all.extend(own.map(|policy| (format!("a{}", policy.name), policy)));
                 }
                 if filter.scope != PolicyScope::Server {
@@ -376,10 +384,10 @@ impl Policies<'_> {
         self,
         account: String,
         wanted: String,
-        document: String,
+        text: PolicyText,
         becomes_default: bool,
     ) -> Result<PolicyVersion> {
-        Policy::of_identity(&document, PolicyLimit::Managed)?;
+        text.compile()?;
         let created = self.documents.now();
         self.documents
             .change(move |transaction| {
@@ -387,14 +395,14 @@ impl Policies<'_> {
                 check_limit(record.versions.len(), VERSIONS_MAX, "VersionsPerPolicy")?;
                 record.newest += 1;
                 let number = record.newest;
-                record.versions.insert(number, VersionRecord { created, document: document.clone() });
+                record.versions.insert(number, VersionRecord { created, text: text.clone() });
                 if becomes_default {
                     record.default = number;
                     record.updated = created;
                 }
                 transaction.put(&account, &folded, &record);
-                let (created, document) = (UnixMillis(created), document.clone());
-                Ok(PolicyVersion { number, is_default: becomes_default, created, document })
+                let (created, PolicyText { document, dialect }) = (UnixMillis(created), text.clone());
+                Ok(PolicyVersion { number, is_default: becomes_default, created, document, dialect })
             })
             .await
     }
@@ -412,6 +420,7 @@ impl Policies<'_> {
                 is_default: true,
                 created: UnixMillis(managed::CREATED),
                 document,
+                dialect: builtin.dialect,
             }]);
         }
         self.documents
@@ -422,7 +431,8 @@ impl Policies<'_> {
                     number,
                     is_default: number == default,
                     created: UnixMillis(version.created),
-                    document: version.document,
+                    document: version.text.document,
+                    dialect: version.text.dialect,
                 };
                 Ok(record.versions.into_iter().rev().map(version).collect())
             })

@@ -1,10 +1,10 @@
 //! Idempotent provisioning of identities. The plan is applied at every start, but each identity is created only once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use iam::{AccessKey, Account, Policy, PolicyLimit, SecretKey};
 
+use crate::dialect::PolicyText;
 use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::grants::{self, HolderKind};
@@ -80,14 +80,19 @@ impl NewIdentity {
 
     /// Returns the ARN of the managed policy `name`. A built-in policy takes precedence over the account's own.
     pub fn policy_arn(name: &str) -> String {
-        let builtin = managed::ALL.iter().find(|builtin| builtin.name == name);
+        let builtin = managed::AMAZON.iter().find(|builtin| builtin.name == name);
         let own = || arn::of(Account::root().account_id(), "policy", "/", name);
         builtin.map_or_else(own, managed::arn)
     }
 
-    /// Returns the names of the built-in policies.
+    /// Returns the ARN of MinIO's built-in policy `name`. A plan may also define a policy of that name itself.
+    pub fn minio_policy_arn(name: &str) -> Option<String> {
+        managed::MINIO.iter().find(|builtin| builtin.name == name).map(managed::arn)
+    }
+
+    /// Returns the names of the built-in policies of AWS.
     pub fn builtin_policies() -> impl Iterator<Item = &'static str> {
-        managed::ALL.iter().map(|builtin| builtin.name)
+        managed::AMAZON.iter().map(|builtin| builtin.name)
     }
 
     /// Returns the key that identifies this provisioning entry in the provisioning state.
@@ -241,7 +246,7 @@ fn find(transaction: &Transaction<'_>, account: &str, wanted: &NewIdentity) -> R
         NewIdentity::Policy { name, .. } => {
             let record: Option<PolicyRecord> = transaction.find(account, &fold(name))?;
             let document = record.and_then(|mut record| record.versions.remove(&record.default));
-            document.map_or(Found::Nothing, |version| Found::Value(ProvisionState::digest(&version.document)))
+            document.map_or(Found::Nothing, |version| Found::Value(ProvisionState::digest(&version.text.document)))
         }
         NewIdentity::Group(name) => there(transaction.find::<GroupRecord>(account, &fold(name))?.is_some()),
         NewIdentity::User(name) => there(transaction.find::<UserRecord>(account, &fold(name))?.is_some()),
@@ -268,21 +273,14 @@ fn find(transaction: &Transaction<'_>, account: &str, wanted: &NewIdentity) -> R
 
 fn make(transaction: &mut Transaction<'_>, account: &str, prepared: &Prepared) -> Result<()> {
     let Prepared { wanted, id, now, key } = prepared;
-    let (id, created, path) = (id.clone(), *now, "/".to_owned());
+    let (id, created) = (id.clone(), *now);
     match wanted {
         NewIdentity::Policy { name, document } => {
-            policy::set_document(transaction, account, name, id, VersionRecord { created, document: document.clone() })
+            let text = PolicyText::amazon(document.clone());
+            policy::set_document(transaction, account, name, id, VersionRecord { created, text })
         }
-        NewIdentity::Group(name) => {
-            let (members, grants) = Default::default();
-            holder::add(transaction, account, &GroupRecord { name: name.clone(), path, id, created, members, grants })
-        }
-        NewIdentity::User(name) => {
-            let (tags, groups, grants) = (BTreeMap::new(), Default::default(), Default::default());
-            let (name, boundary, keys) = (name.clone(), None, Vec::new());
-            let record = UserRecord { name, path, id, created, tags, groups, grants, boundary, keys };
-            holder::add(transaction, account, &record)
-        }
+        NewIdentity::Group(name) => holder::add(transaction, account, &GroupRecord::new(name.clone(), id, created)),
+        NewIdentity::User(name) => holder::add(transaction, account, &UserRecord::new(name.clone(), id, created)),
         NewIdentity::Key { user, .. } => {
             let holder = access_key::KeyHolder { account: account.to_owned(), user: Some(user.clone()) };
             let (record, _) = key.as_ref().expect("the key was generated during preparation");

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::dialect::PolicyText;
 use crate::error::{Error, Result};
-
-/// The format version, stored in the first byte of each identity document.
-const VERSION: u8 = 1;
+use crate::holder::Status;
+use crate::version;
 
 /// The name of the stamp document. Every identity transaction rewrites it, so its version identifies the state of all
 /// identities.
@@ -30,7 +30,7 @@ pub(crate) fn document_name<R: Record>(account: &str, name: &str) -> String {
 
 /// Serializes an identity record as a version byte followed by JSON.
 pub(crate) fn encode(record: &impl Serialize) -> Vec<u8> {
-    let mut bytes = vec![VERSION];
+    let mut bytes = vec![version::of(&serde_json::to_value(record).expect("records have only string keys"))];
     serde_json::to_writer(&mut bytes, record).expect("records have only string keys");
     bytes
 }
@@ -42,14 +42,14 @@ pub(crate) fn encode(record: &impl Serialize) -> Vec<u8> {
 /// [`Error::Damaged`], also for a newer format version.
 pub(crate) fn decode<R: DeserializeOwned>(name: &str, bytes: &[u8]) -> Result<R> {
     let record = match bytes {
-        [VERSION, json @ ..] => serde_json::from_slice(json).ok(),
+        [version::BASIC | version::EXTENDED, json @ ..] => serde_json::from_slice(json).ok(),
         _ => None,
     };
     record.ok_or_else(|| Error::Damaged { name: name.to_owned() })
 }
 
 /// An access key.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct KeyRecord {
     pub(crate) id: String,
     /// The secret access key, encrypted under the sealing key with the access key ID as associated data, in base64.
@@ -60,6 +60,13 @@ pub(crate) struct KeyRecord {
     pub(crate) created: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) expires: Option<u64>,
+    /// The policy that restricts the key to a part of its owner's permissions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) policy: Option<PolicyText>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) description: Option<String>,
 }
 
 /// The owner of an access key. The document is keyed by the access key ID alone.
@@ -128,6 +135,16 @@ pub(crate) struct UserRecord {
     pub(crate) boundary: Option<String>,
     #[serde(default)]
     pub(crate) keys: Vec<KeyRecord>,
+    #[serde(default, skip_serializing_if = "Status::is_enabled")]
+    pub(crate) status: Status,
+}
+
+impl UserRecord {
+    /// Returns an enabled user under the path `/`, without keys, groups or policies.
+    pub(crate) fn new(name: String, id: String, created: u64) -> Self {
+        let (tags, groups, grants, boundary, keys, status) = Default::default();
+        Self { name, path: "/".to_owned(), id, created, tags, groups, grants, boundary, keys, status }
+    }
 }
 
 /// The stored record of a group. Its document is keyed by the case-folded name.
@@ -142,6 +159,16 @@ pub(crate) struct GroupRecord {
     pub(crate) members: BTreeSet<String>,
     #[serde(default)]
     pub(crate) grants: Grants,
+    #[serde(default, skip_serializing_if = "Status::is_enabled")]
+    pub(crate) status: Status,
+}
+
+impl GroupRecord {
+    /// Returns an enabled group under the path `/`, without members or policies.
+    pub(crate) fn new(name: String, id: String, created: u64) -> Self {
+        let (members, grants, status) = Default::default();
+        Self { name, path: "/".to_owned(), id, created, members, grants, status }
+    }
 }
 
 /// The stored record of a role. Its document is keyed by the case-folded name.
@@ -194,7 +221,8 @@ pub(crate) struct PolicyRecord {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct VersionRecord {
     pub(crate) created: u64,
-    pub(crate) document: String,
+    #[serde(flatten)]
+    pub(crate) text: PolicyText,
 }
 
 /// The stored record of an identity provider. Its document is keyed by the issuer URL without its scheme.
@@ -248,7 +276,7 @@ mod tests {
         let owner = KeyOwner { account: "123456789012".to_owned(), user: None };
         let mut bytes = encode(&owner);
         assert_eq!(decode::<KeyOwner>("iam/key/k", &bytes).unwrap(), owner);
-        bytes[0] = 2;
+        bytes[0] = 3;
         assert!(matches!(decode::<KeyOwner>("iam/key/k", &bytes), Err(Error::Damaged { name }) if name == "iam/key/k"));
         assert!(decode::<KeyOwner>("iam/key/k", b"").is_err());
     }

@@ -109,6 +109,8 @@ pub enum SessionSubject {
         user: Option<String>,
         /// The access key that has signed the request for the session.
         credential: Box<Credential>,
+        /// Whether the access key has its own policy, which the session then inherits.
+        has_key_policy: bool,
     },
     /// A principal that assumes a role.
     Role {
@@ -170,7 +172,9 @@ impl SessionRequest {
         let account = known.credential.account.account_id().to_owned();
         let user = known.principal.user_name().map(str::to_owned);
         let credential = Box::new(known.credential.clone());
-        Self::new(SessionSubject::Own { account, user, credential }, duration)
+        let has_key_policy = known.is_restricted();
+        let subject = SessionSubject::Own { account, user, credential, has_key_policy };
+        Self { ends_by: known.expires.filter(|_| has_key_policy), ..Self::new(subject, duration) }
     }
 
     /// Creates a request for a session without tags or session policies.
@@ -227,13 +231,19 @@ impl Directory {
             }
             _ => None,
         };
+        let has_key_policy = matches!(request.subject, SessionSubject::Own { has_key_policy: true, .. });
+        let ends_with_key = request.ends_with_key || has_key_policy;
         let parent_key = match &request.subject {
-            SessionSubject::Own { credential, .. } if request.ends_with_key && root_binding.is_none() => {
+            SessionSubject::Own { credential, .. } if ends_with_key && root_binding.is_none() => {
                 Some(credential.access_key.as_str().to_owned())
             }
             _ => None,
         };
         let is_restricted = request.policy.is_some() || !request.policy_arns.is_empty();
+        if is_restricted && has_key_policy {
+            let message = "An access key that has its own policy cannot start a session with session policies.";
+            return Err(Error::Validation(message.to_owned()));
+        }
         let (wanted, arns) = (request.subject, request.policy_arns.clone());
         let (account, subject) = self
             .documents

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use crate::error::{Error, Result};
 use crate::name::Listing;
 use crate::record::{self, Record, STAMP};
+use crate::version;
 
 /// Maximum number of identity documents that a scan reads per batch.
 const BATCH: usize = 256;
@@ -22,6 +23,27 @@ const BATCH: usize = 256;
 pub(crate) struct Transaction<'a> {
     view: &'a dyn View,
     changes: BTreeMap<String, Option<Vec<u8>>>,
+    /// The quotas that limit the additions of this transaction.
+    pub(crate) quotas: Quotas,
+}
+
+/// The limits on the numbers of users, groups, policies, attachments, memberships and access keys.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Quotas {
+    /// The quotas of the IAM API.
+    Amazon,
+    /// Higher limits for identities from MinIO, which has no quotas.
+    Minio,
+}
+
+impl Quotas {
+    /// Returns the limit that corresponds to `limit` of the IAM API.
+    pub(crate) fn scale(self, limit: usize) -> usize {
+        match self {
+            Self::Amazon => limit,
+            Self::Minio => limit * 10,
+        }
+    }
 }
 
 /// One page of a listing of IAM entities.
@@ -56,7 +78,7 @@ impl<T> Page<T> {
 
 impl<'a> Transaction<'a> {
     pub(crate) fn new(view: &'a dyn View) -> Self {
-        Self { view, changes: BTreeMap::new() }
+        Self { view, changes: BTreeMap::new(), quotas: Quotas::Amazon }
     }
 
     /// Fails if the cluster's feature level is below `level`, because older releases may still be running.
@@ -163,6 +185,9 @@ impl<'a> Transaction<'a> {
     pub(crate) fn into_command(self) -> Result<Option<SetDocuments>> {
         if self.changes.is_empty() {
             return Ok(None);
+        }
+        if self.changes.values().flatten().any(|document| document.first() == Some(&version::EXTENDED)) {
+            self.require_level(version::EXTENDED_LEVEL)?;
         }
         let stamp = self.stamp()?;
         let expected = if stamp == 0 { DocumentState::Absent } else { DocumentState::Version(stamp) };

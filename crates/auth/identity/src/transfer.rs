@@ -11,7 +11,6 @@ use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::access_key;
 use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::record::{
@@ -19,6 +18,7 @@ use crate::record::{
 };
 use crate::seal::Seals;
 use crate::transaction::Transaction;
+use crate::{access_key, version};
 
 const KINDS: [&str; 7] = ["account", "group", "key", "policy", "provider", "role", "user"];
 const KEY_PREFIX: &str = "iam/key/";
@@ -34,6 +34,7 @@ const CIRCULAR: &str = "The target sends its own identities to this cluster, and
 pub struct Identities {
     /// The version of the identities at their source. It increases with each change.
     stamp: u64,
+    #[serde(alias = "extended_documents")]
     documents: BTreeMap<String, Value>,
     /// The cluster that sends these identities. Absent in backups and in exports from release 0.6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,7 +82,13 @@ impl Identities {
 
     /// Serializes the identities as JSON.
     pub fn text(&self) -> String {
-        serde_json::to_string(self).expect("documents have only string keys")
+        let text = serde_json::to_string(self).expect("documents have only string keys");
+        if self.documents.values().all(|document| version::of(document) == version::BASIC) {
+            return text;
+        }
+        // An older release would ignore the restrictions in these documents. It rejects an export without `documents`.
+        // Only a number precedes that field, so the first match is its name.
+        text.replacen("documents", "extended_documents", 1)
     }
 
     /// Returns a hash of the exported identity documents. Equal identities have the same hash in every cluster.

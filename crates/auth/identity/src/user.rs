@@ -7,7 +7,7 @@ use env::UnixMillis;
 use crate::documents::Documents;
 use crate::error::Result;
 use crate::grants::set_boundary;
-use crate::holder::{self, Holder, require};
+use crate::holder::{self, Holder, Status, require};
 use crate::name::{self, Listing, fold};
 use crate::record::{GroupRecord, KeyOwner, UserRecord};
 use crate::transaction::{Page, Transaction};
@@ -32,13 +32,15 @@ pub struct User {
     pub tags: BTreeMap<String, String>,
     /// The ARN of the permissions boundary.
     pub boundary: Option<String>,
+    /// The status.
+    pub status: Status,
 }
 
 impl User {
     pub(crate) fn of(account: &str, record: UserRecord) -> Self {
         let arn = arn::of(account, UserRecord::WHAT, &record.path, &record.name);
-        let UserRecord { name, path, id, created, tags, boundary, .. } = record;
-        Self { name, path, id, arn, created: UnixMillis(created), tags, boundary }
+        let UserRecord { name, path, id, created, tags, boundary, status, .. } = record;
+        Self { name, path, id, arn, created: UnixMillis(created), tags, boundary, status }
     }
 }
 
@@ -67,17 +69,7 @@ impl Users<'_> {
         name::check_path(&path)?;
         tags::check(&tags)?;
         let (id, created) = (self.documents.random_id("AIDA"), self.documents.now());
-        let record = UserRecord {
-            name,
-            path,
-            id,
-            created,
-            tags,
-            groups: Default::default(),
-            grants: Default::default(),
-            boundary: None,
-            keys: Vec::new(),
-        };
+        let record = UserRecord { path, tags, ..UserRecord::new(name, id, created) };
         self.documents
             .change(move |transaction| {
                 let mut record = record.clone();
@@ -122,6 +114,21 @@ impl Users<'_> {
                     holder::check_free::<UserRecord>(transaction, &account, &user.name)?;
                     rename(transaction, &account, &user, &before, &after)?;
                 }
+                holder::save(transaction, &account, &user);
+                Ok(())
+            })
+            .await
+    }
+
+    /// Enables or disables a user.
+    ///
+    /// # Errors
+    ///
+    /// [`crate::Error::NoSuchEntity`].
+    pub async fn set_status(self, account: String, name: String, status: Status) -> Result<()> {
+        self.documents
+            .change(move |transaction| {
+                let user = UserRecord { status, ..require(transaction, &account, &name)? };
                 holder::save(transaction, &account, &user);
                 Ok(())
             })
