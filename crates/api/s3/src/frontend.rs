@@ -12,6 +12,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use iam::Account;
 use iam_api::IamApi;
 use identity::{Directory, Found, Known, LookUpError};
+use minio_admin::MinioAdmin;
 use oidc::Issuers;
 use replication::Sites;
 use replication_wire::Record;
@@ -60,6 +61,8 @@ pub struct Frontend {
     pub(crate) settings: SettingsCache,
     pub(crate) directory: Arc<Directory>,
     pub(crate) iam_api: IamApi,
+    /// The server of MinIO's admin protocol. Without it, the routes of that protocol are refused.
+    pub(crate) minio_admin: Option<MinioAdmin>,
     pub(crate) sites: Arc<Sites>,
     pub(crate) authenticator: Authenticator,
     /// The buffer of server access log lines.
@@ -104,6 +107,7 @@ impl Frontend {
             settings,
             directory,
             iam_api,
+            minio_admin: None,
             sites,
             authenticator,
             logs,
@@ -129,6 +133,12 @@ impl Frontend {
     #[must_use]
     pub fn with_logins(self, logins: iam_api::Logins) -> Self {
         Self { iam_api: self.iam_api.with_logins(logins), ..self }
+    }
+
+    /// Makes the frontend serve MinIO's admin protocol.
+    #[must_use]
+    pub fn with_minio_admin(self, api: MinioAdmin) -> Self {
+        Self { minio_admin: Some(api), ..self }
     }
 
     /// Returns the client of a request. Restores the original `Host` in `head` if a trusted proxy reports it.
@@ -219,8 +229,8 @@ impl Frontend {
         if head.method == Method::OPTIONS {
             return operation::preflight(self, &head, &target?, &log.context()).await;
         }
-        if let Some(refusal) = minio::admin::refusal(&head) {
-            return Ok(refusal);
+        if let Some(path) = self.minio_admin_path(&head, target.as_ref().ok()).await {
+            return Ok(Box::pin(self.handle_minio_admin((&head, path), body, remote, log)).await);
         }
         if let Ok(Target::Service) = &target
             && iam_call::is_call(&head)
@@ -310,7 +320,7 @@ impl Frontend {
 
     /// Authenticates a request. Also returns the log index of the metadata state that was read for this, if any.
     /// `target` is the addressed S3 resource, if any.
-    async fn authenticate(
+    pub(crate) async fn authenticate(
         &self,
         head: &Parts,
         query: &Query,

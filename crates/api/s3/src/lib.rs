@@ -23,6 +23,7 @@
 
 mod access;
 mod access_log;
+mod admin_context;
 mod archive;
 mod auth;
 mod body;

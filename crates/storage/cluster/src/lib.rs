@@ -68,7 +68,7 @@ pub use disks::mirrors::MetadataMirrors;
 pub use disks::state::{DesiredState, DiskState, ObservedState};
 pub use disks::{HDD, NO_PARITY_WARNING, SSD, check_disk_kind};
 pub use error::{Error, Result};
-pub use health::capacity::Capacity;
+pub use health::capacity::{Capacity, DiskSpace};
 pub use health::metadata::MetadataReport;
 pub use health::speed::{DiskSpeed, LinkSpeed};
 pub use health::status::{HealthState, HealthStatus, UnreadableObjects, too_few};

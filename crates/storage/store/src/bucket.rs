@@ -383,6 +383,41 @@ impl Buckets<'_> {
         Ok(Usage { objects: summary.objects, bytes: summary.bytes })
     }
 
+    /// Returns all buckets, ordered by name, each with its usage at the time it was read.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn all_with_usage(self) -> Result<Vec<(Bucket, Usage)>> {
+        const PAGE_SIZE: usize = 1000;
+        let (mut found, mut after) = (Vec::new(), None::<String>);
+        loop {
+            let page = self.list("", after.as_deref(), PAGE_SIZE).await?;
+            after = page.last().filter(|_| page.len() == PAGE_SIZE).map(|last| last.name.clone());
+            found.extend(self.with_usage(page).await?);
+            if after.is_none() {
+                return Ok(found);
+            }
+        }
+    }
+
+    /// Returns each of `buckets` with its usage. A bucket that has since been deleted is left out.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn with_usage(self, buckets: Vec<Bucket>) -> Result<Vec<(Bucket, Usage)>> {
+        let mut found = Vec::new();
+        for bucket in buckets {
+            match self.usage(&bucket).await {
+                Ok(usage) => found.push((bucket, usage)),
+                Err(Error::NoSuchBucket) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(found)
+    }
+
     /// Returns the used and available bytes: those of the bucket if it has a byte quota, otherwise those of the
     /// cluster.
     ///

@@ -7,45 +7,14 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use futures_util::future::BoxFuture;
 use serde::Deserialize;
-use store::bucket::{self, Bucket};
-use store::{Error, Store};
+use store::bucket;
 use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
-/// The number of buckets that are read per page.
+/// The maximum number of buckets per page.
 const PAGE_SIZE: usize = 1000;
-
-/// Returns all buckets, ordered by name, each with its usage at the time it was read.
-///
-/// # Errors
-///
-/// `Unavailable` when the metadata cannot be read.
-pub(crate) async fn with_usage(store: &Store) -> store::Result<Vec<(Bucket, bucket::Usage)>> {
-    let (mut found, mut after) = (Vec::new(), None::<String>);
-    loop {
-        let page = store.buckets().list("", after.as_deref(), PAGE_SIZE).await?;
-        after = page.last().filter(|_| page.len() == PAGE_SIZE).map(|last| last.name.clone());
-        found.extend(add_usage(store, page).await?);
-        if after.is_none() {
-            return Ok(found);
-        }
-    }
-}
-
-async fn add_usage(store: &Store, page: Vec<Bucket>) -> store::Result<Vec<(Bucket, bucket::Usage)>> {
-    let mut found = Vec::new();
-    for bucket in page {
-        match store.buckets().usage(&bucket).await {
-            Ok(usage) => found.push((bucket, usage)),
-            // The bucket was deleted after it was listed, so it is left out.
-            Err(Error::NoSuchBucket) => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(found)
-}
 
 /// Returns whether the named bucket is public, or `None` if that cannot be determined.
 pub(crate) type PublicReader = Arc<dyn Fn(String) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
@@ -77,9 +46,9 @@ pub(crate) async fn list_buckets(
 ) -> ApiResult<Buckets> {
     let store = &state.store;
     let found = match limit {
-        None if prefix.is_empty() && after.is_none() => with_usage(store).await?,
+        None if prefix.is_empty() && after.is_none() => store.buckets().all_with_usage().await?,
         Some(limit @ 1..=PAGE_SIZE) => {
-            add_usage(store, store.buckets().list(&prefix, after.as_deref(), limit).await?).await?
+            store.buckets().with_usage(store.buckets().list(&prefix, after.as_deref(), limit).await?).await?
         }
         _ => return Err(Refused::invalid("a page of buckets requires a `limit` from 1 to 1000")),
     };

@@ -11,7 +11,7 @@ use store::bucket::{Bucket, Usage};
 use store::{BundleReport, Freshness, RewriteReport, Status};
 use tokio::sync::watch;
 
-use crate::api::{AdminState, buckets};
+use crate::api::AdminState;
 
 /// The cache lifetime of [`Holdings`]. A refresh queries other nodes and sums the usage of every bucket.
 const HOLDINGS_AGE_MAX: Duration = Duration::from_secs(15);
@@ -162,7 +162,8 @@ impl Observer {
     }
 
     async fn count(&self, at: Duration) -> Option<Holdings> {
-        let (overview, buckets) = tokio::join!(self.state.cluster.overview(), buckets::with_usage(&self.state.store));
+        let (overview, buckets) =
+            tokio::join!(self.state.cluster.overview(), self.state.store.buckets().all_with_usage());
         let unreadable = self.state.maintenance.unreadable_objects().await.ok()?;
         let warnings = (self.state.warnings)().await;
         let rewrite = self.state.maintenance.rewriter().report(Freshness::LastPass).await.ok();

@@ -1,45 +1,120 @@
-//! Recognizes the requests of MinIO's admin protocol, and names the equivalent command.
+//! Recognizes and authenticates the requests of MinIO's admin protocol. `minio-admin` handles them.
 
-use http::header::{AUTHORIZATION, USER_AGENT};
+use axum::body::Body;
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderName, StatusCode};
+use minio_admin::{Reply, Request, Result, Route};
+use s3_wire::uri::Query;
 use serde_json::json;
 
+use crate::access_log::AccessLog;
+use crate::admin_context::AdminContext;
+use crate::auth::Authenticated;
+use crate::caller::{Caller, Proof};
+use crate::error::{Error, ErrorCode};
+use crate::frontend::Frontend;
+use crate::remote::Remote;
 use crate::response::{self, Response};
+use crate::target::Target;
 
-/// The starts of routes, each with the command that replaces them. The first match applies.
-const EQUIVALENTS: [(&[&str], &str); 11] = [
-    (&["info-canned", "add-canned", "list-canned", "remove-canned", "idp/builtin", "set-user-or-"], "admin policy"),
-    (&["add-service", "info-service", "update-service", "list-service", "delete-service"], "admin key"),
-    (&["list-access-keys", "info-access-key"], "admin key"),
-    (&["add-user", "user-info", "list-users", "remove-user", "set-user-status"], "admin user"),
-    (&["update-group", "group", "set-group"], "admin group"),
-    (&["set-bucket-quota", "get-bucket-quota"], "admin bucket quota"),
-    (&["info", "datausageinfo", "accountinfo", "storageinfo"], "admin info"),
-    (&["heal", "background-heal"], "admin heal"),
-    (&["trace"], "admin trace"),
-    (&["tier"], "admin class"),
-    (&["site-replication", "set-remote-target", "list-remote-targets", "remove-remote-target"], "replicate"),
-];
+/// The bucket whose objects have the same paths as the routes.
+const BUCKET: &str = "minio";
 
-/// Returns the refusal of a request of the admin protocol, or `None` for any other request.
-///
-/// The paths are also those of objects in a bucket named `minio`. Admin clients differ from S3 clients in that they
-/// sign for the empty region.
-pub(crate) fn refusal(head: &Parts) -> Option<Response> {
-    let path = head.uri.path().strip_prefix("/minio/admin/")?;
-    let route = path.strip_prefix("v3/").or_else(|| path.strip_prefix("v4/"))?;
-    let has = |name: HeaderName, part: &str| {
-        head.headers.get(name).and_then(|value| value.to_str().ok()).is_some_and(|value| value.contains(part))
-    };
-    if !has(AUTHORIZATION, "//s3/aws4_request") && !has(USER_AGENT, "madmin-go") {
-        return None;
+/// The maximum size of a request body, in bytes, as in MinIO.
+const BODY_SIZE_MAX: usize = 256 * 1024;
+
+/// Query parameters of admin routes that no S3 operation has.
+const PARAMETERS: [&str; 7] = ["accessKey", "bucket", "group", "listType", "name", "user", "userOrGroup"];
+
+impl From<Error> for minio_admin::Error {
+    fn from(error: Error) -> Self {
+        error.into_document().into()
     }
-    let equivalent = EQUIVALENTS.iter().find(|(starts, _)| starts.iter().any(|start| route.starts_with(start)));
-    let command = equivalent.map_or("admin --help", |(_, command)| command);
-    let message = format!("This server does not implement MinIO's admin API: use `stonecrop {command}`");
-    let mut refusal = response::json(&json!({ "Code": "NotImplemented", "Message": message }));
-    // Admin clients repeat a request ten times after most other server errors.
-    *refusal.status_mut() = StatusCode::NOT_IMPLEMENTED;
-    Some(refusal)
+}
+
+impl Frontend {
+    /// Returns the path of an admin request below the protocol version, or `None` for an S3 request.
+    ///
+    /// If the bucket `minio` exists, a request addresses its objects unless it has a trait of an admin client.
+    pub(crate) async fn minio_admin_path<'a>(&self, head: &'a Parts, target: Option<&Target>) -> Option<&'a str> {
+        let (version, path) = head.uri.path().strip_prefix("/minio/admin/")?.split_once('/')?;
+        let is_path_style =
+            matches!(target?, Target::Object { bucket, key } if bucket == BUCKET && key.starts_with("admin/"));
+        if !is_path_style || !matches!(version, "v3" | "v4") {
+            return None;
+        }
+        let is_admin = is_from_admin_client(head, path)
+            || matches!(self.store.buckets().find(BUCKET).await, Err(store::Error::NoSuchBucket));
+        is_admin.then_some(path)
+    }
+
+    /// Handles an admin request. Every failure is converted into an error response of that protocol.
+    pub(crate) async fn handle_minio_admin(
+        &self,
+        (head, path): (&Parts, &str),
+        body: Body,
+        remote: Remote,
+        log: &mut AccessLog,
+    ) -> Response {
+        log.set_target(Some(&Target::Service));
+        let (status, body) = match self.perform_minio_admin((head, path), body, remote, log).await {
+            Ok(Reply::Empty) => (StatusCode::OK, Vec::new()),
+            Ok(Reply::NoContent) => (StatusCode::NO_CONTENT, Vec::new()),
+            Ok(Reply::Document(document)) => (StatusCode::OK, document),
+            Err(minio_admin::Error { status, code, message }) => {
+                log.set_error_code(code);
+                let document = json!({
+                    "Code": code,
+                    "Message": message,
+                    "Resource": head.uri.path(),
+                    "RequestId": log.request_id(),
+                    "HostId": self.host_id,
+                });
+                (status, document.to_string().into_bytes())
+            }
+        };
+        let mut response = Response::new(body.into());
+        *response.status_mut() = status;
+        response::set(response.headers_mut(), CONTENT_TYPE, "application/json");
+        response
+    }
+
+    async fn perform_minio_admin(
+        &self,
+        (head, path): (&Parts, &str),
+        body: Body,
+        remote: Remote,
+        log: &mut AccessLog,
+    ) -> Result<Reply> {
+        let api = self.minio_admin.as_ref().ok_or(ErrorCode::NotImplemented)?;
+        let route = Route::find(&head.method, path)?;
+        let query = Query::parse(head.uri.query().unwrap_or_default())?;
+        let Authenticated { signature, payload } = self.authenticate(head, &query, None).await?.0;
+        log.set_operation(route.name, &Caller::of(signature.as_ref()));
+        // A presigned URL for an object of the bucket `minio` must not reach a route with the same path.
+        let signature =
+            signature.filter(|signature| signature.proof == Proof::Header).ok_or(ErrorCode::AccessDenied)?;
+        let mut body = self.body(body, payload, &head.headers, log.received())?;
+        let body = body.read_whole(&self.buffered_bodies, BODY_SIZE_MAX).await?;
+        let (caller, context) = (&signature.known, AdminContext::new(self, head, remote));
+        api.respond(route, Request { caller, query: &query, body: &body, host: header(head, HOST), context: &context })
+            .await
+    }
+}
+
+fn is_from_admin_client(head: &Parts, path: &str) -> bool {
+    let agent = header(head, USER_AGENT);
+    let has_empty_region = header(head, AUTHORIZATION).contains("//s3/aws4_request");
+    let query = Query::parse(head.uri.query().unwrap_or_default());
+    let has_parameter = query.is_ok_and(|query| PARAMETERS.iter().any(|name| query.has(name)));
+    // These SDKs have one user agent for both protocols.
+    let is_sdk = ["minio-py", "minio-java"].iter().any(|sdk| agent.contains(sdk));
+    has_empty_region
+        || agent.contains("madmin-go")
+        || (has_parameter || is_sdk) && Route::find(&head.method, path).is_ok()
+}
+
+fn header(head: &Parts, name: HeaderName) -> &str {
+    head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }

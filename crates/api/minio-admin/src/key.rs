@@ -1,0 +1,135 @@
+//! The routes that create, change and delete service accounts.
+
+use env::UnixMillis;
+use iam::{AccessKey, Account, Action, SecretKey};
+use identity::{AccessKeyEntry, KeyChange, KeyHolder, PolicyText};
+use s3_wire::timestamp;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::api::Reply;
+use crate::call::{Call, parse_status, time};
+use crate::error::{Error, Result};
+use crate::permission::Grant;
+
+/// The attributes of a service account. An update has the same fields under other names.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Attributes {
+    target_user: Option<String>,
+    access_key: Option<String>,
+    #[serde(alias = "newSecretKey")]
+    secret_key: Option<String>,
+    #[serde(alias = "newStatus")]
+    status: Option<String>,
+    #[serde(alias = "newPolicy")]
+    policy: Option<Value>,
+    #[serde(alias = "newName")]
+    name: Option<String>,
+    #[serde(alias = "newDescription")]
+    description: Option<String>,
+    /// The older name of `description`.
+    comment: Option<String>,
+    #[serde(alias = "newExpiration")]
+    expiration: Option<String>,
+}
+
+impl Attributes {
+    fn into_change(self) -> Result<KeyChange> {
+        Ok(KeyChange {
+            secret_key: self.secret_key.as_deref().map(SecretKey::parse).transpose()?,
+            active: self.status.as_deref().map(parse_status).transpose()?.map(|status| status.is_enabled()),
+            expires: self.expiration.as_deref().map(parse_expiration).transpose()?,
+            policy: self.policy.as_ref().map(parse_policy).transpose()?,
+            name: self.name.map(Some),
+            description: self.description.or(self.comment).map(Some),
+        })
+    }
+}
+
+pub(crate) async fn add(call: &Call<'_>) -> Result<Reply> {
+    let action = Action::AdminCreateServiceAccount;
+    call.permit_decryption(action, call.changing(call.own_name().unwrap_or_default()))?;
+    let attributes: Attributes = call.decrypted_body().await?;
+    let user = call.name_or_own(attributes.target_user.as_deref())?;
+    let id = attributes.access_key.as_deref().map(AccessKey::parse).transpose()?;
+    let change = attributes.into_change()?;
+    call.permit_lifetime(action, call.changing(&user), lifetime(call, &change))?;
+    call.protect_root(&user)?;
+    let key = match call.identities().create_service_account(call.owner(&user), id, change).await {
+        Err(identity::Error::EntityAlreadyExists { .. }) => {
+            let message = "The service account access key is already taken.";
+            return Err(Error::bad_request("XMinioIAMServiceAccountNotAllowed", message));
+        }
+        created => created?,
+    };
+    let expiration = expiration(&key.entry);
+    let credentials = json!({ "accessKey": key.entry.id, "secretKey": key.secret_key, "expiration": expiration });
+    call.encrypted(json!({ "credentials": credentials })).await
+}
+
+/// Changes the attributes that the request names. The policy stays unless the request has an empty one.
+pub(crate) async fn update(call: &Call<'_>) -> Result<Reply> {
+    let action = Action::AdminUpdateServiceAccount;
+    call.permit_decryption(action, Grant::Explicit)?;
+    let key = find(call).await?;
+    call.protect_root(parent(call, &key))?;
+    let attributes: Attributes = call.decrypted_body().await?;
+    if attributes.target_user.is_some() || attributes.access_key.is_some() {
+        return Err(Error::invalid("The owner and the ID of an access key cannot be changed."));
+    }
+    let change = attributes.into_change()?;
+    call.permit_lifetime(action, Grant::Explicit, lifetime(call, &change))?;
+    call.api.directory.users().update_access_key(holder(&key), key.id, change).await?;
+    Ok(Reply::NoContent)
+}
+
+pub(crate) async fn delete(call: &Call<'_>) -> Result<Reply> {
+    let key = find(call).await?;
+    call.permit_by(Action::AdminRemoveServiceAccount, call.changing(parent(call, &key)))?;
+    call.api.directory.users().delete_access_key(holder(&key), key.id).await?;
+    Ok(Reply::NoContent)
+}
+
+/// Returns the service account that the parameter `accessKey` names.
+pub(crate) async fn find(call: &Call<'_>) -> Result<AccessKeyEntry> {
+    let found = call.identities().service_account(call.required("accessKey")?).await?;
+    found.ok_or_else(|| Error::no_such("service account"))
+}
+
+/// Returns the name of the user who owns `key`.
+pub(crate) fn parent<'a>(call: &'a Call<'_>, key: &'a AccessKeyEntry) -> &'a str {
+    key.user.as_deref().unwrap_or(call.root_name())
+}
+
+/// Returns the expiry time of `key`. The Unix epoch stands for none.
+pub(crate) fn expiration(key: &AccessKeyEntry) -> String {
+    time(key.expires.unwrap_or(UnixMillis(0)))
+}
+
+fn holder(key: &AccessKeyEntry) -> KeyHolder {
+    KeyHolder { account: Account::root().account_id().to_owned(), user: key.user.clone() }
+}
+
+/// Returns the seconds until the expiry that `change` sets.
+fn lifetime(call: &Call<'_>, change: &KeyChange) -> Option<i64> {
+    (change.expires??.0.saturating_sub(call.api.env.clock.now().0) / 1000).try_into().ok()
+}
+
+/// Parses an expiry time into whole seconds. The Unix epoch and the zero time of Go stand for none.
+fn parse_expiration(text: &str) -> Result<Option<UnixMillis>> {
+    if text == "0001-01-01T00:00:00Z" {
+        return Ok(None);
+    }
+    let parsed =
+        timestamp::parse_rfc_3339(text).ok_or(Error::invalid("The expiration must be a future RFC 3339 time."))?;
+    Ok((parsed.0 != 0).then_some(UnixMillis(parsed.0 - parsed.0 % 1000)))
+}
+
+/// Parses the policy of a key. A document with neither a version nor statements stands for none.
+fn parse_policy(document: &Value) -> Result<Option<PolicyText>> {
+    let text = PolicyText::minio(document.to_string());
+    let mut fields = document.as_object().into_iter().flatten();
+    let has_version = fields.any(|(name, value)| name.eq_ignore_ascii_case("Version") && value != "");
+    Ok((!text.compile()?.is_empty() || has_version).then_some(text))
+}

@@ -1,0 +1,79 @@
+//! The routes for users.
+
+use http::StatusCode;
+use iam::{AccessKey, Action, SecretKey};
+use identity::Status;
+use identity::minio::User;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::api::Reply;
+use crate::call::{Call, parse_status, time, without_empty};
+use crate::error::{Error, Result};
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct NewUser {
+    #[serde(default)]
+    secret_key: String,
+    status: Option<String>,
+}
+
+/// Creates a user, or sets the secret of an existing one.
+pub(crate) async fn add(call: &Call<'_>) -> Result<Reply> {
+    let name = call.required("accessKey")?;
+    call.permit_by(Action::AdminCreateUser, call.changing(&name))?;
+    let is_parent = call.own_name() == Some(&name) && call.request.caller.credential.access_key.as_str() != name;
+    if name == call.root_name() || is_parent || call.identities().service_account(name.clone()).await?.is_some() {
+        let message = "The name is that of the root user, of a service account, or of the owner of the caller's key.";
+        return Err(Error::new(StatusCode::FORBIDDEN, "XMinioInvalidIAMCredentials", message));
+    }
+    let name = AccessKey::parse(&name)?;
+    let NewUser { secret_key, status } = call.decrypted_body().await?;
+    let status = status.as_deref().map_or(Ok(Status::Disabled), parse_status)?;
+    call.identities().put_user(name, SecretKey::parse(&secret_key)?, status).await?;
+    Ok(Reply::Empty)
+}
+
+pub(crate) async fn describe(call: &Call<'_>) -> Result<Reply> {
+    let name = call.required("accessKey")?;
+    call.permit_by(Action::AdminGetUser, call.reading(&name))?;
+    Ok(document(&call.identities().user(name).await?).into())
+}
+
+pub(crate) async fn list(call: &Call<'_>) -> Result<Reply> {
+    call.permit(Action::AdminListUsers)?;
+    call.refuse("bucket")?;
+    let users = call.identities().users().await?;
+    call.encrypted(users.iter().map(|user| (&user.name, document(user))).collect()).await
+}
+
+pub(crate) async fn set_status(call: &Call<'_>) -> Result<Reply> {
+    // MinIO checks this action for both directions.
+    call.permit(Action::AdminEnableUser)?;
+    let name = call.required("accessKey")?;
+    if call.own_name() == Some(&name) {
+        return Err(Error::invalid("Users cannot change their own status."));
+    }
+    call.identities().set_user_status(name, parse_status(&call.required("status")?)?).await?;
+    Ok(Reply::Empty)
+}
+
+pub(crate) async fn remove(call: &Call<'_>) -> Result<Reply> {
+    call.permit(Action::AdminDeleteUser)?;
+    let name = call.required("accessKey")?;
+    if name == call.root_name() || call.own_name() == Some(&name) {
+        return Err(Error::not_allowed("The root user and the caller's own user cannot be removed."));
+    }
+    call.identities().delete_user(name).await?;
+    Ok(Reply::Empty)
+}
+
+fn document(user: &User) -> Value {
+    without_empty(json!({
+        "status": user.status,
+        "policyName": user.policies.join(","),
+        "memberOf": user.groups,
+        "updatedAt": time(user.created),
+    }))
+}

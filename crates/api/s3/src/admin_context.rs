@@ -1,0 +1,43 @@
+//! [`AdminContext`]: the values of policy condition keys for a request that addresses no bucket.
+
+use env::UnixMillis;
+use http::header::{REFERER, USER_AGENT};
+use http::request::Parts;
+use iam::condition::{ConditionKey, Context, Value, Values};
+
+use crate::frontend::Frontend;
+use crate::remote::Remote;
+
+/// The condition context of an admin request, without the keys that describe the caller.
+pub(crate) struct AdminContext {
+    remote: Remote,
+    now: UnixMillis,
+    region: String,
+    user_agent: Option<String>,
+    referer: Option<String>,
+}
+
+impl AdminContext {
+    pub(crate) fn new(frontend: &Frontend, head: &Parts, remote: Remote) -> Self {
+        let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok()).map(str::to_owned);
+        let (now, region) = (frontend.env.clock.now(), frontend.config.region.clone());
+        Self { remote, now, region, user_agent: header(USER_AGENT), referer: header(REFERER) }
+    }
+}
+
+impl Context for AdminContext {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        use ConditionKey as Key;
+        let millis = i64::try_from(self.now.0).unwrap_or(i64::MAX);
+        match key {
+            Key::SourceIp => self.remote.address.map(Value::Address).map_or(Values::Missing, Values::One),
+            Key::CurrentTime => Values::One(Value::Time(millis)),
+            Key::EpochTime => Values::One(Value::Number(millis / 1000)),
+            Key::SecureTransport => Values::One(Value::Flag(self.remote.is_secure)),
+            Key::RequestedRegion => Values::of_text(Some(&self.region)),
+            Key::UserAgent => Values::of_text(self.user_agent.as_deref()),
+            Key::Referer => Values::of_text(self.referer.as_deref()),
+            _ => Values::Missing,
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The encrypted payloads of MinIO's admin protocol.
+//!
+//! Requests and responses that carry secrets are encrypted with the caller's secret key as the password. [`encrypt`]
+//! and [`decrypt`] each derive one key, which blocks the thread and takes 64 MiB of memory.
+//!
+//! Invariant: this crate does no I/O, and returns no plaintext of a payload that was changed or truncated.
+
+mod error;
+mod payload;
+
+pub use error::{Error, Result};
+pub use payload::{decrypt, encrypt};
