@@ -10,6 +10,8 @@ use super::*;
 
 const GRANTS: &str = "<Grant><Grantee><ID>1</ID></Grantee><Permission>READ</Permission></Grant>\
     <Grant><Grantee><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee><Permission>WRITE</Permission></Grant>";
+const MINIO_POLICY: &str = r#"{"Dialect":"MinIO","Version":"2012-10-17","Statement":[
+{"Effect":"Deny","Principal":{"AWS":["*"]},"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::*"]}]}"#;
 const POLICY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::bucket/*"}]}"#;
 pub(crate) const INVENTORIES: &str = "<Inventories><InventoryConfiguration><Id>all</Id><IsEnabled>true</IsEnabled>\
     <Destination><S3BucketDestination><AccountId>123456789012</AccountId><Bucket>arn:aws:s3:::reports</Bucket>\
@@ -30,6 +32,7 @@ fn add<D: Document>(samples: &mut Samples, level: u16, name: &str, document: &st
 fn golden_configurations() {
     let mut samples = Samples::new("configurations");
     add::<BucketPolicy>(&mut samples, 1, "policy", POLICY);
+    add::<BucketPolicy>(&mut samples, 7, "minio-policy", MINIO_POLICY);
     let flags = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
     let flags: String = flags.iter().map(|flag| format!("<{flag}>true</{flag}>")).collect();
     let block = format!("<PublicAccessBlockConfiguration>{flags}</PublicAccessBlockConfiguration>");

@@ -1,6 +1,7 @@
 //! The policy of a bucket.
 
 use iam::{Policy, PolicyError};
+use meta::level::{self, FeatureLevel};
 use s3_wire::read_text;
 use s3_wire::{Error, ErrorCode, Result};
 
@@ -17,6 +18,11 @@ impl BucketPolicy {
     /// Returns the parsed policy.
     pub fn policy(&self) -> &Policy {
         &self.policy
+    }
+
+    /// Returns the lowest feature level at which every node can parse the document.
+    pub fn level(&self) -> FeatureLevel {
+        if self.policy.is_minio() { level::MINIO_DIALECT } else { level::FIRST }
     }
 }
 

@@ -160,9 +160,9 @@ impl Buckets<'_> {
             Setting::Configuration { opens: true, .. } if self.is_closed(bucket).await? => {
                 return Ok(Attempt::Refused("the bucket blocks public policies".to_owned()));
             }
-            Setting::Configuration { kind, document, .. } => {
-                buckets.change_configuration(bucket, *kind, Some(document.clone())).await
-            }
+            Setting::Configuration { kind, document, level, .. } => match self.store.require_level(*level) {
+Ok(()) => buckets.change_configuration(bucket, *kind, Some(document.clone())).await,
+refused => refused, },
         };
         attempt(outcome)
     }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bucket_config::{BucketEncryption, BucketPolicy, Cors, Document, Lifecycle, Tags};
-use meta::level::FeatureLevel;
+use meta::level::{self, FeatureLevel};
 use s3_wire::ErrorCode;
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod, Versioning};
 use store::class::StorageClass;
@@ -34,6 +34,7 @@ pub(crate) enum Setting {
         kind: ConfigurationKind,
         document: Vec<u8>,
         opens: bool,
+level: FeatureLevel,
     },
 }
 
@@ -84,12 +85,12 @@ impl Setting {
     pub(crate) fn policy(document: &[u8], bucket: &str) -> Result<Self, Refused> {
         let policy = BucketPolicy::parse(document, bucket).map_err(|error| error.message().to_owned())?;
         let (kind, opens) = (kind::<BucketPolicy>(), policy.policy().is_public());
-        Ok(Self::Configuration { kind, document: policy.write().into_bytes(), opens })
+        Ok(Self::Configuration { kind, document: policy.write().into_bytes(), opens, level: policy.level() })
     }
 
     fn configuration<D: Document>(document: &[u8], bucket: &str) -> Result<Self, Refused> {
         let document = D::parse(document, bucket).map_err(refusal)?;
-        Ok(Self::Configuration { kind: kind::<D>(), document: document.write().into_bytes(), opens: false })
+        Ok(Self::Configuration { kind: kind::<D>(), document: document.write().into_bytes(), opens: false, level: level::FIRST })
     }
 
     fn lifecycle(node: &Node, conventions: &Conventions) -> Result<Self, Refused> {

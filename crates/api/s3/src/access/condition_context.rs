@@ -6,7 +6,7 @@ use bucket_config::tags;
 use env::UnixMillis;
 use http::HeaderName;
 use http::header::{IF_MATCH, IF_NONE_MATCH, REFERER, USER_AGENT};
-use iam::Account;
+use iam::{Account, Action};
 use iam::condition::{ConditionKey, Context, Value, Values};
 use s3_wire::timestamp;
 use s3_wire::uri;
@@ -28,6 +28,8 @@ pub(super) struct ConditionContext<'a> {
     pub(super) object_tags: Option<&'a BTreeMap<String, String>>,
     /// The tags of the bucket, if attribute-based access control is enabled.
     pub(super) bucket_tags: Option<&'a BTreeMap<String, String>>,
+    /// The action that policies in MinIO's dialect see, if it is not the usual equivalent of the checked action.
+    pub(super) minio_action: Option<&'static str>,
 }
 
 /// Returns the header that supplies the value of a condition key.
@@ -60,6 +62,7 @@ pub(crate) fn header_of(key: &ConditionKey) -> Option<HeaderName> {
     Some(HeaderName::from_static(name))
 }
 
+const DAY_MILLIS: i64 = 24 * 3600 * 1000;
 const RETAIN_UNTIL: &str = "x-amz-object-lock-retain-until-date";
 
 impl ConditionContext<'_> {
@@ -80,11 +83,10 @@ impl ConditionContext<'_> {
         sent.and_then(|text| tags::of_header(text).ok()).unwrap_or_default()
     }
 
-    /// Returns the requested retention period in whole days from now.
-    fn retention_days(&self) -> Option<i64> {
-        const DAY_MILLIS: i64 = 24 * 3600 * 1000;
+    /// Returns the requested retention period in milliseconds from now.
+    fn retention(&self) -> Option<i64> {
         let until = timestamp::parse_any(self.header(&HeaderName::from_static(RETAIN_UNTIL))?)?;
-        Some((millis(until) - millis(self.now)).div_euclid(DAY_MILLIS))
+        Some(millis(until) - millis(self.now))
     }
 
     fn by_proof(&self, key: &ConditionKey) -> Values<'_> {
@@ -158,7 +160,7 @@ impl Context for ConditionContext<'_> {
                 let creates = self.request.operation.creates_object();
                 creates.map_or(Values::Missing, |creates| Values::One(Value::Flag(creates)))
             }
-            Key::ObjectLockRemainingRetentionDays => number(self.retention_days()),
+            Key::ObjectLockRemainingRetentionDays => number(self.retention().map(|period| period.div_euclid(DAY_MILLIS))),
             Key::RequestObjectTag(name) => tag_of(&self.new_tags(), name),
             Key::RequestObjectTagKeys => {
                 Values::Many(self.new_tags().into_keys().map(|name| Value::Text(name.into())).collect())
@@ -174,5 +176,31 @@ impl Context for ConditionContext<'_> {
             }
             key => Values::of_text(header_of(key).and_then(|name| self.header(&name))),
         }
+    }
+
+    fn minio_values(&self, key: &ConditionKey) -> Values<'_> {
+        use ConditionKey as Key;
+        let source = || self.header(&HeaderName::from_static("x-amz-copy-source"));
+        match (key, self.request.operation) {
+            (Key::CopySource, _) => Values::of_text(source()),
+            (Key::VersionId, Operation::CopyObject | Operation::UploadPartCopy) => {
+                Values::of_text(source().and_then(|source| Some(source.split_once("?versionId=")?.1)))
+            }
+            (Key::Delimiter, Operation::ListBuckets) if self.prefix.is_some() => Values::of_text(Some("/")),
+            // MinIO rounds the period up.
+            (Key::ObjectLockRemainingRetentionDays, Operation::PutObjectRetention) => {
+                number(self.retention().map(|period| (period.abs() - 1).div_euclid(DAY_MILLIS) + 1))
+            }
+            (Key::ObjectLockRemainingRetentionDays, _) | (Key::ObjectLockLegalHold, Operation::PutObjectLegalHold) => Values::Missing,
+            _ => self.values(key),
+        }
+    }
+
+    fn minio_action(&self, _: Action) -> Option<&'static str> {
+        self.minio_action
+    }
+
+    fn object_tag_keys(&self) -> Values<'_> {
+        Values::Many(self.object_tags.into_iter().flatten().map(|(name, _)| Value::text(name)).collect())
     }
 }

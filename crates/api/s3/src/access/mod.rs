@@ -9,6 +9,7 @@ mod acceleration;
 mod added_actions;
 mod condition_context;
 pub(crate) mod denial;
+pub(crate) mod minio;
 mod object_facts;
 mod operator;
 mod relative;
@@ -93,6 +94,7 @@ impl<'a> ResourceContext<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Authorization {
     /// Whether the caller may list the bucket. Other callers get `AccessDenied` instead of `NoSuchKey`.
+    /// For ListBuckets: whether the caller may list all buckets.
     pub(crate) may_list: bool,
     /// Whether the caller is charged (Requester Pays).
     pub(crate) charged: bool,
@@ -162,10 +164,13 @@ impl Frontend {
                 return Ok(Authorization { may_list: true, charged: false });
             }
             let name = request.target.bucket().unwrap_or("*").to_owned();
-            self.check(request, ResourceContext::default(), action, &name)?;
-            return Ok(Authorization { may_list: true, charged: false });
+            return match self.check(request, ResourceContext::default(), action, &name) {
+                Err(_) if operation == Operation::ListBuckets && minio::governs(request) => Ok(Authorization { may_list: false, charged: false }),
+                checked => checked.map(|()| Authorization { may_list: true, charged: false }),
+            };
         };
-        let access = self.bucket_access_since(name, request.seen_at).await?;
+        let found = self.bucket_access_since(name, request.seen_at).await;
+        let access = found.map_err(|error| self.denied_or_no_bucket(request, action, error))?;
         request.context.bucket(&access);
         check_owner(&request.headers, "x-amz-expected-bucket-owner", &access)?;
         if request.is_accelerated {
@@ -174,12 +179,15 @@ impl Frontend {
         let charged = check_payer(request, &access)?;
         request.access = Some(access);
         shadow::refuse_loop(request)?;
+        let is_minio = minio::governs(request);
+        if is_minio { minio::remove_forbidden_acl(self, request); }
         let object = self.object_facts(request, action).await?;
         let resource_context = ResourceContext::new(request.access(), object.as_ref());
-        let may_list = self.decide(request, resource_context, Action::ListBucket, request.bucket()).is_ok();
+        // MinIO reports a missing key to exactly those callers who may perform the operation.
+        let may_list = is_minio || self.decide(request, resource_context, Action::ListBucket, request.bucket()).is_ok();
         if let Err(denied) = self.check_all(request, resource_context, action) {
             // A denied request must not cause a request to the migration source of a shadow bucket.
-            let hidden = !may_list || !operation.reads_object() || request.found().shadow.is_some();
+            let hidden = is_minio || !may_list || !operation.reads_object() || request.found().shadow.is_some();
             return Err(if hidden { denied } else { self.denied_or_missing(request, denied).await });
         }
         if request.found().snapshot_of.is_some() {
@@ -189,6 +197,15 @@ impl Frontend {
             }
         }
         Ok(Authorization { may_list, charged })
+    }
+
+    /// Returns the error for a bucket that was not found. MinIO authorizes a request before it looks for the bucket.
+    fn denied_or_no_bucket(&self, request: &Request, action: Action, error: Error) -> Error {
+        if error.code() != ErrorCode::NoSuchBucket || !minio::governs(request) {
+            return error;
+        }
+        let resource = resource_name(request.bucket(), request.target.key());
+        self.check(request, ResourceContext::default(), action, &resource).err().unwrap_or(error)
     }
 
     /// Authorizes a CreateBucket after its body has been read.
@@ -383,6 +400,7 @@ impl Frontend {
             owner: access.map(|access| access.bucket.owner.as_str()),
             object_tags: object.map(|object| &object.tags),
             bucket_tags: access.and_then(|access| access.settings.deciding_tags()),
+minio_action: None,
         };
         let principal = &request.caller.principal;
         let in_snapshot =
@@ -406,10 +424,21 @@ impl Frontend {
         {
             return Err(denied.explain(action));
         }
-        match evaluate(&access_request, &request.caller.policies(), policies.as_ref()) {
-            Decision::Allowed(Allowed::Acl) => Ok(GrantedBy::AclAlone),
-            Decision::Allowed(_) => Ok(GrantedBy::Other),
-            Decision::Denied(denied) => Err(denied.explain(action)),
+        let decide_as = |minio_action| {
+            let context = &ConditionContext { minio_action, ..context };
+            match evaluate(&AccessRequest { context, ..access_request }, &request.caller.policies(), policies.as_ref())
+            {
+                Decision::Allowed(Allowed::Acl) => Ok(GrantedBy::AclAlone),
+                Decision::Allowed(_) => Ok(GrantedBy::Other),
+                Decision::Denied(denied) => Err(denied.explain(action)),
+            }
+        };
+        if in_snapshot.is_some() {
+            return decide_as(minio::substitute_in_snapshot(request, action));
+        }
+        match (decide_as(minio::substitute(request, action)), minio::fallback(request, action)) {
+            (Err(_), fallback @ Some(_)) => decide_as(fallback),
+            (decided, _) => decided,
         }
     }
 }

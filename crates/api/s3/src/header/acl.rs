@@ -20,6 +20,13 @@ pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
     headers.contains_key("x-amz-acl") || GRANTS.iter().any(|(name, _)| headers.contains_key(*name))
 }
 
+/// Removes all headers that specify an ACL.
+pub(crate) fn remove(headers: &mut HeaderMap) {
+    for name in GRANTS.iter().map(|(name, _)| *name).chain(["x-amz-acl"]) {
+        headers.remove(name);
+    }
+}
+
 /// Parses the canned ACL in `x-amz-acl`.
 ///
 /// # Errors

@@ -61,6 +61,7 @@ pub(super) async fn get_bucket_policy(_: &Frontend, request: Request) -> Result<
 /// PutBucketPolicy.
 pub(super) async fn put_bucket_policy(frontend: &Frontend, mut request: Request) -> Result<Response> {
     put::<BucketPolicy>(frontend, &mut request, |access, document| {
+        frontend.store.require_level(document.level())?;
         let blocked = access.settings.public_access.is_some_and(|block| block.block_public_policy);
         if blocked && document.policy().is_public() { Err(ErrorCode::AccessDenied.into()) } else { Ok(()) }
     })

@@ -7,7 +7,8 @@ use s3_wire::xml::Writer;
 use store::Store;
 use store::bucket::{Bucket, BucketId, deleted};
 
-use crate::error::{Error, Result};
+use crate::access::minio;
+use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::operation::acl::write_owner;
 use crate::operation::bucket::region_of;
@@ -17,7 +18,7 @@ use crate::response::{self, Response};
 /// The maximum number of buckets in one response.
 const BUCKETS_MAX: u16 = 10_000;
 
-/// Lists the buckets of the caller's account.
+/// Lists the buckets of the caller's account. A MinIO policy may restrict the list to some of them.
 pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Result<Response> {
     let limit = bucket_limit(&request)?;
     let prefix = request.query.get("prefix").unwrap_or_default();
@@ -39,7 +40,19 @@ pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Resul
         bucket.owner == owner && region.as_ref().is_none_or(is_there) && is_related
     };
 
-    let mut buckets = frontend.store.buckets().list_where(is_asked_for, prefix, after, usize::from(limit) + 1).await?;
+    let (mut buckets, mut last) = (Vec::new(), after.map(str::to_owned));
+    let page_size = usize::from(if request.may_list { limit } else { BUCKETS_MAX }) + 1;
+    loop {
+        let page = frontend.store.buckets().list_where(is_asked_for.clone(), prefix, last.as_deref(), page_size).await?;
+        last = page.get(page_size - 1).map(|bucket| bucket.name.clone());
+        buckets.extend(page.into_iter().filter(|it| request.may_list || minio::shows_bucket(frontend, &request, &it.name)));
+        if last.is_none() || usize::from(limit) < buckets.len() {
+            break;
+        }
+    }
+    if buckets.is_empty() && !request.may_list {
+        return Err(ErrorCode::AccessDenied.into());
+    }
 
     let truncated = usize::from(limit) < buckets.len();
     buckets.truncate(usize::from(limit));

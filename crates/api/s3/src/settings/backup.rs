@@ -80,6 +80,10 @@ pub(super) async fn set_lifecycle(frontend: &Frontend, bucket: &Bucket, document
 
 /// Restores the access control settings. Runs before the first object is restored.
 pub(crate) async fn protect(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
+    let policy = settings.configurations.get(&BucketPolicy::KIND);
+    if let Some(policy) = policy.and_then(|text| BucketPolicy::parse(text.as_bytes(), &bucket.name).ok()) {
+        store.require_level(policy.level())?;
+    }
     set(store, bucket, settings, &protecting()).await
 }
 

@@ -49,6 +49,7 @@ pub(super) async fn check(
     };
     backup::check(kind, text, &bucket.name)?;
     match kind {
+        BucketPolicy::KIND => Ok(frontend.store.require_level(BucketPolicy::parse(text.as_bytes(), &bucket.name)?.level())?),
         Acl::KIND => require(owner == bucket.owner, "this bucket belongs to another account"),
         BucketEncryption::KIND => check_key(frontend, bucket, text).await,
         Lifecycle::KIND => {
@@ -135,13 +136,15 @@ pub(super) fn valid_denials(policy: &Value, bucket: &str) -> Option<Value> {
 
 /// Returns whether `policy` contains each Deny statement of `source`.
 pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> bool {
-    let [present, wanted] = [policy, source].map(|value| {
-        let Some(Value::Document(text)) = value else { return Vec::new() };
+    let [(present, is_minio), (wanted, wants_minio)] = [policy, source].map(|value| {
+        let Some(Value::Document(text)) = value else { return (Vec::new(), false) };
         let mut policy: Json = serde_json::from_str(text).unwrap_or_default();
         let mut statements = policy.get_mut("Statement").map(wildcards::take_list).unwrap_or_default();
         statements.iter_mut().for_each(normalize);
-        statements
+        (statements, policy["Dialect"] == "MinIO")
     });
+    // In MinIO's dialect, the same statement denies only anonymous requests.
+    let present = if is_minio && !wants_minio { Vec::new() } else { present };
     wanted.iter().all(|statement| statement["Effect"] != "Deny" || present.contains(statement))
 }
 
