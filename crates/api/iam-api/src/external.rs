@@ -1,11 +1,13 @@
 //! Sessions without a role, as in MinIO. A token claim or the user's LDAP groups name managed policies of the cluster's
 //! own account.
 
+use std::collections::BTreeMap;
 use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
 use http::header::HOST;
+use iam::condition::jwt_claims;
 use identity::{SessionRequest, SessionSubject};
 use oidc::{Policies, Registration, RelyingParty, Token};
 use s3_wire::xml::Writer;
@@ -29,6 +31,14 @@ pub struct Logins {
     pub ldap: Option<Arc<ldap::Directory>>,
 }
 
+/// An authenticated OIDC or LDAP user.
+struct ExternalUser {
+    name: String,
+    policies: Vec<String>,
+    /// The values of the `jwt:` and `ldap:` condition keys.
+    claims: BTreeMap<String, Vec<String>>,
+}
+
 /// Handles AssumeRoleWithWebIdentity without a role.
 pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document: &mut Writer) -> Result<()> {
     let Registration { issuer, client_id, policies, reads_userinfo, .. } = provider.registration();
@@ -49,7 +59,11 @@ pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document:
         ),
         Policies::Fixed(names) => (names.clone(), "None of the policies of --oidc-policy exists.".to_owned()),
     };
-    begin(call, format!("oidc:{subject}"), policies, lacking, document).await?;
+    let values = |name| Vec::from_iter(token.claims.texts(name).into_iter().map(str::to_owned));
+    // Of the claims that are lists, MinIO reads only `groups`.
+    let names = jwt_claims().filter(|name| *name == "groups" || token.claims.text(name).is_some());
+    let claims = names.map(|name| (name.to_owned(), values(name))).collect();
+    begin(call, ExternalUser { name: format!("oidc:{subject}"), policies, claims }, lacking, document).await?;
     document.text("SubjectFromWebIdentityToken", subject);
     document.text("Provider", issuer);
     document.text("Audience", &audience);
@@ -66,25 +80,29 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
     let password = call.parameters.text("LDAPPassword").unwrap_or_default();
     let user = directory.authenticate(call.parameters.required("LDAPUsername")?, &password).await?;
     let lacking = "None of the user's LDAP groups matches the name of a policy.".to_owned();
-    begin(call, format!("ldap:{}", user.dn), user.groups, lacking, document).await
+    let name = format!("ldap:{}", user.dn);
+    let claims = [
+        ("user", vec![user.dn.clone()]),
+        ("userid", vec![user.dn]),
+        ("username", vec![user.name]),
+        ("groups", user.group_dns),
+    ];
+    let claims = claims.map(|(name, values)| (name.to_owned(), values)).into();
+    begin(call, ExternalUser { name, policies: user.groups, claims }, lacking, document).await
 }
 
 /// Starts a session for an OIDC or LDAP user and writes its credentials. If none of the user's policies exists, denies
 /// the request with the message `lacking`.
-async fn begin(
-    call: &Call<'_>,
-    name: String,
-    policies: Vec<String>,
-    lacking: String,
-    document: &mut Writer,
-) -> Result<()> {
+async fn begin(call: &Call<'_>, user: ExternalUser, lacking: String, document: &mut Writer) -> Result<()> {
     call.parameters.refuse(&["PolicyArns"])?;
     let seconds = check_duration(call.parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)?;
     let account = call.directory().root().credential.account.account_id().to_owned();
+    let ExternalUser { name, policies, claims } = user;
+    let subject = SessionSubject::External { account, name, policies, claims };
     let request = SessionRequest {
         policy: call.parameters.owned("Policy"),
         token_size_min: token_size_min(call)?,
-        ..SessionRequest::new(SessionSubject::External { account, name, policies }, Duration::from_secs(seconds.into()))
+        ..SessionRequest::new(subject, Duration::from_secs(seconds.into()))
     };
     match call.directory().begin_session(request).await {
         Err(identity::Error::NoSuchEntity { .. }) => return Err(CallError::denied(lacking)),

@@ -23,7 +23,7 @@ use crate::seal::Seals;
 use crate::session::{SessionRecord, Subject};
 use crate::transaction::Transaction;
 use crate::user::Users;
-use crate::{access_key, account, policy, session};
+use crate::{access_key, account, minio_session, policy, session};
 
 /// The policy of a member of a disabled group.
 const DENY_ALL: &str = r#"{"Statement":{"Sid":"DisabledGroup","Effect":"Deny","Action":"*","Resource":"*"}}"#;
@@ -147,15 +147,21 @@ impl Directory {
             None => return Err(LookUpError::UnknownKey),
         };
         let (own_key, own_token) = (access_key.to_owned(), token.map(str::to_owned));
+        let root_name = vec![self.documents.root_key.to_string()];
         let (stamp, known) = self
             .documents
             .env
             .blocking(move || {
                 let transaction = Transaction::new(view.as_ref());
-                let known = match own_token {
+                let mut known = match own_token {
                     Some(token) => load_session(&transaction, &seals, &own_key, &token)?,
                     None => load_key(&transaction, &seals, &own_key)?,
                 };
+                // In MinIO's dialect, the root user is named after its access key.
+                if known.principal.is_root() && known.credential.account == Account::root() {
+                    known.principal =
+                        known.principal.with_claim("username", root_name.clone()).with_claim("userid", root_name);
+                }
                 Ok::<_, LookUpError>((transaction.stamp()?, Arc::new(known)))
             })
             .await?;
@@ -176,7 +182,9 @@ fn load_key(transaction: &Transaction<'_>, seals: &Seals, access_key: &str) -> s
             let user: Option<UserRecord> = transaction.find(&owner.account, user)?;
             let user = user.filter(|user| user.status.is_enabled()).ok_or(LookUpError::UnknownKey)?;
             let (principal, policies) = user_of(transaction, &named, &user)?;
-            (user.keys, principal, policies)
+            // In MinIO's dialect, each key other than the user's own is a service account.
+            let kind = if user.name == access_key { "User" } else { "AssumedRole" };
+            (user.keys, principal.with_claim("principaltype", vec![kind.to_owned()]), policies)
         }
     };
     let key = keys.into_iter().find(|key| key.id == access_key && key.active).ok_or(LookUpError::UnknownKey)?;
@@ -246,6 +254,7 @@ fn load_session(
     let secret_key = SecretKey::parse(&record.secret).map_err(|_| LookUpError::BadToken)?;
     let credential = Credential { access_key: parsed, secret_key, account: named };
     let principal = principal.with_session(session);
+    let principal = record.claims.iter().fold(principal, |it, (name, values)| it.with_claim(name, values.clone()));
     let expires = Some(UnixMillis(*expires));
     let (external, transitive_tags) = (matches!(record.subject, Subject::External { .. }), record.transitive_tags());
     let root_binding = record.root_binding;
@@ -359,7 +368,7 @@ fn session_policies(transaction: &Transaction<'_>, record: &SessionRecord) -> Re
     }
     let mut policies = Vec::new();
     if let Some(document) = &record.policy {
-        policies.push(Arc::new(Policy::of_identity(document, PolicyLimit::Session)?));
+        policies.push(Arc::new(minio_session::compile(record, document)?));
     }
     for arn in &record.policy_arns {
         if let Some(document) = policy::effective_document(transaction, &record.account, arn)? {

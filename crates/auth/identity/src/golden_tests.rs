@@ -167,6 +167,8 @@ fn golden_sessions() {
         provider: limit.map(text),
         root_binding: None,
         parent_key: None,
+        minio_policy: false,
+        claims: BTreeMap::new(),
     };
     let (name, id) = (text("name"), text("ID"));
     let subjects = variants!(Subject {
@@ -196,6 +198,8 @@ fn golden_sessions() {
     add(2, "transitive", SessionRecord { transitive: vec![text("tag")], ..record(&Subject::Root, Some("limit")) });
     let root_binding = Some(session_binding(&SecretKey::parse("root-secret").unwrap()));
     add(7, "root-binding", SessionRecord { root_binding, ..record(&Subject::Root, None) });
+    let claims = BTreeMap::from([(text("groups"), vec![text("staff")])]);
+    add(7, "minio", SessionRecord { minio_policy: true, claims, ..record(&Subject::Root, Some("limit")) });
     add(7, "parent-key", SessionRecord { parent_key: Some(text("KEY")), ..record(&Subject::Root, None) });
     samples.check();
 }

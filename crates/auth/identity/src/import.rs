@@ -6,27 +6,30 @@
 use std::collections::BTreeSet;
 
 use iam::{AccessKey, Account, SecretKey};
+use serde_json::Value;
 use zeroize::Zeroizing;
 
-use crate::access_key::{self, KeyHolder};
-use crate::dialect::PolicyText;
+use crate::access_key::{self, Holder, KeyHolder};
+use crate::dialect::{Dialect, PolicyText};
 use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::grants::{self, HolderKind};
-use crate::name::fold;
+use crate::holder::Status;
+use crate::key_change::KeyChange;
+use crate::name::{self, fold};
 use crate::provision::NewIdentity;
 use crate::record::{Grants, GroupRecord, KeyOwner, KeyRecord, PolicyRecord, UserRecord, VersionRecord};
 use crate::seal::Seals;
-use crate::transaction::Transaction;
-use crate::{arn, group, holder, policy};
+use crate::transaction::{Quotas, Transaction};
+use crate::{arn, group, holder, managed, policy, version};
 
 /// An identity to import into the cluster's own account. Policies and groups are referenced by name.
 #[derive(Clone, Debug)]
 pub enum ForeignIdentity {
     /// A managed policy to import, with its policy document.
-    Policy(String),
-    /// A group to import, with the names of its attached policies.
-    Group(BTreeSet<String>),
+    Policy(PolicyText),
+    /// A group to import, with the names of its attached policies and its status.
+    Group(BTreeSet<String>, Status),
     /// A user.
     User {
         /// The names of the policies attached to the user.
@@ -35,17 +38,25 @@ pub enum ForeignIdentity {
         groups: BTreeSet<String>,
         /// The name of the policy that is the permissions boundary.
         boundary: Option<String>,
+        /// The status of the user.
+        status: Status,
     },
     /// An access key.
     Key {
-        /// The name of the user who owns the access key.
-        user: String,
+        /// The name of the user who owns the access key, or `None` for the root user.
+        user: Option<String>,
         /// The secret access key.
         secret_key: SecretKey,
         /// Whether the access key is active.
         active: bool,
         /// The expiry time of the access key, in milliseconds since the Unix epoch.
         expires: Option<u64>,
+        /// The key's own policy. A key of the root user must have one.
+        policy: Option<PolicyText>,
+        /// A short name for display.
+        display_name: Option<String>,
+        /// A free-text description.
+        description: Option<String>,
     },
 }
 
@@ -71,7 +82,7 @@ impl Directory {
         let (seals, created) = (self.documents.seals().await?, self.documents.now());
         let unique = match &identity {
             ForeignIdentity::Policy(_) => self.documents.random_id("ANPA"),
-            ForeignIdentity::Group(_) => self.documents.random_id("AGPA"),
+            ForeignIdentity::Group(..) => self.documents.random_id("AGPA"),
             ForeignIdentity::User { .. } => self.documents.random_id("AIDA"),
             ForeignIdentity::Key { secret_key, .. } => {
                 let entropy = self.documents.env.entropy.as_ref();
@@ -109,25 +120,68 @@ impl Directory {
     fn check_foreign(&self, name: &str, identity: &ForeignIdentity) -> Result<()> {
         let name = name.to_owned();
         match identity {
-            ForeignIdentity::Policy(document) => NewIdentity::Policy { name, document: document.clone() }.check(),
-            ForeignIdentity::Group(_) => NewIdentity::Group(name).check(),
+            ForeignIdentity::Policy(text) => {
+                name::check("policyName", &name, policy::NAME_LENGTH_MAX).and_then(|()| text.compile().map(drop))
+            }
+            ForeignIdentity::Group(..) => NewIdentity::Group(name).check(),
             ForeignIdentity::User { .. } => NewIdentity::User(name).check(),
-            ForeignIdentity::Key { .. } => match AccessKey::parse(&name) {
+            // The permission to import must not lead to unrestricted root credentials.
+            ForeignIdentity::Key { user: None, policy: None, .. } => {
+                Err(Error::Validation("An imported access key of the root user must have a policy.".to_owned()))
+            }
+            ForeignIdentity::Key { policy, display_name, description, .. } => match AccessKey::parse(&name) {
                 Ok(key) if key == self.root().credential.access_key => Err(Error::exists("The root key", &name)),
-                parsed => parsed.map(drop).map_err(|error| Error::Validation(format!("the {error}"))),
+                Ok(_) => {
+                    let (policy, name) = (Some(policy.clone()), Some(display_name.clone()));
+                    KeyChange { policy, name, description: Some(description.clone()), ..KeyChange::default() }
+                        .check(self.documents.now())
+                }
+                Err(error) => Err(Error::Validation(format!("the {error}"))),
             },
         }
     }
 }
 
-/// Returns the ARN of the account's policy `name`. A built-in policy is never used, because it may allow more under the
-/// same name.
-fn policy_arn(name: &str) -> String {
-    arn::of(Account::root().account_id(), "policy", "/", name)
+/// Returns MinIO's built-in policy `name`. Amazon's are never used, because they may allow more under the same name.
+fn builtin(name: &str) -> Option<&'static managed::Builtin> {
+    managed::MINIO.iter().find(|builtin| builtin.name == name)
 }
 
-fn grants_of(policies: &BTreeSet<String>) -> Grants {
-    Grants { attached: policies.iter().map(|name| policy_arn(name)).collect(), ..Grants::default() }
+/// Returns the ARN of the policy `name`. The account's own policy takes precedence over a built-in one.
+fn policy_arn(transaction: &Transaction<'_>, name: &str) -> Result<String> {
+    let root = Account::root();
+    let own: Option<PolicyRecord> = transaction.find(root.account_id(), &fold(name))?;
+    Ok(builtin(name)
+        .filter(|_| own.is_none())
+        .map_or_else(|| arn::of(root.account_id(), "policy", "/", name), managed::arn))
+}
+
+fn grants_of(transaction: &Transaction<'_>, policies: &BTreeSet<String>) -> Result<Grants> {
+    let attached = policies.iter().map(|name| policy_arn(transaction, name)).collect::<Result<_>>()?;
+    Ok(Grants { attached, ..Grants::default() })
+}
+
+/// Returns a form of a policy in which formatting and order do not count. MinIO exports its sets in arbitrary order.
+fn canonical(text: &PolicyText) -> (Dialect, Value) {
+    fn normalize(json: &mut Value) {
+        match json {
+            Value::Object(fields) => {
+                fields.sort_keys();
+                fields.values_mut().for_each(normalize);
+            }
+            Value::Array(values) => {
+                values.iter_mut().for_each(normalize);
+                values.sort_by_cached_key(Value::to_string);
+                if let [only] = &mut values[..] {
+                    *json = only.take();
+                }
+            }
+            _ => {}
+        }
+    }
+    let mut json = serde_json::from_str(&text.document).unwrap_or_else(|_| text.document.as_str().into());
+    normalize(&mut json);
+    (text.dialect, json)
 }
 
 fn compare(
@@ -139,29 +193,48 @@ fn compare(
     let root = Account::root();
     let (account, folded) = (root.account_id(), &fold(name));
     Ok(match identity {
-        ForeignIdentity::Policy(document) => transaction.find(account, folded)?.map(|own: PolicyRecord| {
-            own.name == name && own.versions.get(&own.default).is_some_and(|version| version.text.document == *document)
-        }),
-        ForeignIdentity::Group(policies) => transaction
-            .find(account, folded)?
-            .map(|own: GroupRecord| own.name == name && own.grants == grants_of(policies)),
-        ForeignIdentity::User { policies, groups, boundary } => {
+        ForeignIdentity::Policy(text) => {
+            if !text.dialect.is_amazon() {
+                transaction.require_level(version::EXTENDED_LEVEL)?;
+            }
+            let is_same = |own: &PolicyText| canonical(own) == canonical(text);
+            match transaction.find::<PolicyRecord>(account, folded)? {
+                Some(own) => {
+                    Some(own.name == name && own.versions.get(&own.default).is_some_and(|it| is_same(&it.text)))
+                }
+                None => builtin(name).is_some_and(|builtin| is_same(&builtin.text())).then_some(true),
+            }
+        }
+        ForeignIdentity::Group(policies, status) => {
+            let grants = grants_of(transaction, policies)?;
+            transaction
+                .find(account, folded)?
+                .map(|own: GroupRecord| own.name == name && own.grants == grants && own.status == *status)
+        }
+        ForeignIdentity::User { policies, groups, boundary, status } => {
+            let grants = grants_of(transaction, policies)?;
+            let boundary = boundary.as_deref().map(|name| policy_arn(transaction, name)).transpose()?;
             transaction.find(account, folded)?.map(|own: UserRecord| {
-                let has_rights =
-                    own.grants == grants_of(policies) && own.boundary == boundary.as_deref().map(policy_arn);
+                let has_rights = own.grants == grants && own.boundary == boundary && own.status == *status;
                 own.name == name && has_rights && own.groups == groups.iter().map(|group| fold(group)).collect()
             })
         }
-        ForeignIdentity::Key { user, secret_key, active, expires } => {
+        ForeignIdentity::Key { user, secret_key, active, expires, policy, display_name, description } => {
             let is_same = |key: &KeyRecord| {
                 let secret = access_key::open(seals, key).and_then(|secret| SecretKey::parse(&secret).ok());
                 key.id == name
                     && (key.active, key.expires) == (*active, *expires)
                     && secret.as_ref() == Some(secret_key)
+                    && key.policy.as_ref().map(canonical) == policy.as_ref().map(canonical)
+                    && (&key.name, &key.description) == (display_name, description)
             };
-            let user: Option<UserRecord> = transaction.find(account, &fold(user))?;
+            let has_key =
+                match Holder::load(transaction, &KeyHolder { account: account.to_owned(), user: user.clone() }) {
+                    Err(Error::NoSuchEntity { .. }) => false,
+                    holder => holder?.keys().iter().any(is_same),
+                };
             let owner: Option<KeyOwner> = transaction.read(&KeyOwner::document_name(name))?;
-            owner.map(|_| user.is_some_and(|user| user.keys.iter().any(is_same)))
+            owner.map(|_| has_key)
         }
     })
 }
@@ -177,36 +250,30 @@ fn make(
 ) -> Result<()> {
     let root = Account::root();
     let account = root.account_id();
+    transaction.quotas = Quotas::Minio;
     let (kind, policies) = match identity {
-        ForeignIdentity::Policy(document) => {
-            return policy::set_document(
-                transaction,
-                account,
-                name,
-                id,
-                VersionRecord { created, text: PolicyText::amazon(document) },
-            );
+        ForeignIdentity::Policy(text) => {
+            return policy::set_document(transaction, account, name, id, VersionRecord { created, text });
         }
-        ForeignIdentity::Key { user, active, expires, .. } => {
-            let record =
-                KeyRecord { id: name.to_owned(), sealed: id, active, created, expires, ..KeyRecord::default() };
-            let holder = KeyHolder { account: account.to_owned(), user: Some(user) };
-            return access_key::add(transaction, &holder, &record).map(drop);
+        ForeignIdentity::Key { user, active, expires, policy, display_name, description, secret_key: _ } => {
+            let (id, sealed) = (name.to_owned(), id);
+            let record = KeyRecord { id, sealed, active, created, expires, policy, name: display_name, description };
+            return access_key::add(transaction, &KeyHolder { account: account.to_owned(), user }, &record).map(drop);
         }
-        ForeignIdentity::Group(policies) => {
-            let record = GroupRecord::new(name.to_owned(), id, created);
+        ForeignIdentity::Group(policies, status) => {
+            let record = GroupRecord { status, ..GroupRecord::new(name.to_owned(), id, created) };
             holder::add(transaction, account, &record)?;
             (HolderKind::Group, policies)
         }
-        ForeignIdentity::User { policies, groups: joined, boundary: limit } => {
-            let mut boundary = None;
-            grants::set_boundary(transaction, account, &mut boundary, limit.as_deref().map(policy_arn).as_deref())?;
-            let record = UserRecord { boundary, ..UserRecord::new(name.to_owned(), id, created) };
+        ForeignIdentity::User { policies, groups: joined, boundary: limit, status } => {
+            let (mut boundary, limit) = (None, limit.map(|name| policy_arn(transaction, &name)).transpose()?);
+            grants::set_boundary(transaction, account, &mut boundary, limit.as_deref())?;
+            let record = UserRecord { boundary, status, ..UserRecord::new(name.to_owned(), id, created) };
             holder::add(transaction, account, &record)?;
             joined.iter().try_for_each(|group| group::add(transaction, account, group, name))?;
             (HolderKind::User, policies)
         }
     };
-    let holder = (kind, name.to_owned());
-    policies.iter().try_for_each(|policy| grants::attach(transaction, account, &holder, &policy_arn(policy)))
+    let (holder, arns) = ((kind, name.to_owned()), grants_of(transaction, &policies)?.attached);
+    arns.iter().try_for_each(|arn| grants::attach(transaction, account, &holder, arn))
 }

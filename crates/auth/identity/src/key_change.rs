@@ -32,7 +32,7 @@ pub struct KeyChange {
 }
 
 impl KeyChange {
-    fn check(&self, now: u64) -> Result<()> {
+    pub(crate) fn check(&self, now: u64) -> Result<()> {
         if self.expires.flatten().is_some_and(|expires| expires.0 <= now) {
             return Err(Error::Validation("The expiration time of the access key must be in the future.".to_owned()));
         }

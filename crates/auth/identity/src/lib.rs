@@ -38,6 +38,7 @@ mod last_use;
 mod lost_seal;
 mod managed;
 pub mod minio;
+mod minio_session;
 mod name;
 mod policy;
 mod policy_use;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::UnixMillis;
-use iam::{Credential, Policy, PolicyLimit};
+use iam::Credential;
 use meta::level::FeatureLevel;
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,7 @@ use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::external;
 use crate::known::Known;
+use crate::minio_session::{self, Claims};
 use crate::name::fold;
 use crate::policy;
 use crate::record::{PolicyRecord, RoleRecord, UserRecord};
@@ -60,6 +61,11 @@ pub(crate) struct SessionRecord {
     /// The stored access key whose deactivation or deletion ends the session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) parent_key: Option<String>,
+    /// Whether `policy` is in MinIO's dialect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) minio_policy: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) claims: Claims,
 }
 
 impl SessionRecord {
@@ -136,6 +142,8 @@ pub enum SessionSubject {
         name: String,
         /// The names of the external user's policies. Unknown names are skipped, but at least one policy must exist.
         policies: Vec<String>,
+        /// The values of the `jwt:` and `ldap:` condition keys, by their names without a prefix.
+        claims: Claims,
     },
 }
 
@@ -216,9 +224,6 @@ impl Directory {
     /// [`Error::NoSuchEntity`], [`Error::MalformedPolicy`], [`Error::Validation`].
     pub async fn begin_session(&self, request: SessionRequest) -> Result<TemporaryCredential> {
         tags::check(&request.tags)?;
-        if let Some(policy) = &request.policy {
-            Policy::of_identity(policy, PolicyLimit::Session)?;
-        }
         if POLICY_ARNS_MAX < request.policy_arns.len() {
             return Err(Error::LimitExceeded { what: "SessionPolicyArns", limit: POLICY_ARNS_MAX });
         }
@@ -244,6 +249,10 @@ impl Directory {
             let message = "An access key that has its own policy cannot start a session with session policies.";
             return Err(Error::Validation(message.to_owned()));
         }
+        let claims = match &request.subject {
+            SessionSubject::External { claims, .. } => claims.clone(),
+            _ => Claims::new(),
+        };
         let (wanted, arns) = (request.subject, request.policy_arns.clone());
         let (account, subject) = self
             .documents
@@ -272,7 +281,7 @@ impl Directory {
                         let policy = found.ok_or_else(|| Error::no_such("policy", &name))?;
                         (account, Subject::Policy { name: fold(&name), id: policy.id })
                     }
-                    SessionSubject::External { account, name, policies } => {
+                    SessionSubject::External { account, name, policies, .. } => {
                         let subject = external::subject(transaction, &account, name, &policies)?;
                         (account, subject)
                     }
@@ -287,7 +296,7 @@ impl Directory {
         let issued = self.documents.now();
         let expires = issued.saturating_add(u64::try_from(request.duration.as_millis()).unwrap_or(u64::MAX));
         let expires = request.ends_by.map_or(expires, |latest| latest.0.min(expires));
-        let record = SessionRecord {
+        let mut record = SessionRecord {
             secret: access_key::random_secret(self.documents.env.entropy.as_ref()),
             account,
             subject,
@@ -301,7 +310,15 @@ impl Directory {
             provider: request.provider,
             root_binding,
             parent_key,
+            minio_policy: false,
+            claims,
         };
+        if record.policy.is_some() || !record.claims.is_empty() {
+            record = self
+                .documents
+                .view(move |transaction| minio_session::prepare(transaction, &mut record).map(|()| record))
+                .await?;
+        }
         let access_key = self.documents.random_id("ASIA");
         let mut plain = serde_json::to_vec(&record).expect("sessions have only string keys");
         // Pads the token to its minimum size with spaces, which JSON parsers ignore. Base64 encodes three bytes as four

@@ -38,6 +38,10 @@ pub struct User {
     pub dn: String,
     /// The common names of the user's groups.
     pub groups: Vec<String>,
+    /// The DNs of the user's groups.
+    pub group_dns: Vec<String>,
+    /// The login name, in the LDAP server's spelling if the server reveals it.
+    pub name: String,
 }
 
 impl Directory {
@@ -98,18 +102,18 @@ impl Directory {
         let entry = only(search(&mut ldap, &dn, Scope::Base, "(objectClass=*)", &wanted).await?)?;
         let values = Vec::from_iter(entry.attrs.values().flatten().map(String::as_str));
         let Search { base, filter } = &self.config.groups;
-        let names = match naming {
-            _ if !filter.contains("%s") => vec![name],
-            Some(naming) => naming.names(values, &entry.dn),
-            None => Vec::new(),
-        };
+        let spellings = naming.map(|naming| naming.names(values, &entry.dn)).unwrap_or_default();
+        let typed = spellings.iter().find(|own| own.eq_ignore_ascii_case(name.trim()));
+        let login = (*typed.or(spellings.first()).unwrap_or(&name)).to_owned();
+        let names = if filter.contains("%s") { spellings } else { vec![name] };
         if names.is_empty() {
             return Err(Error::UnreadableName { attribute: wanted[0].to_owned() });
         }
         let any: String = names.iter().map(|name| parenthesized(template::filter(filter, name, &entry.dn))).collect();
         let groups = search(&mut ldap, base, Scope::Subtree, &format!("(|{any})"), &["cn"]).await?;
+        let group_dns = groups.iter().map(|group| group.dn.clone()).collect();
         let groups = groups.into_iter().flat_map(|group| group.attrs.into_values().flatten()).collect();
-        Ok(User { dn: entry.dn, groups })
+        Ok(User { dn: entry.dn, groups, group_dns, name: login })
     }
 
     async fn bind_service_account(&self, ldap: &mut Ldap) -> Result<(), Error> {

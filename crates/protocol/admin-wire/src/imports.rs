@@ -28,11 +28,17 @@ pub enum Identity {
     Policy {
         /// The policy document, as JSON text.
         document: String,
+        /// Whether the document is in MinIO's dialect.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        minio: bool,
     },
     /// A group.
     Group {
         /// The policies attached to the group.
         policies: BTreeSet<String>,
+        /// Whether the group is disabled.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        disabled: bool,
     },
     /// A user.
     User {
@@ -42,17 +48,29 @@ pub enum Identity {
         groups: BTreeSet<String>,
         /// The policy that is the user's permissions boundary.
         boundary: Option<String>,
+        /// Whether the user is disabled.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        disabled: bool,
     },
     /// An access key.
     Key {
-        /// The user that owns the access key.
-        user: String,
+        /// The user that owns the access key, or null for the root user.
+        user: Option<String>,
         /// The secret of the imported access key. It is stored encrypted and never returned.
         secret_key: String,
         /// Whether the access key is active.
         active: bool,
         /// The expiry time of the access key, in milliseconds since the Unix epoch.
         expires: Option<u64>,
+        /// The key's own policy in MinIO's dialect, as JSON text. A key of the root user must have one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        policy: Option<String>,
+        /// A short name for display.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
+        /// A free-text description.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        description: Option<String>,
     },
 }
 

@@ -161,8 +161,9 @@ impl Buckets<'_> {
                 return Ok(Attempt::Refused("the bucket blocks public policies".to_owned()));
             }
             Setting::Configuration { kind, document, level, .. } => match self.store.require_level(*level) {
-Ok(()) => buckets.change_configuration(bucket, *kind, Some(document.clone())).await,
-refused => refused, },
+                Ok(()) => buckets.change_configuration(bucket, *kind, Some(document.clone())).await,
+                refused => refused,
+            },
         };
         attempt(outcome)
     }

@@ -34,7 +34,7 @@ pub(crate) enum Setting {
         kind: ConfigurationKind,
         document: Vec<u8>,
         opens: bool,
-level: FeatureLevel,
+        level: FeatureLevel,
     },
 }
 
@@ -90,7 +90,12 @@ impl Setting {
 
     fn configuration<D: Document>(document: &[u8], bucket: &str) -> Result<Self, Refused> {
         let document = D::parse(document, bucket).map_err(refusal)?;
-        Ok(Self::Configuration { kind: kind::<D>(), document: document.write().into_bytes(), opens: false, level: level::FIRST })
+        Ok(Self::Configuration {
+            kind: kind::<D>(),
+            document: document.write().into_bytes(),
+            opens: false,
+            level: level::FIRST,
+        })
     }
 
     fn lifecycle(node: &Node, conventions: &Conventions) -> Result<Self, Refused> {

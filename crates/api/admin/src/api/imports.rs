@@ -4,7 +4,7 @@ use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
 use axum::Json;
 use axum::extract::State;
 use iam::SecretKey;
-use identity::{Error, ForeignIdentity};
+use identity::{Error, ForeignIdentity, PolicyText, Status};
 
 use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
@@ -21,13 +21,18 @@ pub(crate) async fn import_identity(
     State(state): State<AdminState>,
     Sent(IdentityImport { name, identity, dry_run }): Sent<IdentityImport>,
 ) -> ApiResult<Imported> {
+    let status = |disabled| if disabled { Status::Disabled } else { Status::Enabled };
     let identity = match identity {
-        Identity::Policy { document } => ForeignIdentity::Policy(document),
-        Identity::Group { policies } => ForeignIdentity::Group(policies),
-        Identity::User { policies, groups, boundary } => ForeignIdentity::User { policies, groups, boundary },
-        Identity::Key { user, secret_key, active, expires } => {
+        Identity::Policy { document, minio: false } => ForeignIdentity::Policy(PolicyText::amazon(document)),
+        Identity::Policy { document, minio: true } => ForeignIdentity::Policy(PolicyText::minio(document)),
+        Identity::Group { policies, disabled } => ForeignIdentity::Group(policies, status(disabled)),
+        Identity::User { policies, groups, boundary, disabled } => {
+            ForeignIdentity::User { policies, groups, boundary, status: status(disabled) }
+        }
+        Identity::Key { user, secret_key, active, expires, policy, name: display_name, description } => {
+            let policy = policy.map(PolicyText::minio);
             let secret_key = SecretKey::parse(&secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
-            ForeignIdentity::Key { user, secret_key, active, expires }
+            ForeignIdentity::Key { user, secret_key, active, expires, policy, display_name, description }
         }
     };
     let compared = match dry_run {

@@ -6,8 +6,8 @@ use bucket_config::tags;
 use env::UnixMillis;
 use http::HeaderName;
 use http::header::{IF_MATCH, IF_NONE_MATCH, REFERER, USER_AGENT};
-use iam::{Account, Action};
 use iam::condition::{ConditionKey, Context, Value, Values};
+use iam::{Account, Action};
 use s3_wire::timestamp;
 use s3_wire::uri;
 
@@ -160,7 +160,9 @@ impl Context for ConditionContext<'_> {
                 let creates = self.request.operation.creates_object();
                 creates.map_or(Values::Missing, |creates| Values::One(Value::Flag(creates)))
             }
-            Key::ObjectLockRemainingRetentionDays => number(self.retention().map(|period| period.div_euclid(DAY_MILLIS))),
+            Key::ObjectLockRemainingRetentionDays => {
+                number(self.retention().map(|period| period.div_euclid(DAY_MILLIS)))
+            }
             Key::RequestObjectTag(name) => tag_of(&self.new_tags(), name),
             Key::RequestObjectTagKeys => {
                 Values::Many(self.new_tags().into_keys().map(|name| Value::Text(name.into())).collect())
@@ -191,7 +193,9 @@ impl Context for ConditionContext<'_> {
             (Key::ObjectLockRemainingRetentionDays, Operation::PutObjectRetention) => {
                 number(self.retention().map(|period| (period.abs() - 1).div_euclid(DAY_MILLIS) + 1))
             }
-            (Key::ObjectLockRemainingRetentionDays, _) | (Key::ObjectLockLegalHold, Operation::PutObjectLegalHold) => Values::Missing,
+            (Key::ObjectLockRemainingRetentionDays, _) | (Key::ObjectLockLegalHold, Operation::PutObjectLegalHold) => {
+                Values::Missing
+            }
             _ => self.values(key),
         }
     }

@@ -61,7 +61,8 @@ pub(super) fn decide_listing(
     };
     // MinIO checks no other action for a listener.
     let minio_action = (action == Action::ListenBucketNotification).then(|| action.name());
-    let context = ConditionContext { prefix: prefix.or(Some("")), minio_action, ..bucket_context(frontend, request, access) };
+    let context =
+        ConditionContext { prefix: prefix.or(Some("")), minio_action, ..bucket_context(frontend, request, access) };
     let check = |action: Action, key| {
         denial(request, access, action, key, &context).map_or(Ok(()), |why| Err(format!("{why} for {}", action.name())))
     };
@@ -177,7 +178,7 @@ pub(super) fn bucket_context<'a>(
         owner: Some(&access.bucket.owner),
         object_tags: None,
         bucket_tags: access.settings.deciding_tags(),
-minio_action: None,
+        minio_action: None,
     }
 }
 

@@ -165,7 +165,9 @@ impl Frontend {
             }
             let name = request.target.bucket().unwrap_or("*").to_owned();
             return match self.check(request, ResourceContext::default(), action, &name) {
-                Err(_) if operation == Operation::ListBuckets && minio::governs(request) => Ok(Authorization { may_list: false, charged: false }),
+                Err(_) if operation == Operation::ListBuckets && minio::governs(request) => {
+                    Ok(Authorization { may_list: false, charged: false })
+                }
                 checked => checked.map(|()| Authorization { may_list: true, charged: false }),
             };
         };
@@ -180,7 +182,9 @@ impl Frontend {
         request.access = Some(access);
         shadow::refuse_loop(request)?;
         let is_minio = minio::governs(request);
-        if is_minio { minio::remove_forbidden_acl(self, request); }
+        if is_minio {
+            minio::remove_forbidden_acl(self, request);
+        }
         let object = self.object_facts(request, action).await?;
         let resource_context = ResourceContext::new(request.access(), object.as_ref());
         // MinIO reports a missing key to exactly those callers who may perform the operation.
@@ -400,7 +404,7 @@ impl Frontend {
             owner: access.map(|access| access.bucket.owner.as_str()),
             object_tags: object.map(|object| &object.tags),
             bucket_tags: access.and_then(|access| access.settings.deciding_tags()),
-minio_action: None,
+            minio_action: None,
         };
         let principal = &request.caller.principal;
         let in_snapshot =

@@ -43,9 +43,12 @@ pub(super) async fn list_buckets(frontend: &Frontend, request: Request) -> Resul
     let (mut buckets, mut last) = (Vec::new(), after.map(str::to_owned));
     let page_size = usize::from(if request.may_list { limit } else { BUCKETS_MAX }) + 1;
     loop {
-        let page = frontend.store.buckets().list_where(is_asked_for.clone(), prefix, last.as_deref(), page_size).await?;
+        let page =
+            frontend.store.buckets().list_where(is_asked_for.clone(), prefix, last.as_deref(), page_size).await?;
         last = page.get(page_size - 1).map(|bucket| bucket.name.clone());
-        buckets.extend(page.into_iter().filter(|it| request.may_list || minio::shows_bucket(frontend, &request, &it.name)));
+        buckets.extend(
+            page.into_iter().filter(|it| request.may_list || minio::shows_bucket(frontend, &request, &it.name)),
+        );
         if last.is_none() || usize::from(limit) < buckets.len() {
             break;
         }

@@ -49,7 +49,9 @@ pub(super) async fn check(
     };
     backup::check(kind, text, &bucket.name)?;
     match kind {
-        BucketPolicy::KIND => Ok(frontend.store.require_level(BucketPolicy::parse(text.as_bytes(), &bucket.name)?.level())?),
+        BucketPolicy::KIND => {
+            Ok(frontend.store.require_level(BucketPolicy::parse(text.as_bytes(), &bucket.name)?.level())?)
+        }
         Acl::KIND => require(owner == bucket.owner, "this bucket belongs to another account"),
         BucketEncryption::KIND => check_key(frontend, bucket, text).await,
         Lifecycle::KIND => {

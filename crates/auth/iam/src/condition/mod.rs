@@ -5,6 +5,7 @@ mod operator;
 mod test;
 mod value;
 
+pub use crate::policy::jwt_claims;
 pub use key::ConditionKey;
 pub use value::{Value, Values};
 

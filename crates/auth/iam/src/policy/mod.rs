@@ -15,6 +15,7 @@ mod principal;
 mod resource;
 
 pub use error::PolicyError;
+pub use minio::jwt_claims;
 pub use parse::PolicyLimit;
 pub use resource::Resource;
 

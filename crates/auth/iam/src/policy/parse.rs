@@ -84,7 +84,7 @@ impl Policy {
     }
 }
 
-fn check_length(text: &str, length_max: usize) -> Result<(), PolicyError> {
+pub(super) fn check_length(text: &str, length_max: usize) -> Result<(), PolicyError> {
     let length = text.chars().filter(|character| !character.is_whitespace()).count();
     if length <= length_max { Ok(()) } else { Err(PolicyError::TooLong) }
 }

@@ -68,6 +68,11 @@ enum Source {
     Tags([ConditionKey; 2]),
 }
 
+/// Returns the names of the token claims that a MinIO policy can use as `jwt:NAME`.
+pub fn jwt_claims() -> impl Iterator<Item = &'static str> {
+    OF_CALLER.split_whitespace().filter_map(|name| name.strip_prefix("jwt:"))
+}
+
 fn find(names: &'static str, name: &str) -> Option<&'static str> {
     names.split_whitespace().find(|known| *known == name)
 }

@@ -10,6 +10,8 @@ mod key;
 mod parse;
 mod template;
 
+pub use key::jwt_claims;
+
 use super::{AccessQuery, Effect, Resource, Sid};
 use crate::Action;
 use crate::condition::ConditionKey;

@@ -7,7 +7,8 @@ use super::action::{Actions, Service};
 use super::condition::Condition;
 use super::template::Template;
 use super::{Callers, Resources, Statement};
-use crate::policy::{Effect, Policy, PolicyError, Statements};
+use crate::policy::parse::check_length;
+use crate::policy::{Effect, Policy, PolicyError, PolicyLimit, Statements};
 
 type Result<T> = std::result::Result<T, PolicyError>;
 
@@ -36,6 +37,16 @@ impl Policy {
         let document = read(document, SUBMITTED_SIZE_MAX)?;
         let policy = compile(&document, None)?;
         text(&document, "Version")?.map(|_| policy).ok_or(PolicyError::BadVersion)
+    }
+
+    /// Returns whether a session policy can be read in MinIO's dialect. MinIO ignores the `Resource` of the action `*`,
+    /// so a policy with that action keeps Amazon's meaning if it has one.
+    pub fn is_minio_session(document: &str) -> bool {
+        let Ok(Self { statements: Statements::Minio(all), .. }) = Self::of_new_minio(document) else { return false };
+        let is_unbounded =
+            |it: &Statement| it.effect == Effect::Allow && it.resources == Resources::Any && it.actions.contain("s3:*");
+        let keeps_meaning = all.iter().any(is_unbounded) && Self::of_identity(document, PolicyLimit::Session).is_ok();
+        !keeps_meaning && check_length(document, PolicyLimit::Session.length_max()).is_ok()
     }
 
     /// Parses the policy of `bucket` if it has the element `"Dialect": "MinIO"`.

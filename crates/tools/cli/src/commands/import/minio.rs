@@ -22,6 +22,8 @@ use crate::commands::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
 const NO_ADMIN: &str = "--admin-endpoint must specify the admin address of the target store";
+const OTHER_POLICY: &str =
+    "the target's policy has other statements or Amazon's dialect: `mc admin policy create` replaces it";
 
 /// The data that a MinIO migration source has exported, if there is any.
 pub(super) struct Exports {
@@ -99,22 +101,27 @@ impl Import {
         for (name, identity) in entries {
             let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
             let (subject, needs) = describe(name, identity);
-            // Two exported identities may have the same name. Neither then satisfies a dependency, unless they are
-            // identical.
-            let is_repeated = present.remove(&subject);
-            if let Some(lacking) = needs.iter().find(|needed| !present.contains(*needed)) {
-                self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is missing"))?;
+            let lacking = needs.iter().find(|needed| !present.contains(*needed));
+            let dry_run = !self.acts() || lacking.is_some();
+            let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run };
+            let found = call_admin(admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found);
+            if let (Some(lacking), Ok(Presence::Missing) | Err(_)) = (lacking, &found) {
+                self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is not imported"))?;
                 continue;
             }
-            let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run: !self.acts() };
-            match call_admin(admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found) {
+            match found {
+                // An earlier import has created the identity. The dependency that differs has its own row.
+                Ok(Presence::Same) if lacking.is_some() => {}
                 Ok(Presence::Missing) if sent.dry_run => {
                     self.report.row(Kind::Missing, &subject, "the identity")?;
                     present.insert(subject);
                 }
                 Ok(Presence::Missing | Presence::Same) => {
-                    self.report.identities.fetch_add(u64::from(!is_repeated), Relaxed);
+                    self.report.identities.fetch_add(1, Relaxed);
                     present.insert(subject);
+                }
+                Ok(_) if matches!(identity, Identity::Policy { .. }) => {
+                    self.report.row(Kind::Differs, &subject, OTHER_POLICY)?
                 }
                 Ok(_) => self.report.row(Kind::Differs, &subject, "the target's identity is left unchanged")?,
                 Err(reason) => self.report.row(Kind::Missing, &subject, &reason)?,
@@ -183,12 +190,12 @@ fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
     let policy = |name: &String| format!("policy {name}");
     let (kind, needs) = match identity {
         Identity::Policy { .. } => ("policy", Vec::new()),
-        Identity::Group { policies } => ("group", policies.iter().map(policy).collect()),
-        Identity::User { policies, groups, boundary } => {
+        Identity::Group { policies, .. } => ("group", policies.iter().map(policy).collect()),
+        Identity::User { policies, groups, boundary, .. } => {
             let groups = groups.iter().map(|group| format!("group {group}"));
             ("user", policies.iter().chain(boundary).map(policy).chain(groups).collect())
         }
-        Identity::Key { user, .. } => ("key", vec![format!("user {user}")]),
+        Identity::Key { user, .. } => ("key", user.iter().map(|user| format!("user {user}")).collect()),
     };
     (format!("{kind} {name}"), needs)
 }

@@ -12,7 +12,7 @@ use super::Import;
 use super::minio::Exports;
 use super::objects::Pair;
 use super::report::Kind;
-use crate::commands::minio_export::{self, BucketPolicy, complete_denials};
+use crate::commands::minio_export::{self, complete_denials, with_minio_dialect};
 use crate::{Error, Result};
 
 /// The stage of an import at which a bucket configuration is set.
@@ -148,7 +148,10 @@ impl Import {
         };
         let is_implied = exports.is_minio && setting.name == "publicAccessBlock" && document.is_none();
         let document = match document {
-            Some(policy) if setting.name == "policy" => self.translate_policy(pair, exports, policy)?,
+            Some(policy) if setting.name == "policy" => {
+                let adapted = if exports.is_minio { with_minio_dialect(&policy) } else { complete_denials(&policy) };
+                Some(adapted.map_or(policy, Bytes::from))
+            }
             _ if is_implied => Some(Bytes::from_static(IGNORE_PUBLIC_ACLS)),
             document => document,
         };
@@ -181,27 +184,6 @@ impl Import {
             None => None,
         })
     }
-
-    /// Translates a bucket policy so that it grants no additional access, and reports the omitted parts.
-    fn translate_policy(&self, pair: &Pair, exports: &Exports, policy: Bytes) -> Result<Option<Bytes>> {
-        let Some(BucketPolicy { document, left_out, denies }) =
-            BucketPolicy::translate(&policy).filter(|_| exports.is_minio)
-        else {
-            return Ok(Some(complete_denials(&policy).map_or(policy, Bytes::from)));
-        };
-        let subject = format!("{}?policy", pair.target.shown());
-        for unknown in left_out {
-            self.report.row(Kind::Differs, &subject, &format!("allows less: {unknown} is not imported"))?;
-        }
-        if denies {
-            self.report.row(
-                Kind::Differs,
-                &subject,
-                "allows less: in the target, its Deny also applies to signed requests",
-            )?;
-        }
-        Ok(document.map(Bytes::from))
-    }
 }
 
 impl Setting {
@@ -212,10 +194,13 @@ impl Setting {
         let mut values = Vec::new();
         match (Element::parse(document, self.root), serde_json::from_slice::<Value>(document)) {
             (Ok(root), _) => collect_values("", &root, &mut values),
-            (_, Ok(policy)) => match minio_export::sorted(policy["Statement"].clone()) {
-                Value::Array(statements) => values.extend(statements.iter().map(Value::to_string)),
-                statement => values.push(statement.to_string()),
-            },
+            (_, Ok(policy)) => {
+                values.extend(policy["Dialect"].as_str().map(|dialect| format!("the policy dialect {dialect}")));
+                match minio_export::sorted(policy["Statement"].clone()) {
+                    Value::Array(statements) => values.extend(statements.iter().map(Value::to_string)),
+                    statement => values.push(statement.to_string()),
+                }
+            }
             _ => values.push("a document that cannot be parsed".to_owned()),
         }
         values.sort();

@@ -1,72 +1,47 @@
-//! Translates the bucket policies of a migration source, so that they grant no additional access in Stonecrop.
+//! Prepares the bucket policies of a migration source for Stonecrop.
 
 use std::collections::BTreeSet;
 
 use iam::Action;
-use iam::condition::ConditionKey;
 use serde_json::{Map, Value, json};
 
-use super::condition;
-use super::policy::{actions_beside, allows, also_denied, list, translate_requests};
+/// Pairs of actions: denying the first in MinIO also denies requests that need the second in Stonecrop. MinIO has no
+/// separate actions for versions and ACLs, and its `s3:GetObjectVersion` implies `s3:GetObject`.
+const ALSO_DENIED: [(&str, &str); 13] = [
+    ("s3:GetObjectVersion", "s3:GetObject"),
+    ("s3:GetBucketPolicy", "s3:GetBucketAcl"),
+    ("s3:GetBucketPolicy", "s3:GetObjectAcl"),
+    ("s3:GetBucketPolicy", "s3:GetObjectVersionAcl"),
+    ("s3:PutBucketPolicy", "s3:PutBucketAcl"),
+    ("s3:PutBucketPolicy", "s3:PutObjectAcl"),
+    ("s3:PutBucketPolicy", "s3:PutObjectVersionAcl"),
+    ("s3:GetObject", "s3:GetObjectVersion"),
+    ("s3:DeleteObject", "s3:DeleteObjectVersion"),
+    ("s3:GetObjectTagging", "s3:GetObjectVersionTagging"),
+    ("s3:PutObjectTagging", "s3:PutObjectVersionTagging"),
+    ("s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"),
+    ("s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"),
+];
 
-/// A MinIO bucket policy, translated for Stonecrop.
-pub(crate) struct BucketPolicy {
-    /// The translated policy, or `None` if no statement remains.
-    pub(crate) document: Option<Vec<u8>>,
-    /// The reasons for which statements or actions are left out of the translated policy.
-    pub(crate) left_out: BTreeSet<String>,
-    /// Whether the policy has a `Deny`, which in Stonecrop also applies to signed requests.
-    pub(crate) denies: bool,
-}
+/// The actions that can put ACLs into effect. An imported `Deny` of `s3:PutBucketPolicy` is extended by those that it
+/// does not cover yet. Adding covered ones would make the policy differ from the one that an earlier release has
+/// imported.
+const ENABLING_ACLS: [&str; 2] = ["s3:PutBucketOwnershipControls", "s3:PutBucketPublicAccessBlock"];
 
-impl BucketPolicy {
-    /// Translates a MinIO bucket policy for Stonecrop. Returns `None` if the document is not a policy.
-    ///
-    /// MinIO applies a bucket policy only to anonymous requests, and this store applies it to all. An `Allow` that
-    /// depends on the caller is therefore left out. If a `Deny` cannot be translated, every `Allow` is left out.
-    pub(crate) fn translate(document: &[u8]) -> Option<Self> {
-        let mut policy: Value = serde_json::from_slice(document).ok()?;
-        let (mut statements, mut left_out, mut keeps_allows) = (Vec::new(), BTreeSet::new(), true);
-        let all = list(policy.get("Statement")?);
-        for original in all {
-            let original = original.as_object()?;
-            let (mut statement, mut unknown) = (original.clone(), dependence_on_caller(original));
-            if translate_requests(&mut statement, &actions_beside(original, all), &mut unknown).is_some() {
-                statements.push(statement);
-            } else if !allows(original) {
-                statements.push(original.clone());
-            }
-            if allows(original) {
-                left_out.append(&mut unknown);
-            } else if let Some(first) = unknown.first() {
-                left_out.insert(format!("every Allow that accompanies a Deny with {first}"));
-                keeps_allows = false;
-            }
-        }
-        statements.retain(|statement| keeps_allows || !allows(statement));
-        policy["Statement"] = json!(statements);
-        let document = (!statements.is_empty()).then(|| policy.to_string().into_bytes());
-        Some(Self { document, left_out, denies: !statements.iter().all(allows) })
-    }
-}
-
-/// Returns the elements of a statement that distinguish a signed request from an anonymous one.
-fn dependence_on_caller(statement: &Map<String, Value>) -> BTreeSet<String> {
-    use ConditionKey as Key;
-    let is_of_caller = |key: &String| {
-        let key = Key::parse(key);
-        matches!(key, Key::Username | Key::PrincipalType | Key::AuthType | Key::SignatureVersion | Key::SignatureAge)
-    };
-    let keys = condition::keys(statement).into_iter().filter(is_of_caller);
-    let principal = statement.get("Principal").map(|principal| principal.get("AWS").unwrap_or(principal));
-    let is_for_all = principal.is_some_and(|principal| list(principal).contains(&json!("*")));
-    let named = (allows(statement) && !is_for_all).then(|| "a named principal".to_owned());
-    keys.map(|key| format!("the condition key {key}")).chain(named).collect()
+/// Marks a bucket policy as one in MinIO's dialect. Returns `None` if the document is not a JSON object.
+pub(crate) fn with_minio_dialect(document: &[u8]) -> Option<Vec<u8>> {
+    let mut policy: Map<String, Value> = serde_json::from_slice(document).ok()?;
+    policy.insert("Dialect".to_owned(), "MinIO".into());
+    Some(Value::Object(policy).to_string().into_bytes())
 }
 
 /// Returns a bucket policy whose `Deny` statements cover what they cover in MinIO; `None` if it needs no change.
+/// This is for a source that is not known to be MinIO, because a proxy may hide that it is.
 pub(crate) fn complete_denials(document: &[u8]) -> Option<Vec<u8>> {
     let (mut policy, mut is_changed) = (serde_json::from_slice::<Value>(document).ok()?, false);
+    if policy.get("Dialect").is_some() {
+        return None;
+    }
     let statements = match policy.get_mut("Statement")? {
         Value::Array(statements) => statements.as_mut_slice(),
         statement => std::slice::from_mut(statement),
@@ -81,4 +56,37 @@ pub(crate) fn complete_denials(document: &[u8]) -> Option<Vec<u8>> {
         }
     }
     is_changed.then(|| policy.to_string().into_bytes())
+}
+
+/// Returns the actions that a `Deny` of `patterns` must add in order to deny what it denies in MinIO.
+fn also_denied(patterns: &BTreeSet<&str>) -> BTreeSet<&'static str> {
+    let denied = Vec::from_iter(patterns.iter().copied().flat_map(Action::matching).map(Action::name));
+    let is_lacking = |action: &&str| denied.contains(&"s3:PutBucketPolicy") && !denied.contains(action);
+    let implied = ALSO_DENIED.iter().filter(|(action, _)| denied.contains(action)).map(|(_, also)| *also);
+    implied.chain(ENABLING_ACLS.into_iter().filter(is_lacking)).collect()
+}
+
+/// Returns the elements of a JSON array. A single value is treated as an array of one.
+fn list(value: &Value) -> &[Value] {
+    match value {
+        Value::Null => &[],
+        Value::Array(elements) => elements,
+        value => std::slice::from_ref(value),
+    }
+}
+
+/// Returns a policy element with all its arrays and objects sorted.
+pub(crate) fn sorted(value: Value) -> Value {
+    match value {
+        Value::Array(elements) => {
+            let mut elements: Vec<_> = elements.into_iter().map(sorted).collect();
+            elements.sort_by_cached_key(Value::to_string);
+            elements.into()
+        }
+        Value::Object(mut fields) => {
+            fields.sort_keys();
+            fields.into_iter().map(|(name, field)| (name, sorted(field))).collect()
+        }
+        value => value,
+    }
 }

@@ -1,8 +1,7 @@
 //! Converts MinIO's IAM export to Stonecrop identities.
 //!
 //! A user becomes a user with one access key of the same name. A service account becomes an additional key of its
-//! parent. A service account that has its own policy, or belongs to the root user, becomes a separate user instead.
-//! That user has the parent's policies, and the account's own policy as its permissions boundary.
+//! parent, with its own policy.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +9,15 @@ use admin_wire::imports::Identity;
 use s3_wire::timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::policy::{self, Translated};
 use super::{Archive, Error, Result};
 
-/// The name of the policy that represents the permissions of MinIO's root user.
-const ROOT_POLICY: &str = "minio-root";
+/// The policy of a service account that inherits the permissions of MinIO's root user.
+const ROOT_POLICY: &str = concat!(
+    r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:*"]},"#,
+    r#"{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::*"]}]}"#,
+);
 
 /// The result of translating a MinIO IAM export into Stonecrop identities.
 #[derive(Default)]
@@ -58,6 +59,8 @@ struct ServiceAccount {
     #[serde(default)]
     session_policy: Value,
     expiration: Option<String>,
+    name: Option<String>,
+    description: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -91,19 +94,14 @@ impl Identities {
             of_groups: asset(archive, "group_mappings")?,
         };
         let mut own = Self::default();
-        export.policies.iter().for_each(|(name, policy)| own.add_policy(name, policy));
-        for name in export.groups.keys() {
-            own.entries.push((name.clone(), Identity::Group { policies: export.policies_of_group(name) }));
+        for (name, policy) in &export.policies {
+            own.entries.push((name.clone(), Identity::Policy { document: policy.to_string(), minio: true }));
         }
-        for (name, User { secret_key, .. }) in &export.users {
-            let (policies, groups) = (export.mapped(export.of_users.get(name)), export.groups_of(name));
-            own.entries.push((name.clone(), Identity::User { policies, groups, boundary: None }));
-            let (user, secret_key, active) = (name.clone(), secret_key.clone(), export.is_enabled(name));
-            if let Some(group) = export.disabled_group_of(name) {
-                own.remark("user", name, format!("its keys are inactive, because its group {group} is disabled"));
-            }
-            own.entries.push((name.clone(), Identity::Key { user, secret_key, active, expires: None }));
+        for (name, Group { status, .. }) in &export.groups {
+            let policies = export.mapped(export.of_groups.get(name));
+            own.entries.push((name.clone(), Identity::Group { policies, disabled: !is_on(status) }));
         }
+        export.users.iter().for_each(|(name, user)| own.add_user(&export, name, user));
         for (name, account) in asset(archive, "svcaccts")? {
             if let Err(text) = own.add_service_account(&export, &name, account, caller) {
                 own.remark("key", &name, format!("skipped: {text}"));
@@ -124,26 +122,24 @@ impl Identities {
         self.remarks.push(Remark { subject: format!("{kind} {name}"), text });
     }
 
-    fn add_policy(&mut self, name: &str, policy: &Value) {
-        match policy::translate(policy) {
-            Ok(Translated { document, left_out }) => {
-                self.entries.push((name.to_owned(), Identity::Policy { document }));
-                for unknown in left_out {
-                    self.remark("policy", name, format!("allows less: {unknown} is not imported"));
-                }
-            }
-            Err(reason) => self.remark("policy", name, format!("skipped: {reason}")),
-        }
+    fn add_user(&mut self, export: &Export, id: &str, user: &User) {
+        let (policies, groups) = (export.mapped(export.of_users.get(id)), export.groups_of(id));
+        let disabled = !is_on(&user.status);
+        self.entries.push((id.to_owned(), Identity::User { policies, groups, boundary: None, disabled }));
+        let (user, secret_key) = (Some(id.to_owned()), user.secret_key.clone());
+        let (expires, policy, name, description) = Default::default();
+        let key = Identity::Key { user, secret_key, active: true, expires, policy, name, description };
+        self.entries.push((id.to_owned(), key));
     }
 
     fn add_service_account(
         &mut self,
         export: &Export,
-        name: &str,
+        id: &str,
         account: ServiceAccount,
         root: Option<&str>,
     ) -> std::result::Result<(), &'static str> {
-        let ServiceAccount { parent, secret_key, status, session_policy, expiration } = account;
+        let ServiceAccount { parent, secret_key, status, session_policy, expiration, name, description } = account;
         let owner = export.users.get(&parent);
         if owner.is_none() && root != Some(&parent) {
             return Err("its parent is neither a user in the export nor the root user who runs the import");
@@ -153,48 +149,15 @@ impl Identities {
         let expires =
             expiration.map(|date| timestamp::parse_rfc_3339(&date).ok_or("its expiration is not a valid date"));
         let expires = expires.transpose()?.map(|expires| expires.0);
-        let is_limited = !policy::list(&session_policy["Statement"]).is_empty()
-            || session_policy["Version"].as_str().is_some_and(|version| !version.is_empty());
-        let is_parent_enabled = owner.is_none() || export.is_enabled(&parent);
-        let user = if is_limited || owner.is_none() {
-            self.add_deputy(export, name, &parent, is_limited.then_some(&session_policy))?;
-            name.to_owned()
-        } else {
-            parent
-        };
-        let active = is_on(&status) && is_parent_enabled;
-        self.entries.push((name.to_owned(), Identity::Key { user, secret_key, active, expires }));
-        Ok(())
-    }
-
-    /// Adds a user that has the permissions of `parent`, with `limit` as its permissions boundary.
-    fn add_deputy(
-        &mut self,
-        export: &Export,
-        name: &str,
-        parent: &str,
-        limit: Option<&Value>,
-    ) -> std::result::Result<(), &'static str> {
-        let mut add = |name: String, policy: &Value| {
-            if export.policies.contains_key(&name) {
-                return Err("the name for its policy is already in use");
-            }
-            self.add_policy(&name, policy);
-            Ok(name)
-        };
-        let mut policies = BTreeSet::new();
-        if !export.users.contains_key(parent) {
-            let all = json!({"Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::*"}});
-            policies.insert(add(ROOT_POLICY.to_owned(), &all)?);
-        }
-        let of_groups = export.groups_of(parent).into_iter().flat_map(|group| export.policies_of_group(&group));
-        for inherited in of_groups.chain(export.mapped(export.of_users.get(parent))) {
-            let personal = for_user(&export.policies[&inherited], parent)?;
-            let is_same = personal == export.policies[&inherited];
-            policies.insert(if is_same { inherited } else { add(format!("{inherited}@{parent}"), &personal)? });
-        }
-        let boundary = limit.map(|limit| add(format!("boundary={name}"), &for_user(limit, parent)?)).transpose()?;
-        self.entries.push((name.to_owned(), Identity::User { policies, groups: BTreeSet::new(), boundary }));
+        // MinIO exports an inherited policy as null, or as a document whose elements are all empty.
+        let is_empty = |value: &Value| value.is_null() || value == "";
+        let inherits = session_policy.as_object().map_or(session_policy.is_null(), |it| it.values().all(is_empty));
+        let policy =
+            if inherits { owner.is_none().then(|| ROOT_POLICY.to_owned()) } else { Some(session_policy.to_string()) };
+        let [name, description] = [name, description].map(|text| text.filter(|text| !text.is_empty()));
+        let (user, active) = (owner.map(|_| parent), is_on(&status));
+        let key = Identity::Key { user, secret_key, active, expires, policy, name, description };
+        self.entries.push((id.to_owned(), key));
         Ok(())
     }
 }
@@ -206,34 +169,10 @@ impl Export {
         names.filter(|name| self.policies.contains_key(*name)).map(str::to_owned).collect()
     }
 
-    fn policies_of_group(&self, group: &str) -> BTreeSet<String> {
-        self.mapped(self.of_groups.get(group))
-    }
-
-    /// Returns whether a user is enabled. MinIO denies all requests of the members of a disabled group (`policyDBGet`
-    /// in its `cmd/iam-store.go`).
-    fn is_enabled(&self, user: &str) -> bool {
-        is_on(&self.users[user].status) && self.disabled_group_of(user).is_none()
-    }
-
-    fn disabled_group_of(&self, user: &str) -> Option<String> {
-        self.groups_of(user).into_iter().find(|group| !is_on(&self.groups[group].status))
-    }
-
     fn groups_of(&self, user: &str) -> BTreeSet<String> {
         let has_user = |group: &Group| group.members.as_ref().is_some_and(|members| members.contains(user));
         self.groups.iter().filter(|(_, group)| has_user(group)).map(|(name, _)| name.clone()).collect()
     }
-}
-
-/// Substitutes `user` for `${aws:username}`, so that the policy has the same effect for a user with another name.
-fn for_user(policy: &Value, user: &str) -> std::result::Result<Value, &'static str> {
-    let mut text = policy.to_string();
-    if !user.contains(['"', '\\', '*', '?', '$']) {
-        text = text.replace("${aws:username}", user);
-    }
-    let personal = serde_json::from_str(&text).ok().filter(|_| !text.to_lowercase().contains("aws:username"));
-    personal.ok_or("it has its own policy and a condition on its parent's name")
 }
 
 /// Reads one file of the IAM export. A missing file is an error, because it might contain denials.
