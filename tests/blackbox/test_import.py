@@ -8,7 +8,7 @@ from botocore.exceptions import ClientError
 
 from migration import imported, run, start, versions
 from minio_exports import archive, iam, policy, secret, statement
-from old_store import HOSTILE, MIB, MINIO, fill_with_everything, seen
+from old_store import HOSTILE, MIB, fill_with_everything, seen
 from stonecrop import ACCESS_KEY, body, s3_client, wait_until
 
 
@@ -89,13 +89,13 @@ def rights(server, access_key, bucket):
 
 
 def test_identities_keep_their_secrets_and_gain_no_rights(old, new, old_bucket, tmp_path):
-    everything, ldap = statement("Allow", "s3:*"), {"Condition": {"StringNotEquals": {"ldap:user": ["x"]}}}
+    everything, ldap = statement("Allow", "s3:*"), {"Condition": {"StringEquals": {"ldap:user": ["x"]}}}
     policies = {
         "all": policy({"Effect": "Allow", "Action": ["admin:*"]}, everything),
         "home": policy(statement("Allow", "s3:GetObject", "*/${aws:username}/*")),
-        "write": policy(statement("Allow", "s3:PutObject s3:Teleport"), statement("Allow", "s3:GetObject", **ldap)),
+        "write": policy(statement("Allow", "s3:PutObject"), statement("Allow", "s3:GetObject", **ldap)),
         "blind": policy(statement("Deny", "s3:GetObject")),
-        "strange": policy(statement("Deny", "s3:GetObject", **ldap)),
+        "strange": policy(statement("Deny", "s3:GetObject s3:Teleport")),
         "taken": policy(statement("Allow", "s3:ListBucket")),
     }
     users = {"ann": "home", "bob": "all,blind", "cyd": "all,strange", "dan": "all", "eve": "taken", "Fay": "all", "fay": "", "gus": "all"}
@@ -115,10 +115,11 @@ def test_identities_keep_their_secrets_and_gain_no_rights(old, new, old_bucket, 
     assert "key ann" in imported(new, old, *flags, "--dry-run", code=1)[0] and "ann" not in run(new, "admin", "user", "list")
     differences = imported(new, old, *flags, code=1)[0]
     left_out = {f"{kind} {name}" for kind in ("user", "key") for name in ("cyd", "eve", "fay")}
-    assert set(differences) == left_out | {"policy write", "policy strange", "policy taken", "key as-ldap", "user gus"}
-    assert imported(new, old, *flags, code=1)[0] == differences and "ldap:user" in differences["policy strange"]
+    assert set(differences) == left_out | {"policy strange", "policy taken", "key as-ldap"}
+    assert imported(new, old, *flags, code=1)[0] == differences and "s3:Teleport" in differences["policy strange"]
     everything = "home version other write"
-    expected = {"ann": "home write", "as-ann": "home write", "limited": "home", "bob": "write", "as-root": everything, "Fay": everything}
+    expected = {"ann": "home version write", "as-ann": "home version write", "limited": "home version", "bob": "write"}
+    expected |= {"as-root": everything, "Fay": everything}
     assert {key: may for key in [*users, *accounts] if (may := rights(new, key, old_bucket))} == expected
     assert "secret-of" not in str(differences) + new.log()
 
@@ -144,7 +145,7 @@ def test_a_denial_in_a_bucket_policy_covers_versions(old, new, old_bucket):
     objects = f"{old_bucket}/*"
     statements = [statement("Allow", "s3:*", objects, Principal="*"), statement("Deny", "s3:GetObject", objects, Principal="*")]
     old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(policy(*statements)))
-    imported(new, old, "--bucket", old_bucket, code=1 if MINIO else 0)
+    imported(new, old, "--bucket", old_bucket)
     new.client().put_object(Bucket=old_bucket, Key="key")
     anybody = new.client(signature_version=UNSIGNED)
     pytest.raises(ClientError, anybody.get_object, Bucket=old_bucket, Key="key", VersionId="null").match("AccessDenied")
@@ -157,7 +158,7 @@ def test_settings_come_from_an_export_and_what_is_passed_over_is_told(old, new, 
         "quota.json": {"quota": 5000, "size": 0, "quotatype": "hard"},
         "tagging.xml": "<Tagging>\r\n<TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>",
         "lifecycle.xml": f"<LifecycleConfiguration><Rule>{rule}</Rule></LifecycleConfiguration>",
-        "policy.json": policy(statement("Allow", "s3:Teleport", old_bucket, Principal="*")),
+        "policy.json": policy(statement("Allow", "s3:ListBucket", "another", Principal="*")),
     }
     (tmp_path / "buckets.zip").write_bytes(archive({f"export/{old_bucket}/{name}": own for name, own in files.items()}, "utf-8-sig"))
     differences, _ = imported(new, old, "--bucket", old_bucket, "--bucket-metadata", tmp_path / "buckets.zip", code=1)

@@ -11,6 +11,7 @@ from botocore.exceptions import ClientError
 
 from migration import imported, run, versions
 from minio_exports import archive, iam, policy, secret, statement
+from minio_policies.store import Store
 from old_store import MINIO
 from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, s3_client
 from support.other_store import other_store
@@ -71,16 +72,30 @@ def test_an_imported_user_cannot_publish_by_an_acl(new, old_bucket, take):
     assert not is_allowed(new.client(signature_version=UNSIGNED).get_object, **name)
 
 
-def test_a_denial_with_a_wildcard_is_translated_as_earlier_releases_did(admin, take):
-    take({"barred": [statement("Deny", "s3:Put*")]}, code=0)
-    (arn,) = (one["PolicyArn"] for one in admin.list_attached_user_policies(UserName="barred")["AttachedPolicies"])
-    (denial,) = admin.get_policy_version(PolicyArn=arn, VersionId="v1")["PolicyVersion"]["Document"]["Statement"]
-    assert denial["Action"] == ["s3:Put*", "s3:PutBucketAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl", "s3:PutObjectVersionTagging"]
+def test_a_policy_that_an_earlier_release_translated_is_reported_until_it_is_replaced(admin, new, old_bucket, take):
+    own = [statement("Allow", "s3:ListBucket s3:GetObject", f"{old_bucket}/*")]
+    arn = admin.create_policy(PolicyName="early", PolicyDocument=json.dumps(policy(*own)))["Policy"]["Arn"]
+    admin.create_user(UserName="early")
+    admin.attach_user_policy(UserName="early", PolicyArn=arn)
+    differences = take({"early": own})
+    assert set(differences) == {"policy early", "key early"} and "Amazon's dialect" in differences["policy early"]
+    assert Store(new.host).accepts_policy("early", policy(own[0] | {"Action": ["s3:GetObject", "s3:ListBucket"]}))
+    take({"early": own}, code=0)
+    assert is_allowed(client_of(new, "early").list_objects_v2, Bucket=old_bucket)
 
 
-def test_conditions_and_actions_keep_their_meaning_or_are_reported(new, old_bucket, take):
+def test_a_service_account_is_a_key_of_its_parent(admin, take):
+    job = {"parent": "owner", "name": "job", "description": "nightly", "sessionPolicy": policy(statement("Allow", "s3:GetObject"))}
+    for _ in range(2):
+        take({"owner": [EVERYTHING]}, {"job": job}, code=0)
+    assert [key["AccessKeyId"] for key in admin.list_access_keys(UserName="owner")["AccessKeyMetadata"]] == ["owner", "job"]
+    for change in ({"name": "other"}, {"description": ""}, {"sessionPolicy": {"Version": "", "Statement": None}}):
+        assert set(take({"owner": [EVERYTHING]}, {"job": job | change})) == {"key job"}
+
+
+def test_conditions_and_actions_keep_their_meaning(new, old_bucket, take):
     name = {"Bucket": old_bucket, "Key": "secret/key"}
-    differences = take({
+    take({
         "copier": [EVERYTHING, statement("Deny", "s3:PutObject", **when("StringLike", "s3:x-amz-copy-source", f"/{old_bucket}/secret/*"))],
         "direct": [EVERYTHING, statement("Deny", "s3:GetObject", **when("StringEquals", "aws:Referer", ""))],
         "linked": [statement("Allow", "s3:GetObject", **when("StringNotEquals", "aws:Referer", ""))],
@@ -88,12 +103,13 @@ def test_conditions_and_actions_keep_their_meaning_or_are_reported(new, old_buck
         "purger": [statement("Allow", "s3:DeleteObjectVersion s3:GetObject")],
         "cleaner": [statement("Allow", "s3:DeleteObjectVersion"), statement("Allow", "s3:DeleteObject")],
         "sweeper": [statement("Allow", "s3:DeleteObjectVersion"), statement("Allow", "s3:DeleteObject", "other/*")],
-    })  # fmt: skip
-    assert set(differences) == {"policy current", "user current", "key current", "policy purger", "policy sweeper"}
+    }, code=0)  # fmt: skip
+    assert not is_allowed(client_of(new, "current").delete_object, **name)
+    assert not is_allowed(client_of(new, "sweeper").delete_object, **name, VersionId="null")
     assert is_allowed(client_of(new, "cleaner").delete_object, Bucket=old_bucket, Key="none", VersionId="null")
     copier = client_of(new, "copier")
     assert is_allowed(copier.put_object, Bucket=old_bucket, Key="copy")
-    assert not is_allowed(copier.copy_object, Bucket=old_bucket, Key="copy", CopySource=name)
+    assert not is_allowed(copier.copy_object, Bucket=old_bucket, Key="copy", CopySource=f"/{old_bucket}/secret/key")
     assert not is_allowed(client_of(new, "purger").delete_object, **name, VersionId="null")
     for s3 in (client_of(new, "direct"), client_of(new, "linked")):
         assert not is_allowed(s3.get_object, **name)
@@ -111,8 +127,7 @@ def test_a_bucket_policy_gives_users_nothing_that_it_denies_to_anonymous_callers
         [read("Allow"), read("Deny")],
         [read("Allow", "arn:aws:iam::000000000000:user/reader")],
     ):
-        differences = take({"reader": [statement("Allow", "s3:ListBucket")]}, bucket_policy=statements)
-        assert "allows less" in differences[f"s3://{old_bucket}?policy"]
+        take({"reader": [statement("Allow", "s3:ListBucket")]}, bucket_policy=statements, code=0)
         assert not is_allowed(client_of(new, "reader").get_object, Bucket=old_bucket, Key="secret/key")
     take({"reader": [statement("Allow", "s3:ListBucket")]}, bucket_policy=[read("Allow", **when("StringLike", "aws:Referer", "", "http://a/*"))], code=0)
     statuses = [urllib3.request("GET", f"{new.endpoint}/{old_bucket}/secret/key", headers=sent).status for sent in ({}, {"Referer": "http://b/"})]

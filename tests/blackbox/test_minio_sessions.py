@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 from botocore.auth import SigV4Auth
 
+from minio_policies.store import Store
 from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.signed import send
 from test_identities import Identity, allow, code, policy, trust
@@ -122,6 +123,15 @@ def test_a_fixed_policy_applies_to_every_valid_token(make_server, provider):
         assert login(server, token, RoleArn="arn:minio:iam:::role/any") is False
     for token in [provider.token(aud="account", azp="other"), provider.token(nbf=now + 600), provider.token({"alg": "RS512"})]:
         assert login(server, token) == "InvalidIdentityToken"
+
+
+def test_a_minio_policy_sees_the_claims(make_server, provider):
+    server = start(make_server, provider)
+    own = allow("s3:*", "arn:aws:s3:::${jwt:preferred_username}-*", Condition={"ForAnyValue:StringEquals": {"jwt:groups": "staff"}})
+    assert Store(server.host).accepts_policy("own", json.loads(policy(own)))
+    many = [f"group-{number}" for number in range(50)]
+    for name, groups, expected in [("b", [*many, "staff"], True), ("b", many, False), ("c", ["staff"], False), ("*", ["staff"], False)]:
+        assert login(server, provider.token(policy="own", preferred_username=name, groups=groups)) is expected
 
 
 def test_userinfo_supplies_the_claims_that_a_token_lacks(make_server, provider):

@@ -202,6 +202,26 @@ def test_only_the_root_user_makes_offered_settings_take_effect(sites):
     assert promote(there, bucket)["policy"]["applied"] and visit(there, f"{bucket}/open") == 200
 
 
+def test_a_policy_keeps_minios_dialect_in_a_replica_a_restored_copy_and_a_snapshot(sites):
+    here, there = sites
+    bucket = here.bucket({"open": b"1", "private": b"2"}, is_versioned=True)
+    publish(here, bucket)
+    marked = json.loads(here.s3.get_bucket_policy(Bucket=bucket)["Policy"]) | {"Dialect": "MinIO"}
+    here.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps(marked))
+    here.run("snapshot", "create", bucket, "--name", "then")
+    here.s3.get_object(Bucket=f"{bucket}--at-then", Key="private")
+    here.run("backup", "run", "vault", bucket)
+    here.run("backup", "restore", "vault", bucket, "--endpoint", there.server.endpoint)
+    copy = f"{bucket}-copy"
+    here.run("replicate", bucket, "tokyo", "--to", copy)
+    here.wait(bucket)
+    there.s3.get_object(Bucket=copy, Key="private")
+    promote(there, copy)
+    for name in (bucket, copy):
+        assert (visit(there, f"{name}/open"), visit(there, f"{name}/private")) == (200, 403)
+        there.s3.get_object(Bucket=name, Key="private")
+
+
 def test_an_emptied_bucket_is_restored_whatever_its_settings(sites):
     here, _ = sites
     objects = {"large": body(5000)}

@@ -16,6 +16,8 @@ from botocore.exceptions import ClientError
 from playwright.sync_api import expect
 
 from browser import JAVASCRIPT, client
+from minio_exports import policy, statement
+from minio_policies.store import Store
 from stonecrop import binary, free_port, is_free, wait_until
 
 HTTP = urllib3.PoolManager(retries=False)
@@ -185,6 +187,15 @@ def test_ldap_groups_do_not_depend_on_how_the_name_is_typed(make_server, slapd, 
     exact = ["--ldap-group-filter", "(&(cn=lab)(description:caseExactMatch:=%s))"]
     server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", [*lookup, *exact])
     assert [len(by_password(server, name)) for name in ("ann", "Ann", "loner")] == [3, 3, 1]
+
+
+def test_a_minio_policy_sees_the_ldap_user(make_server, slapd):
+    server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", BY_SEARCH)
+    member = {"StringEquals": {"ldap:user": "cn=ann,o=test", "ldap:groups": "cn=lab,o=test"}}
+    assert Store(server.host).accepts_policy("lab", policy(statement("Allow", "s3:*", "of-${ldap:username}/*", Condition=member)))
+    s3 = client(server, "s3", *by_password(server, "ANN"))
+    s3.create_bucket(Bucket="of-ann")
+    pytest.raises(ClientError, s3.create_bucket, Bucket="of-bob").match("AccessDenied")
 
 
 # Linux leads 0.0.0.0 to loopback, while the server takes it for another machine and uses StartTLS.

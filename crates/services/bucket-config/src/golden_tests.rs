@@ -10,8 +10,7 @@ use super::*;
 
 const GRANTS: &str = "<Grant><Grantee><ID>1</ID></Grantee><Permission>READ</Permission></Grant>\
     <Grant><Grantee><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee><Permission>WRITE</Permission></Grant>";
-const MINIO_POLICY: &str = r#"{"Dialect":"MinIO","Version":"2012-10-17","Statement":[
-{"Effect":"Deny","Principal":{"AWS":["*"]},"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::*"]}]}"#;
+const MINIO_POLICY: &str = r#"{"Dialect":"MinIO","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::bucket/*"}]}"#;
 const POLICY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::bucket/*"}]}"#;
 pub(crate) const INVENTORIES: &str = "<Inventories><InventoryConfiguration><Id>all</Id><IsEnabled>true</IsEnabled>\
     <Destination><S3BucketDestination><AccountId>123456789012</AccountId><Bucket>arn:aws:s3:::reports</Bucket>\

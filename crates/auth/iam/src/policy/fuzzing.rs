@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use serde_json::{Value as Json, json};
 
+use super::minio::template;
 use super::{Pattern, Policy, PolicyError, PolicyLimit, Resource};
 use crate::condition::{ConditionKey, Context, NoContext, Value, Values};
 use crate::{
@@ -47,6 +48,7 @@ impl Context for Rich {
 enum Home {
     Bucket,
     Identity,
+    MinioIdentity,
     Role,
 }
 
@@ -55,6 +57,7 @@ impl Home {
         match self {
             Self::Bucket => Policy::of_bucket(text, "photos"),
             Self::Identity => Policy::of_identity(text, PolicyLimit::InRole),
+            Self::MinioIdentity => Policy::of_minio(text),
             Self::Role => Policy::of_role(text),
         }
     }
@@ -79,7 +82,7 @@ impl Home {
             block: PublicAccessBlock::default(),
         };
         match self {
-            Self::Identity => {
+            Self::Identity | Self::MinioIdentity => {
                 evaluate(&request, &IdentityPolicies { granted: &granted, ..IdentityPolicies::default() }, None)
             }
             Self::Bucket | Self::Role => evaluate(&request, &IdentityPolicies::default(), Some(&of_resource)),
@@ -102,7 +105,7 @@ fn principals() -> [Principal; 3] {
 /// * A policy whose decision depends on object tags reports that it needs them.
 pub fn policy(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
-    for home in [Home::Bucket, Home::Identity, Home::Role] {
+    for home in [Home::Bucket, Home::Identity, Home::MinioIdentity, Home::Role] {
         if let Ok(policy) = home.parse(text) {
             check(home, &policy, text);
         }
@@ -120,7 +123,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
     };
     let reversed = with(statements.iter().rev().cloned().collect());
     let denied = with([statements.clone(), vec![denial(home)]].concat());
-    let lenient = with(statements.into_iter().filter(|statement| statement["Effect"] == "Allow").collect());
+    let lenient = with(statements.into_iter().filter(|statement| statement["Effect"] != "Deny").collect());
     let contexts: [&dyn Context; 3] = [&NoContext, &Rich { tag: None }, &Rich { tag: Some("blue") }];
     for principal in &principals() {
         for query in QUERIES {
@@ -130,10 +133,11 @@ fn check(home: Home, policy: &Policy, text: &str) {
                 assert_eq!(allows(reversed), allowed, "statement order changed the decision: {query:?} {text}");
             }
             let reached = match (home, query) {
+                (Home::Bucket, _) if policy.is_minio() && !principal.is_anonymous() => false,
                 (Home::Bucket, (action, Resource::S3(_))) => !principal.is_root() || action != Action::PutBucketPolicy,
                 (Home::Role, (_, resource)) => matches!(resource, Resource::Arn(_)),
                 (Home::Bucket, _) => false,
-                (Home::Identity, _) => true,
+                (Home::Identity | Home::MinioIdentity, _) => true,
             };
             if let Some(denied) = denied.as_ref().filter(|_| reached) {
                 assert_eq!(allows(denied), [false; 3], "everything is denied: {query:?} {text}");
@@ -144,7 +148,7 @@ fn check(home: Home, policy: &Policy, text: &str) {
             }
             // An anonymous caller never has an identity-based policy, so only the other policy types must count as
             // public.
-            let open = principal.is_anonymous() && !matches!(home, Home::Identity) && allowed[0];
+            let open = principal.is_anonymous() && !matches!(home, Home::Identity | Home::MinioIdentity) && allowed[0];
             assert!(!open || policy.is_public(), "not public: {query:?} {text}");
             let of_object = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
             assert!(allowed[1] == allowed[2] || policy.needs(query.0, of_object), "needs tags: {query:?} {text}");
@@ -159,7 +163,7 @@ fn denial(home: Home) -> Json {
             "Effect": "Deny", "Principal": "*", "Action": "*",
             "Resource": ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"],
         }),
-        Home::Identity => json!({"Effect": "Deny", "Action": "*", "Resource": "*"}),
+        Home::Identity | Home::MinioIdentity => json!({"Effect": "Deny", "Action": "*", "Resource": "*"}),
         Home::Role => json!({"Effect": "Deny", "Principal": "*", "Action": "sts:*"}),
     }
 }
@@ -173,6 +177,9 @@ pub fn pattern(input: &[u8]) {
     };
     let expected = matches(pattern, text);
     assert_eq!(Pattern::glob(pattern).matches(text, &NoContext), expected, "{pattern:?} {text:?}");
+    if text.is_ascii() {
+        assert_eq!(template::matches(&template::encode(pattern), text), expected, "{pattern:?} {text:?}");
+    }
     if !pattern.contains("${") {
         assert_eq!(Pattern::glob_with_variables(pattern).matches(text, &NoContext), expected, "{pattern:?} {text:?}");
     }

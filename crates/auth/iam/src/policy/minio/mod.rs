@@ -8,7 +8,7 @@ mod action;
 mod condition;
 mod key;
 mod parse;
-mod template;
+pub(super) mod template;
 
 pub use key::jwt_claims;
 

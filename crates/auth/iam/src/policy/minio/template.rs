@@ -78,7 +78,7 @@ impl Template {
 }
 
 /// Encodes the wildcards of `text` for [`matches()`].
-pub(super) fn encode(text: &str) -> Vec<u8> {
+pub(crate) fn encode(text: &str) -> Vec<u8> {
     let encode = |byte| match byte {
         b'*' => ANY,
         b'?' => ONE,
@@ -89,7 +89,7 @@ pub(super) fn encode(text: &str) -> Vec<u8> {
 
 /// Returns whether `text` matches the encoded `pattern`. Backtracks only to the last `*`, so the time is bounded by
 /// the product of the two lengths.
-pub(super) fn matches(mut pattern: &[u8], text: &str) -> bool {
+pub(crate) fn matches(mut pattern: &[u8], text: &str) -> bool {
     let mut text = text.as_bytes();
     let mut retry: Option<(&[u8], &[u8])> = None;
     loop {

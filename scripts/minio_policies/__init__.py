@@ -1,0 +1,1 @@
+"""The differential test of MinIO's policy dialect. See scripts/compare-policies."""
