@@ -7,6 +7,9 @@ use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
 
+/// The feature level from which a bucket policy can be in MinIO's dialect.
+const MINIO_LEVEL: FeatureLevel = 7;
+
 /// A bucket policy and its source text, which a GET returns verbatim, in UTF-8.
 #[derive(Debug, PartialEq)]
 pub struct BucketPolicy {
@@ -22,7 +25,7 @@ impl BucketPolicy {
 
     /// Returns the lowest feature level at which every node can parse the document.
     pub fn level(&self) -> FeatureLevel {
-        if self.policy.is_minio() { level::MINIO_DIALECT } else { level::FIRST }
+        if self.policy.is_minio() { MINIO_LEVEL } else { level::FIRST }
     }
 }
 

@@ -74,9 +74,6 @@ pub const PAIRS: FeatureLevel = 6;
 /// The feature level that introduces pools, storage classes, transitions, compression and tiers.
 pub const CLASSES: FeatureLevel = 7;
 
-/// The feature level from which a bucket policy can be in MinIO's dialect.
-pub const MINIO_DIALECT: FeatureLevel = 7;
-
 /// The feature level that introduces bundles of small objects.
 pub const BUNDLES: FeatureLevel = 7;
 
