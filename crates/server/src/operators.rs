@@ -88,5 +88,6 @@ pub(crate) fn routes(frontend: &Arc<Frontend>, state: AdminState) -> Router {
     let commands = s3::signed(frontend.clone(), admin::command_routes(state.clone()));
     let refuse = |error: &s3::Error| admin::refuse(error.code().status(), error.code().as_str(), error.message());
     let routes = s3::signed_whole(frontend.clone(), admin::api_routes(state), refuse).merge(commands);
+    let routes = s3::with_conditions(frontend.clone(), routes);
     s3::observed(frontend.clone(), routes).merge(s3::iam_router(frontend.clone()))
 }

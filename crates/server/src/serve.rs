@@ -226,9 +226,10 @@ async fn run_node(
         credentials: credentials_file.clone(),
     };
     let access = if config.observers.has_public_metrics { MetricsAccess::Public } else { MetricsAccess::Token };
-    let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access).merge(commands);
-    let pages =
-        admin::minio_routes(env.clone(), metrics, state.clone(), access).merge(admin::health_routes(&stack.store));
+    let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access);
+    let admin = s3::with_conditions(frontend.clone(), admin).merge(commands);
+    let pages = s3::with_conditions(frontend.clone(), admin::minio_routes(env.clone(), metrics, state.clone(), access))
+        .merge(admin::health_routes(&stack.store));
     let router = s3::router(frontend.clone()).merge(pages);
 
     announce(

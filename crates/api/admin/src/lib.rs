@@ -9,14 +9,15 @@
 //! per route. `report` and `class_report` convert the reports of the cluster and the store to API types.
 //! [`command_routes`] expose the same handlers to the command line of an earlier release.
 //!
-//! Invariant: this crate does not handle S3's XML. It does not authorize requests, except for access to bucket names in
-//! metrics.
+//! Invariant: this crate does not handle S3's XML. It does not verify request signatures. Every signed route declares a
+//! `permission`, which is checked before its handler runs.
 
 mod api;
 mod class_report;
 mod health;
 mod local;
 mod metrics;
+mod permission;
 mod refused;
 mod report;
 mod v1;

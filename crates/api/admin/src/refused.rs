@@ -24,6 +24,10 @@ impl Refused {
         Self { status, refusal: Refusal { code, message: message.into() } }
     }
 
+    pub(crate) fn denied(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::FORBIDDEN, "AccessDenied".to_owned().into(), message)
+    }
+
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, Code::InvalidRequest, message)
     }

@@ -14,44 +14,58 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
+use iam::Action;
 use serde_json::{Value, json};
 
 use crate::api::{AdminState, ApiResult, Sent, accounts, buckets, cluster, disks, nodes, work};
+use crate::permission::Permission::{AnyOf, Root};
 use crate::refused::Refused;
 
 /// The URL path segment that stands for a quota limit that is not set.
 const UNBOUNDED: &str = "none";
 
-/// Returns the routes below `/admin/v1`. The caller must add authorization.
+/// Returns the routes below `/admin/v1`. The caller must authenticate requests, as for [`crate::api_routes`].
 pub fn command_routes(state: AdminState) -> Router {
-    Router::new()
-        .route("/admin/v1/info", get(cluster::overview))
-        .route("/admin/v1/token", post(cluster::create_join_token))
-        .route("/admin/v1/accounts", get(accounts::list_accounts))
-        .route("/admin/v1/account/{name}/create", post(create_account))
-        .route("/admin/v1/account/{name}/create/{email}", post(create_account_with_email))
-        .route("/admin/v1/account/{name}/remove", post(accounts::remove_account))
-        .route("/admin/v1/disk/{disk}/{command}", post(disk))
-        .route("/admin/v1/node/{node}/add-disk/{directory}", post(add_disk))
-        .route("/admin/v1/node/{node}/{command}", post(node))
-        .route("/admin/v1/node/{node}/safe-to-stop", get(nodes::safe_to_stop))
-        .route("/admin/v1/bucket/{bucket}/quota", get(buckets::bucket_quota))
-        .route("/admin/v1/bucket/{bucket}/quota/{bytes}/{objects}", post(set_quota))
-        .route("/admin/v1/table", get(cluster::table))
-        .route("/admin/v1/upgrade", get(cluster::upgrade))
-        .route("/admin/v1/upgrade/finish", post(cluster::finish_upgrade))
-        .route("/admin/v1/heal", get(work::heal_status))
-        .route("/admin/v1/heal/{command}", post(order_heal))
-        .route("/admin/v1/rebalance", get(work::rebalance_status))
-        .route("/admin/v1/rebalance/{command}", post(order_rebalance))
-        .route("/admin/v1/scrub", get(scrub))
-        .route("/admin/v1/scrub/{command}", post(order_scrub))
+    let table = [
+        ("/admin/v1/info", get(cluster::overview), AnyOf(&[Action::AdminServerInfo])),
+        ("/admin/v1/token", post(cluster::create_join_token), Root),
+        ("/admin/v1/accounts", get(accounts::list_accounts), AnyOf(&[Action::AdminConfigUpdate])),
+        ("/admin/v1/account/{name}/create", post(create_account), AnyOf(&[Action::AdminConfigUpdate])),
+        (
+            "/admin/v1/account/{name}/create/{email}",
+            post(create_account_with_email),
+            AnyOf(&[Action::AdminConfigUpdate]),
+        ),
+        ("/admin/v1/account/{name}/remove", post(accounts::remove_account), AnyOf(&[Action::AdminConfigUpdate])),
+        ("/admin/v1/disk/{disk}/{command}", post(disk), AnyOf(&[Action::AdminDecommission])),
+        ("/admin/v1/node/{node}/add-disk/{directory}", post(add_disk), AnyOf(&[Action::AdminConfigUpdate])),
+        ("/admin/v1/node/{node}/{command}", post(node), AnyOf(&[Action::AdminDecommission])),
+        ("/admin/v1/node/{node}/safe-to-stop", get(nodes::safe_to_stop), AnyOf(&[Action::AdminServerInfo])),
+        ("/admin/v1/bucket/{bucket}/quota", get(buckets::bucket_quota), AnyOf(&[Action::AdminGetBucketQuota])),
+        ("/admin/v1/bucket/{bucket}/quota/{bytes}/{objects}", post(set_quota), AnyOf(&[Action::AdminSetBucketQuota])),
+        ("/admin/v1/table", get(cluster::table), AnyOf(&[Action::AdminServerInfo, Action::AdminStorageInfo])),
+        ("/admin/v1/upgrade", get(cluster::upgrade), AnyOf(&[Action::AdminServerInfo, Action::AdminServerUpdate])),
+        ("/admin/v1/upgrade/finish", post(cluster::finish_upgrade), AnyOf(&[Action::AdminServerUpdate])),
+        ("/admin/v1/heal", get(work::heal_status), AnyOf(&[Action::AdminServerInfo, Action::AdminHeal])),
+        ("/admin/v1/heal/{command}", post(order_heal), AnyOf(&[Action::AdminHeal])),
+        ("/admin/v1/rebalance", get(work::rebalance_status), AnyOf(&[Action::AdminServerInfo, Action::AdminRebalance])),
+        ("/admin/v1/rebalance/{command}", post(order_rebalance), AnyOf(&[Action::AdminRebalance])),
+        ("/admin/v1/scrub", get(scrub), AnyOf(&[Action::AdminServerInfo, Action::AdminHeal])),
+        ("/admin/v1/scrub/{command}", post(order_scrub), AnyOf(&[Action::AdminHeal])),
+    ];
+    table
+        .into_iter()
+        .fold(Router::new(), |router, (path, route, needed)| router.route(path, needed.guard(route)))
         .layer(map_response(without_code))
         .with_state(state)
 }
 
 async fn without_code(mut response: Response) -> Response {
     match response.extensions_mut().remove::<Refusal>() {
+        // Scripts look for the code of this error in the output of the command line.
+        Some(refusal) if response.status() == StatusCode::FORBIDDEN => {
+            (response.status(), format!("AccessDenied: {}\n", refusal.message)).into_response()
+        }
         Some(refusal) => (response.status(), Json(json!({ "error": refusal.message }))).into_response(),
         None => response,
     }

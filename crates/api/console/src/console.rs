@@ -99,7 +99,10 @@ async fn route(request: &mut PageRequest, body: Body) -> Result<Response> {
         ("GET" | "HEAD", "login") => Ok(login::show(request)),
         ("GET", "oidc") => login::oidc::begin(request).await,
         ("GET", "oidc/callback") => login::oidc::finish(request).await,
-        ("GET" | "HEAD", _) => pages::show(request).await,
+        ("GET" | "HEAD", _) => {
+            request.load_permissions().await?;
+            pages::show(request).await
+        }
         ("PUT", "upload") => {
             guard::check_change(request, &request.session()?.token)?;
             pages::upload::put(request, body).await
@@ -108,12 +111,13 @@ async fn route(request: &mut PageRequest, body: Body) -> Result<Response> {
     }
 }
 
-async fn post(request: &PageRequest) -> Result<Response> {
+async fn post(request: &mut PageRequest) -> Result<Response> {
     match request.page() {
         "login" => login::submit(request).await,
         "terminal/grant" => login::terminal::collect(request),
         _ => {
             guard::check_change(request, &request.session()?.token)?;
+            request.load_permissions().await?;
             pages::act(request).await
         }
     }

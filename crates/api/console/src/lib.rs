@@ -20,6 +20,7 @@ mod guard;
 mod login;
 mod page_request;
 mod pages;
+mod permissions;
 mod session;
 mod view;
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use admin_wire::permissions::Permissions;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::header::LOCATION;
@@ -23,11 +24,20 @@ pub(crate) struct PageRequest {
     pub(crate) query: Query,
     pub(crate) form: Query,
     pub(crate) session: Option<Arc<Session>>,
+    pub(crate) permissions: Permissions,
 }
 
 impl PageRequest {
     pub(crate) fn new(console: Arc<Console>, browser: Browser, head: Parts) -> Self {
-        Self { console, browser, head, query: Query::default(), form: Query::default(), session: None }
+        Self {
+            console,
+            browser,
+            head,
+            query: Query::default(),
+            form: Query::default(),
+            session: None,
+            permissions: Permissions::default(),
+        }
     }
 
     /// Returns the part of the request path after `/console/`.
@@ -75,10 +85,6 @@ impl PageRequest {
 
     pub(crate) fn session(&self) -> Result<&Session> {
         self.session.as_deref().ok_or_else(|| Failure::new(StatusCode::UNAUTHORIZED, "Log in first."))
-    }
-
-    pub(crate) fn is_operator(&self) -> bool {
-        self.session.as_ref().is_some_and(|session| session.is_operator)
     }
 
     /// Returns an API client with the user's credentials.

@@ -21,8 +21,6 @@ pub(crate) struct Session {
     pub(crate) arn: String,
     /// The user's display name.
     pub(crate) name: String,
-    /// Whether the menu offers the pages of the admin API.
-    pub(crate) is_operator: bool,
     /// The CSRF token that every state-changing request must carry.
     pub(crate) token: String,
     /// The message about the last change, shown on the next page.
@@ -86,7 +84,7 @@ mod tests {
     fn of(user: &str) -> Session {
         let keys = Keys { access_key: String::new(), secret_key: String::new(), session_token: None };
         let (arn, name) = (user.to_owned(), user.to_owned());
-        Session { keys, arn, name, is_operator: false, token: String::new(), notice: Mutex::default() }
+        Session { keys, arn, name, token: String::new(), notice: Mutex::default() }
     }
 
     proptest! {

@@ -9,10 +9,11 @@ use http::HeaderMap;
 use http::header::{REFERER, USER_AGENT};
 use https::ClientCertificate;
 use iam::condition::{ConditionKey, Context, Value, Values};
-use iam::{AccessRequest, Account, Action, Decision, IdentityPolicies, Principal, Resource, evaluate};
+use iam::{AccessRequest, Account, Action, Decision, Denied, IdentityPolicies, Principal, Resource, evaluate};
 use identity::{Directory, EffectivePolicies, KeyHolder, Known};
 
 use crate::IamApi;
+use crate::admin_grant::AdminGrant;
 use crate::error::{CallError, Result};
 use crate::parameters::Parameters;
 
@@ -125,17 +126,12 @@ impl Call<'_> {
         if matches!(subject, Subject::Oneself | Subject::RoleToTake) {
             return Ok(());
         }
-        let temporary = self.known.as_ref().is_some_and(|known| known.is_temporary() && !known.is_external());
-        if temporary && !self.caller.principal.is_assumed_role() {
-            // AWS also denies IAM actions to a user's temporary credentials, unless the session was authenticated with
-            // MFA.
-            return Err(CallError::denied("Temporary credentials of a user cannot read or modify IAM identities."));
-        }
         let (resource, tags) = self.resource(subject).await?;
         self.check(action, &resource, &tags)
     }
 
-    /// Checks that the caller's policies allow `action` on `resource`, whose tags are `tags`.
+    /// Checks that the caller's policies allow `action` on `resource`, whose tags are `tags`. An [`AdminGrant`] can
+    /// replace a missing `Allow`, but does not override a `Deny`.
     ///
     /// # Errors
     ///
@@ -144,10 +140,40 @@ impl Call<'_> {
         let principal = &self.caller.principal;
         let context = self.context(tags);
         let request = AccessRequest { principal, action, resource: Resource::Arn(resource), context: &context };
-        match evaluate(&request, &self.caller.policies(), None) {
-            Decision::Allowed(_) => Ok(()),
-            Decision::Denied(denied) => Err(self.denied(action, resource, &denied.explain(action))),
+        let reason = match (evaluate(&request, &self.caller.policies(), None), self.credential_limit(action)) {
+            (Decision::Allowed(_), None) => return Ok(()),
+            (Decision::Denied(denied @ Denied::Explicitly { .. }), _) => {
+                return Err(self.denied(action, resource, &denied.explain(action)));
+            }
+            (_, Some(limit)) => limit.to_owned(),
+            (Decision::Denied(denied), None) => denied.explain(action),
+        };
+        match AdminGrant::of(self) {
+            Some(grant) if grant.is_held(self) => Ok(()),
+            Some(grant) if self.caller.account == Account::root() => {
+                Err(self.denied(action, resource, &format!("{reason}, and the caller lacks {grant}")))
+            }
+            _ => Err(self.denied(action, resource, &reason)),
         }
+    }
+
+    /// Returns the reason why no `iam:` permission is sufficient for `action` with the caller's credentials, if any.
+    fn credential_limit(&self, action: Action) -> Option<&'static str> {
+        let known = self.known.as_ref()?;
+        if known.is_temporary() && !known.is_external() && !self.caller.principal.is_assumed_role() {
+            // AWS also denies IAM actions to a user's temporary credentials, unless the session was authenticated with
+            // MFA.
+            return Some("because iam: permissions do not apply to the temporary credentials of a user");
+        }
+        // Otherwise a key whose policy allows `*` with some exceptions could create an identity without them.
+        let reads = ["iam:Get", "iam:List"].iter().any(|prefix| action.name().starts_with(prefix));
+        (self.has_key_policy() && !reads)
+            .then_some("because iam: permissions are read-only for an access key with its own policy")
+    }
+
+    /// Returns whether the request is signed with a long-term access key that has its own policy.
+    pub(crate) fn has_key_policy(&self) -> bool {
+        self.known.as_ref().is_some_and(|known| known.is_restricted() && !known.is_temporary())
     }
 
     /// Logs a denial and returns its `AccessDenied` error.

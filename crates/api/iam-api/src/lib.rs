@@ -14,6 +14,7 @@ mod absent;
 mod access_key;
 mod account;
 mod actions;
+mod admin_grant;
 mod api;
 mod attachment;
 mod attributes;

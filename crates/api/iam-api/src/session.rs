@@ -42,6 +42,7 @@ pub(crate) async fn get_caller_identity(call: &Call<'_>, document: &mut Writer) 
 /// Handles GetSessionToken, which requires long-term credentials.
 pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     refuse_second_factor(call)?;
+    refuse_key_policy(call)?;
     let known = call.known.as_ref().ok_or_else(CallError::unsigned)?;
     if known.is_temporary() {
         return Err(CallError::denied("Cannot call GetSessionToken with session credentials"));
@@ -62,6 +63,7 @@ pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) ->
 /// permission from its own policies.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     refuse_second_factor(call)?;
+    refuse_key_policy(call)?;
     call.parameters.refuse(&["ProvidedContexts"])?;
     let parameters = &call.parameters;
     let Some(arn) = role_arn(call) else { return assume_own_identity(call, document).await };
@@ -151,6 +153,14 @@ pub(crate) fn token_size_min(call: &Call<'_>) -> Result<usize> {
     let size = call.parameters.number("MinimumSessionTokenSize")?.unwrap_or(0);
     let size = usize::try_from(size).ok().filter(|size| *size <= TOKEN_SIZE_MIN_MAX);
     size.ok_or_else(|| CallError::validation("MinimumSessionTokenSize must not exceed 4096"))
+}
+
+/// Rejects an access key that has its own policy, because that policy would not limit the session.
+fn refuse_key_policy(call: &Call<'_>) -> Result<()> {
+    if call.has_key_policy() {
+        return Err(CallError::denied("An access key with its own policy cannot request temporary credentials."));
+    }
+    Ok(())
 }
 
 /// Rejects MFA parameters, because there are no MFA devices to verify a code against.

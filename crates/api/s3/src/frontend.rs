@@ -380,12 +380,12 @@ impl Frontend {
         Ok(known.unwrap_or_else(|| Account::nameless(canonical_id)))
     }
 
-    /// Checks that the root user of the root account signed the request. Returns the protection of its body.
+    /// Verifies the signature of a request. Returns the signer and the protection of the body.
     ///
     /// # Errors
     ///
-    /// The errors of signature verification; `AccessDenied` for any other caller.
-    pub(crate) async fn check_signature(&self, head: &Parts) -> Result<Payload> {
+    /// The errors of signature verification; `AccessDenied` for an unsigned request.
+    pub(crate) async fn check_signature(&self, head: &Parts) -> Result<(Arc<Known>, Payload)> {
         check_head(head)?;
         let mut head = head.clone();
         Remote::find(head.extensions.get().copied(), &mut head, &self.config.trusted_proxies)?;
@@ -394,11 +394,7 @@ impl Frontend {
         if let Some((signer, signature)) = head.extensions.get::<Signer>().zip(signature.as_ref()) {
             signer.set(&signature.known.credential.access_key);
         }
-        let is_operator = |known: &Known| {
-            known.principal.is_root() && known.credential.account == Account::root() && !known.is_restricted()
-        };
-        let by_operator = signature.is_some_and(|signature| is_operator(&signature.known));
-        if by_operator { Ok(payload) } else { Err(ErrorCode::AccessDenied.into()) }
+        Ok((signature.ok_or(ErrorCode::AccessDenied)?.known, payload))
     }
 
     /// Wraps the body of a request for decoding and verification. `received` counts its bytes.

@@ -68,5 +68,5 @@ pub use observer::{LoggedObject, ObservedRequest, Observer, RedactedHead};
 pub use operation::extension::key_usage::key_usage_page;
 pub use remote::{Peer, Remote, TlsSession};
 pub use serve::{router, serve};
-pub use signed::{observed, signed, signed_whole};
+pub use signed::{observed, signed, signed_whole, with_conditions};
 pub use trace::{RequestTrace, TracePage, TracedRequest};

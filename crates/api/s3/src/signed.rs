@@ -12,7 +12,9 @@ use bytes::Bytes;
 use http::Request;
 use http::request::Parts;
 use iam::AccessKey;
+use iam::condition::Context;
 
+use crate::admin_context::AdminContext;
 use crate::auth::Payload;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::{Frontend, new_request_id};
@@ -23,13 +25,16 @@ use crate::trace::TracedRequest;
 /// The maximum size of a signed request body on the routes of other services, such as the admin API, in bytes.
 const BODY_SIZE_MAX: usize = 16 * 1024;
 
-/// Requires requests to `routes` to be signed by the root user, like S3 requests (SigV4, service `s3`). Only the
-/// request head is verified, not the body.
+/// Requires requests to `routes` to be signed like S3 requests (SigV4, service `s3`). Only the request head is
+/// verified, not the body. The routes must authorize the signer, which is the request extension `Arc<Known>`.
 pub fn signed(frontend: Arc<Frontend>, routes: Router) -> Router {
     async fn check(State(frontend): State<Arc<Frontend>>, request: Request<Body>, next: Next) -> Response {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
         match frontend.check_signature(&head).await {
-            Ok(_) => next.run(Request::from_parts(head, body)).await,
+            Ok((known, _)) => {
+                head.extensions.insert(known);
+                next.run(Request::from_parts(head, body)).await
+            }
             Err(error) => (error.code().status(), format!("{:?}\n", error.code())).into_response(),
         }
     }
@@ -42,8 +47,8 @@ pub fn signed_whole(frontend: Arc<Frontend>, routes: Router, refuse: fn(&Error) 
     let check = move |request: Request<Body>, next: Next| {
         let frontend = frontend.clone();
         async move {
-            let (head, body) = request.into_parts();
-            match read_signed(&frontend, &head, body).await {
+            let (mut head, body) = request.into_parts();
+            match read_signed(&frontend, &mut head, body).await {
                 Ok(body) => next.run(Request::from_parts(head, body.into())).await,
                 Err(error) => refuse(&error),
             }
@@ -53,8 +58,9 @@ pub fn signed_whole(frontend: Arc<Frontend>, routes: Router, refuse: fn(&Error) 
 }
 
 /// Reads the body of a request and verifies that the signature covers both head and body.
-async fn read_signed(frontend: &Frontend, head: &Parts, body: Body) -> Result<Bytes> {
-    let payload = frontend.check_signature(head).await?;
+async fn read_signed(frontend: &Frontend, head: &mut Parts, body: Body) -> Result<Bytes> {
+    let (known, payload) = frontend.check_signature(head).await?;
+    head.extensions.insert(known);
     if !matches!(payload, Payload::Sha256(_)) {
         let message = "x-amz-content-sha256 must be the SHA-256 of the body";
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
@@ -62,6 +68,20 @@ async fn read_signed(frontend: &Frontend, head: &Parts, body: Body) -> Result<By
     let mut body = frontend.body(body, payload, &head.headers, Arc::default())?;
     let whole = body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
     Ok(Bytes::copy_from_slice(&whole))
+}
+
+/// Gives requests to `routes` their policy condition context, as the extension `Arc<dyn Context + Send + Sync>`. A
+/// request with invalid proxy headers gets none.
+pub fn with_conditions(frontend: Arc<Frontend>, routes: Router) -> Router {
+    async fn describe(State(frontend): State<Arc<Frontend>>, request: Request<Body>, next: Next) -> Response {
+        let (mut head, body) = request.into_parts();
+        if let Ok(remote) = frontend.remote(&mut head.clone()) {
+            let context: Arc<dyn Context + Send + Sync> = Arc::new(AdminContext::new(&frontend, &head, remote));
+            head.extensions.insert(context);
+        }
+        next.run(Request::from_parts(head, body)).await
+    }
+    routes.route_layer(from_fn_with_state(frontend, describe))
 }
 
 /// Reports the requests to the signed `routes` to the observers of `frontend`, as the operation `Admin`.

@@ -13,6 +13,7 @@ use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult, Sent};
 use crate::class_report;
+use crate::permission::{Caller, Permission};
 use crate::refused::Refused;
 
 /// The query of a request that changes a storage class. Unknown parameters are rejected, because a misspelled `dry_run`
@@ -49,6 +50,8 @@ async fn list(state: &AdminState, freshness: Freshness) -> ApiResult<Classes> {
 }
 
 /// Defines a storage class or changes its settings. Existing data is rewritten in the background.
+///
+/// A request that sets a remote tier also requires admin:SetTier.
 #[utoipa::path(
     put,
     path = "/admin/v2/classes/{class}",
@@ -61,8 +64,12 @@ pub(crate) async fn set_class(
     State(state): State<AdminState>,
     Path(class): Path<String>,
     Query(options): Query<ChangeOptions>,
+    caller: Caller,
     Sent(new): Sent<NewClass>,
 ) -> ApiResult<ClassPlan> {
+    if new.tier.is_some() {
+        caller.require(Permission::AnyOf(&[iam::Action::AdminSetTier]))?;
+    }
     change(&state, &class, &class_request(new)?, options).await
 }
 

@@ -8,6 +8,8 @@ use axum::extract::State;
 use store::Freshness;
 
 use super::{AdminState, ApiResult, bundles};
+use crate::permission::Caller;
+use crate::refused::Refused;
 use crate::{class_report, metrics, report};
 
 /// The validity period of a join token.
@@ -49,10 +51,17 @@ pub(crate) async fn create_join_token(State(state): State<AdminState>) -> ApiRes
     Ok(Json(JoinToken { token }))
 }
 
-/// Creates a token for scraping metrics that contain bucket names. It is valid until the root secret is changed.
+/// Creates a token for scraping metrics that contain bucket names.
+///
+/// The root user's token is valid until the root secret is changed. Any other token is valid while the access key that
+/// requested it is valid and has the permission.
 #[utoipa::path(post, path = "/admin/v2/metrics-tokens", tag = "cluster", responses((status = 200, body = MetricsToken)))]
-pub(crate) async fn create_metrics_token(State(state): State<AdminState>) -> ApiResult<MetricsToken> {
-    Ok(Json(MetricsToken { token: metrics::metrics_token(&state.directory.root().credential) }))
+pub(crate) async fn create_metrics_token(State(state): State<AdminState>, caller: Caller) -> ApiResult<MetricsToken> {
+    let signer = if caller.is_root() { state.directory.root() } else { caller.known };
+    if signer.is_temporary() {
+        return Err(Refused::denied("a metrics token requires a long-term access key, not temporary credentials"));
+    }
+    Ok(Json(MetricsToken { token: metrics::metrics_token(&signer.credential) }))
 }
 
 /// Returns the placement table, which assigns the shards of each placement group to disks.

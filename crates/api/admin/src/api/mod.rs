@@ -12,6 +12,7 @@ pub(crate) mod cluster;
 pub(crate) mod disks;
 mod imports;
 pub(crate) mod nodes;
+mod permissions;
 pub(crate) mod root;
 mod sent;
 mod shadows;
@@ -31,6 +32,7 @@ use axum::routing::any;
 use axum::{Json, Router};
 use futures_util::future::BoxFuture;
 use http::StatusCode;
+use iam::Action;
 use identity::Directory;
 use store::{Maintenance, Store};
 use utoipa::OpenApi;
@@ -38,6 +40,7 @@ use utoipa::openapi::{Content, Ref, RefOr, Response, ResponseBuilder};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::permission::Permission::{AnyOf, Root, Signature};
 use crate::refused::{Refused, in_json, name_missing};
 pub(crate) use sent::Sent;
 
@@ -81,7 +84,8 @@ pub(crate) type ApiResult<T> = Result<Json<T>, Refused>;
     info(
         title = "Stonecrop admin API",
         version = "2",
-        description = "Sign every request with the root key, using AWS Signature Version 4 (service `s3`). \
+        description = "Sign every request with AWS Signature Version 4 (service `s3`). Each operation states the \
+            permission that it requires. \
             `x-amz-content-sha256` must be the SHA-256 of the request body. Every node serves the same API. Later \
             releases may add fields to responses.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
@@ -90,63 +94,79 @@ pub(crate) type ApiResult<T> = Result<Json<T>, Refused>;
 )]
 struct Document;
 
-/// Returns the routes of the admin API together with their OpenAPI document.
+/// Returns the routes of the admin API, each with its permission, together with their OpenAPI document.
 fn documented() -> OpenApiRouter<AdminState> {
-    OpenApiRouter::with_openapi(Document::openapi())
-        .routes(routes!(cluster::overview))
-        .routes(routes!(cluster::create_join_token))
-        .routes(routes!(cluster::create_metrics_token))
-        .routes(routes!(cluster::table))
-        .routes(routes!(activity::activity))
-        .routes(routes!(activity::certificates))
-        .routes(routes!(cluster::upgrade))
-        .routes(routes!(cluster::finish_upgrade))
-        .routes(routes!(nodes::remove_node))
-        .routes(routes!(nodes::drain_node))
-        .routes(routes!(nodes::undrain_node))
-        .routes(routes!(nodes::safe_to_stop))
-        .routes(routes!(speed::own_node))
-        .routes(routes!(speed::measure_disk))
-        .routes(routes!(speed::measure_link))
-        .routes(routes!(disks::add_disk))
-        .routes(routes!(disks::remove_disk))
-        .routes(routes!(disks::drain_disk))
-        .routes(routes!(disks::undrain_disk))
-        .routes(routes!(disks::take_disk_offline))
-        .routes(routes!(disks::take_disk_online))
-        .routes(routes!(disks::label_disk))
-        .routes(routes!(classes::list_classes))
-        .routes(routes!(classes::set_class, classes::remove_class))
-        .routes(routes!(classes::count_pools))
-        .routes(routes!(classes::set_rewrite_rate))
-        .routes(routes!(classes::sweep_tier))
-        .routes(routes!(accounts::list_accounts, accounts::create_account))
-        .routes(routes!(accounts::remove_account))
-        .routes(routes!(root::rotate_root_secret))
-        .routes(routes!(buckets::list_buckets))
-        .routes(routes!(buckets::bucket_quota, buckets::set_bucket_quota))
-        .routes(routes!(shadows::shadow_status, shadows::begin_shadow, shadows::pace_shadow, shadows::abandon_shadow))
-        .routes(routes!(imports::import_identity))
-        .routes(routes!(work::heal_status))
-        .routes(routes!(work::lost_versions))
-        .routes(routes!(work::start_heal))
-        .routes(routes!(work::stop_heal))
-        .routes(routes!(work::reclaim))
-        .routes(routes!(bundles::convert))
-        .routes(routes!(work::held))
-        .routes(routes!(work::rebalance_status))
-        .routes(routes!(work::pause_rebalance))
-        .routes(routes!(work::resume_rebalance))
-        .routes(routes!(work::scrub_status))
-        .routes(routes!(work::start_scrub))
-        .routes(routes!(targets::notify_status))
-        .routes(routes!(targets::test_target))
-        .routes(routes!(targets::discard_events))
-        .routes(routes!(trace::trace))
+    let table = [
+        (routes!(cluster::overview), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(cluster::create_join_token), Root),
+        (routes!(cluster::create_metrics_token), AnyOf(&[Action::AdminPrometheus])),
+        (routes!(cluster::table), AnyOf(&[Action::AdminServerInfo, Action::AdminStorageInfo])),
+        (routes!(activity::activity), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(activity::certificates), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(cluster::upgrade), AnyOf(&[Action::AdminServerInfo, Action::AdminServerUpdate])),
+        (routes!(cluster::finish_upgrade), AnyOf(&[Action::AdminServerUpdate])),
+        (routes!(nodes::remove_node), AnyOf(&[Action::AdminDecommission])),
+        (routes!(nodes::drain_node), AnyOf(&[Action::AdminDecommission])),
+        (routes!(nodes::undrain_node), AnyOf(&[Action::AdminDecommission])),
+        (routes!(nodes::safe_to_stop), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(speed::own_node), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(speed::measure_disk), AnyOf(&[Action::AdminOBDInfo])),
+        (routes!(speed::measure_link), AnyOf(&[Action::AdminOBDInfo])),
+        (routes!(disks::add_disk), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(disks::remove_disk), AnyOf(&[Action::AdminDecommission])),
+        (routes!(disks::drain_disk), AnyOf(&[Action::AdminDecommission])),
+        (routes!(disks::undrain_disk), AnyOf(&[Action::AdminDecommission])),
+        (routes!(disks::take_disk_offline), AnyOf(&[Action::AdminDecommission])),
+        (routes!(disks::take_disk_online), AnyOf(&[Action::AdminDecommission])),
+        (routes!(disks::label_disk), AnyOf(&[Action::AdminConfigUpdate])),
+        (
+            routes!(classes::list_classes),
+            AnyOf(&[Action::AdminServerInfo, Action::AdminListTier, Action::AdminConfigUpdate]),
+        ),
+        (routes!(classes::set_class), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(classes::remove_class), AnyOf(&[Action::AdminConfigUpdate])),
+        (
+            routes!(classes::count_pools),
+            AnyOf(&[Action::AdminServerInfo, Action::AdminListTier, Action::AdminConfigUpdate]),
+        ),
+        (routes!(classes::set_rewrite_rate), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(classes::sweep_tier), AnyOf(&[Action::AdminSetTier])),
+        (routes!(accounts::list_accounts), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(accounts::create_account), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(accounts::remove_account), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(permissions::own_permissions), Signature),
+        (routes!(root::rotate_root_secret), Root),
+        (routes!(buckets::list_buckets), AnyOf(&[Action::AdminDataUsageInfo])),
+        (routes!(buckets::bucket_quota), AnyOf(&[Action::AdminGetBucketQuota])),
+        (routes!(buckets::set_bucket_quota), AnyOf(&[Action::AdminSetBucketQuota])),
+        (routes!(shadows::shadow_status), AnyOf(&[Action::AdminDescribeBatchJob])),
+        (routes!(shadows::begin_shadow), AnyOf(&[Action::AdminStartBatchJob])),
+        (routes!(shadows::pace_shadow), AnyOf(&[Action::AdminStartBatchJob])),
+        (routes!(shadows::abandon_shadow), AnyOf(&[Action::AdminCancelBatchJob])),
+        (routes!(imports::import_identity), AnyOf(&[Action::AdminImportIAM])),
+        (routes!(work::heal_status), AnyOf(&[Action::AdminServerInfo, Action::AdminHeal])),
+        (routes!(work::lost_versions), AnyOf(&[Action::AdminHeal])),
+        (routes!(work::start_heal), AnyOf(&[Action::AdminHeal])),
+        (routes!(work::stop_heal), AnyOf(&[Action::AdminHeal])),
+        (routes!(work::reclaim), AnyOf(&[Action::AdminHeal])),
+        (routes!(bundles::convert), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(work::held), AnyOf(&[Action::AdminDataUsageInfo])),
+        (routes!(work::rebalance_status), AnyOf(&[Action::AdminServerInfo, Action::AdminRebalance])),
+        (routes!(work::pause_rebalance), AnyOf(&[Action::AdminRebalance])),
+        (routes!(work::resume_rebalance), AnyOf(&[Action::AdminRebalance])),
+        (routes!(work::scrub_status), AnyOf(&[Action::AdminServerInfo, Action::AdminHeal])),
+        (routes!(work::start_scrub), AnyOf(&[Action::AdminHeal])),
+        (routes!(targets::notify_status), AnyOf(&[Action::AdminServerInfo, Action::AdminConfigUpdate])),
+        (routes!(targets::test_target), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(targets::discard_events), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(trace::trace), AnyOf(&[Action::AdminServerTrace])),
+    ];
+    let guarded = table.into_iter().map(|(route, needed)| permissions::guard(route, needed));
+    guarded.fold(OpenApiRouter::with_openapi(Document::openapi()), OpenApiRouter::routes)
 }
 
-/// Returns the routes of the admin API. The caller must add authorization and verify that the signature covers the
-/// body.
+/// Returns the routes of the admin API. The caller must verify a signature that covers the body, and must add the
+/// signer and the condition context to each request as extensions.
 pub fn api_routes(state: AdminState) -> Router {
     let (routes, _) = documented().split_for_parts();
     let no_such_route =

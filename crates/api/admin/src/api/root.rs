@@ -34,7 +34,7 @@ pub(crate) async fn rotate_root_secret(
     let secret = SecretKey::parse(&new.secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
     let Some(verified) = state.directory.verified_root_secret(&new.proof, &secret) else {
         let message = "the request has no valid proof of the current root secret: a session cannot rotate the secret";
-        return Err(Refused::new(StatusCode::FORBIDDEN, "AccessDenied".to_owned().into(), message));
+        return Err(Refused::denied(message));
     };
     let unavailable = |message: String| Refused::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);
     Ok(Json((state.rotate_root)(verified, secret).await.map_err(unavailable)?))

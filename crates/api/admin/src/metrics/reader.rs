@@ -1,7 +1,8 @@
 //! [`Readers`]: access control for metrics that contain bucket names.
 //!
 //! Scrapers cannot sign requests, so they present a bearer token in the format that MinIO uses. It is a JSON Web Token
-//! (RFC 7519), signed with HMAC-SHA-512 under the root secret. Its subject is the root access key.
+//! (RFC 7519), signed with HMAC-SHA-512 under a secret key. Its subject is the access key, whose permission
+//! `admin:Prometheus` is checked on each request.
 
 use std::sync::Arc;
 
@@ -9,12 +10,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::AUTHORIZATION;
 use http::{Extensions, HeaderMap};
-use iam::Credential;
+use iam::{Action, Credential};
 use identity::Directory;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 
 use crate::local::Local;
+use crate::permission::Caller;
 
 /// The issuer claim of metrics tokens, as in MinIO's tokens.
 const ISSUER: &str = "prometheus";
@@ -37,38 +39,43 @@ struct Claims {
     exp: Option<f64>,
 }
 
-/// Creates a bearer token for scraping metrics. It is valid until the root secret is changed.
-pub(crate) fn metrics_token(root: &Credential) -> String {
+/// Creates a bearer token for scraping metrics. It is valid until the secret of `signer` is changed.
+pub(crate) fn metrics_token(signer: &Credential) -> String {
     let encode = |part: Vec<u8>| URL_SAFE_NO_PAD.encode(part);
     let json = "headers and claims are plain values, which always encode";
     let header = Header { alg: "HS512".to_owned(), typ: Some("JWT".to_owned()) };
-    let claims = Claims { sub: root.access_key.as_str().to_owned(), iss: ISSUER.to_owned(), exp: None };
+    let claims = Claims { sub: signer.access_key.as_str().to_owned(), iss: ISSUER.to_owned(), exp: None };
     let signed = [serde_json::to_vec(&header).expect(json), serde_json::to_vec(&claims).expect(json)].map(encode);
     let signed = signed.join(".");
-    let signature = hmac::sign(&key(root), signed.as_bytes());
+    let signature = hmac::sign(&key(signer), signed.as_bytes());
     format!("{signed}.{}", encode(signature.as_ref().to_vec()))
 }
 
-fn key(root: &Credential) -> hmac::Key {
-    hmac::Key::new(hmac::HMAC_SHA512, root.secret_key.expose().as_bytes())
+fn key(signer: &Credential) -> hmac::Key {
+    hmac::Key::new(hmac::HMAC_SHA512, signer.secret_key.expose().as_bytes())
 }
 
-/// Returns whether `token` is a valid metrics token of the credential `root` at `now`, in seconds since the Unix epoch.
-fn is_valid(token: &str, root: &Credential, now: f64) -> bool {
+/// Returns whether `token` is a valid metrics token of `signer` at `now`, in seconds since the Unix epoch.
+fn is_valid(token: &str, signer: &Credential, now: f64) -> bool {
     let parts = || {
         let (signed, signature) = token.rsplit_once('.').filter(|_| token.len() <= TOKEN_SIZE_MAX)?;
         let (header, claims) = signed.split_once('.')?;
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
-        // The token's signature is verified before any of its content is parsed.
-        hmac::verify(&key(root), signed.as_bytes(), &decode(signature)?).ok()?;
+        hmac::verify(&key(signer), signed.as_bytes(), &decode(signature)?).ok()?;
         let header: Header = serde_json::from_slice(&decode(header)?).ok()?;
         let claims: Claims = serde_json::from_slice(&decode(claims)?).ok()?;
         Some((header, claims))
     };
     parts().is_some_and(|(header, claims)| {
         let is_current = claims.exp.is_none_or(|end| now < end);
-        header.alg == "HS512" && claims.iss == ISSUER && claims.sub == root.access_key.as_str() && is_current
+        header.alg == "HS512" && claims.iss == ISSUER && claims.sub == signer.access_key.as_str() && is_current
     })
+}
+
+/// Returns the access key that `token` claims to be signed with.
+fn subject(token: &str) -> Option<String> {
+    let claims = token.split('.').nth(1).filter(|_| token.len() <= TOKEN_SIZE_MAX)?;
+    Some(serde_json::from_slice::<Claims>(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?.sub)
 }
 
 /// Authorizes access to bucket names in metrics.
@@ -81,12 +88,21 @@ pub(super) struct Readers {
 
 impl Readers {
     /// Returns whether the sender of a request may see bucket names at `now`, in seconds since the Unix epoch.
-    pub(super) fn may_see_names(&self, headers: &HeaderMap, extensions: &Extensions, now: f64) -> bool {
+    pub(super) async fn may_see_names(&self, headers: &HeaderMap, extensions: &Extensions, now: f64) -> bool {
         let token = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         match token.and_then(|token| token.strip_prefix("Bearer ")) {
-            Some(token) => is_valid(token.trim(), &self.directory.root().credential, now),
+            Some(token) => self
+                .bearer(token.trim(), extensions, now)
+                .await
+                .is_some_and(|caller| caller.may(Action::AdminPrometheus)),
             None => self.local.as_ref().is_some_and(|local| local.is_local(headers, extensions)),
         }
+    }
+
+    /// Returns the owner of the access key that has signed `token`, if the token is valid.
+    async fn bearer(&self, token: &str, extensions: &Extensions, now: f64) -> Option<Caller> {
+        let known = self.directory.find(&subject(token)?, None).await.ok()?.known;
+        Caller::new(known, extensions).filter(|caller| is_valid(token, &caller.known.credential, now))
     }
 }
 

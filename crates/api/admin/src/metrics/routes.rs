@@ -82,11 +82,13 @@ fn minio_buckets() -> Router<Arc<Pages>> {
 async fn guard(State(pages): State<Arc<Pages>>, request: Request, next: Next) -> Response {
     #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
     let now = pages.observer.clock().now().0 as f64 / 1000.0;
-    if pages.readers.may_see_names(request.headers(), request.extensions(), now) {
-        return next.run(request).await;
+    let (head, body) = request.into_parts();
+    if pages.readers.may_see_names(&head.headers, &head.extensions, now).await {
+        return next.run(Request::from_parts(head, body)).await;
     }
     let reason = "these metrics require a token: create one with `stonecrop admin metrics-token`, and configure \
-                  Prometheus with `authorization: {credentials: TOKEN}`\n";
+                  Prometheus with `authorization: {credentials: TOKEN}`. The access key of the token needs the \
+                  permission admin:Prometheus\n";
     (StatusCode::FORBIDDEN, reason).into_response()
 }
 

@@ -6,13 +6,13 @@ pub(crate) mod terminal;
 use std::sync::Arc;
 
 use axum::response::Response;
-use http::{Method, StatusCode};
+use http::StatusCode;
 use maud::{Markup, html};
 use s3_client::Keys;
 use s3_wire::xml::Element;
 
 use crate::api::{Api, Parameters, Xml};
-use crate::failure::{Failure, Result, permitted};
+use crate::failure::{Failure, Result};
 use crate::guard::{self, Cookie};
 use crate::page_request::PageRequest;
 use crate::session::Session;
@@ -96,10 +96,8 @@ async fn temporary(request: &PageRequest, action: &str, parameters: Parameters<'
 async fn begin(request: &PageRequest, keys: Keys, name: Option<&str>, wanted: &str) -> Result<Response> {
     let (api, console) = (Api { request, keys: Some(&keys) }, &request.console);
     let arn = api.iam("GetCallerIdentity", &[]).await?.at("*/Arn").to_owned();
-    let is_operator =
-        arn.ends_with(":root") && permitted(api.admin(Method::GET, &["certificates"]).run().await)?.is_some();
     let name = name.or_else(|| arn.rsplit([':', '/']).next()).unwrap_or_default().to_owned();
-    let session = Session { keys, arn, name, is_operator, token: console.random_token(), notice: None.into() };
+    let session = Session { keys, arn, name, token: console.random_token(), notice: None.into() };
     let cookie = console.random_token();
     console.sessions.end(SESSION.read(request).unwrap_or_default());
     console.sessions.begin(&cookie, session, console.env.clock.monotonic());

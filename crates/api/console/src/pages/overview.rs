@@ -3,6 +3,7 @@
 use admin_wire::activity::{Activity, Growth, Requests};
 use admin_wire::cluster::{Capacity, Overview};
 use axum::response::Response;
+use iam::Action;
 use maud::{Markup, html};
 use s3_client::{number, size};
 
@@ -18,7 +19,7 @@ const BUCKETS: usize = 25;
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let mut status = html! {};
     let mut is_available = true;
-    if request.is_operator() {
+    if request.may(Action::AdminServerInfo) {
         let cluster: Overview = request.api().status("cluster").await?;
         let activity: Activity = request.api().status("activity").await?;
         is_available = health_status::is_available(&cluster);
@@ -37,7 +38,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
         buckets.or_else(|failure| if failure.is_logged_out() { Err(failure) } else { Ok(hint(&failure.message)) })?;
     Ok(Page::new(request, "Overview").tools(list::creator(request)).render(html! {
         (status)
-        div id="buckets" data-live[request.is_operator()] { (card("Buckets", buckets)) }
+        div id="buckets" data-live[request.may(Action::AdminDataUsageInfo)] { (card("Buckets", buckets)) }
         section.card.split {
             div {
                 h2 { "Connect an application" }

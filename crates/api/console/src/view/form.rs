@@ -15,13 +15,19 @@ pub(crate) fn post(request: &PageRequest, content: Markup) -> Markup {
     html! { form method="post" { (hidden(&[("token", token)])) (content) } }
 }
 
-/// Renders a form that consists of one button.
+/// Renders a form that consists of one button, if the user may submit it.
 pub(crate) fn action(request: &PageRequest, action: &str, label: &str, fields: Parameters<'_>) -> Markup {
+    if !request.may_submit(action) {
+        return html! {};
+    }
     post(request, html! { (hidden(fields)) (button(action, label)) })
 }
 
-/// Renders a button that opens a form in a dialog.
+/// Renders a button that opens a form in a dialog, if the user may submit it.
 pub(crate) fn dialog(request: &PageRequest, action: &str, [title, submit]: [&str; 2], fields: Markup) -> Markup {
+    if !request.may_submit(action) {
+        return html! {};
+    }
     let id = format!("dialog-{action}");
     let buttons = html! {
         button type="button" popovertarget=(id) popovertargetaction="hide" { "Cancel" }

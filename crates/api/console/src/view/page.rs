@@ -90,12 +90,13 @@ impl<'a> Page<'a> {
                 }
             }
         };
+        let operations: Vec<_> = OPERATIONS.into_iter().filter(|(.., pages)| self.request.may_open(pages[0])).collect();
         html! {
             button.opener popovertarget="menu" { "Menu" }
             nav id="menu" popover aria-label="Main" {
                 (links(&STORAGE))
                 p { "Identities" } (links(&IDENTITIES))
-                @if session.is_operator { p { "Operations" } (links(&OPERATIONS)) }
+                @if !operations.is_empty() { p { "Operations" } (links(&operations)) }
                 (form::post(self.request, html! { (short(&session.name, 64)) (form::button("log-out", "Log out")) }))
             }
         }

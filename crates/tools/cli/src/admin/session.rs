@@ -43,6 +43,12 @@ pub(super) struct Rejected {
     reason: String,
 }
 
+impl Rejected {
+    pub(super) fn is_denied(&self) -> bool {
+        self.status == StatusCode::FORBIDDEN
+    }
+}
+
 /// The endpoint and credentials for admin requests.
 pub(super) struct Session {
     pub(super) env: Env,
@@ -162,9 +168,10 @@ fn is_s3(body: &str) -> bool {
     body.contains("<Error>")
 }
 
-/// Extracts the message from an error response of any release. A 403 yields the S3 error code, which scripts rely on.
+/// Extracts the message from an error response of any release. A 403 starts with its code, which scripts rely on.
 fn reason(status: StatusCode, body: &str) -> String {
     match serde_json::from_str(body) {
+        Ok(Refusal { code: Code::Other(code), message }) if code == "AccessDenied" => format!("{code}: {message}"),
         Ok(Refusal { code: Code::Other(code), .. }) if status == StatusCode::FORBIDDEN => code,
         Ok(Refusal { message, .. }) => message,
         Err(_) => {

@@ -13,7 +13,7 @@ use time::OffsetDateTime;
 use tokio::sync::mpsc;
 
 use super::request::Request;
-use super::session::Session;
+use super::session::{Rejected, Session};
 use super::text::read;
 use crate::arguments::{AdminArguments, TraceArguments};
 use crate::terminal::quantity::bytes;
@@ -54,8 +54,14 @@ async fn begin(
     arguments: &AdminArguments,
     wanted: &TraceArguments,
 ) -> anyhow::Result<Vec<(Session, Trace)>> {
-    let seen: Overview = read(&first.request(Request::get("cluster")).await?)?;
     let begun: Trace = read(&first.request(Request::get("trace")).await?)?;
+    let nodes = match first.request(Request::get("cluster")).await {
+        Err(error) if error.downcast_ref().is_some_and(Rejected::is_denied) => {
+            eprintln!("stonecrop: finding the other nodes requires admin:ServerInfo: specify them with --also");
+            Vec::new()
+        }
+        response => read::<Overview>(&response?)?.nodes,
+    };
     let (mut followed, mut silent) = (Vec::new(), Vec::new());
     let mut known = BTreeSet::from([begun.node]);
     for url in &wanted.also {
@@ -64,7 +70,7 @@ async fn begin(
         known.insert(begun.node);
         followed.push((session, begun));
     }
-    for node in seen.nodes.iter().filter(|node| !known.contains(&node.id)) {
+    for node in nodes.iter().filter(|node| !known.contains(&node.id)) {
         let Some(url) = likely_url(&arguments.endpoint, &node.address) else { continue };
         let session = first.beside(&url, arguments)?;
         let result = tokio::select! {

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
 use env::Env;
 use s3_client::Endpoint;
@@ -22,7 +22,7 @@ pub(crate) struct Signing {
     /// Sign requests with this access key.
     ///
     /// Unless both keys are given, admin commands use the root credentials of a server on this machine, if they are
-    /// readable.
+    /// readable. Temporary credentials are read from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
     #[arg(long, value_name = "KEY", env = "AWS_ACCESS_KEY_ID", hide_env_values = true)]
     #[arg(global = true, help_heading = CONNECTION)]
     access_key: Option<String>,
@@ -58,7 +58,14 @@ impl Signing {
 
     /// Creates an endpoint like [`Signing::endpoint`], but with other credentials than those from the flags.
     pub(crate) fn endpoint_as(&self, url: &str, access_key: &str, secret_key: &str) -> anyhow::Result<Endpoint> {
-        let endpoint = Endpoint::new(url, &self.region, access_key, secret_key)?;
+        let mut endpoint = Endpoint::new(url, &self.region, access_key, secret_key)?;
+        if let Some(token) = session_token(access_key) {
+            ensure!(
+                token.bytes().all(|byte| byte.is_ascii_graphic()),
+                UsageError("AWS_SESSION_TOKEN has invalid characters")
+            );
+            endpoint = endpoint.with_session_token(&token);
+        }
         match self.ca_bundle.as_deref().map(Path::new) {
             Some(path) if endpoint.is_encrypted() && !path.as_os_str().is_empty() => {
                 let certificates = read_text(Env::real().files.as_ref(), path)?;
@@ -67,4 +74,10 @@ impl Signing {
             _ => Ok(endpoint),
         }
     }
+}
+
+/// Returns the session token of the environment, if `access_key` is the key that it belongs to.
+fn session_token(access_key: &str) -> Option<String> {
+    let variable = |name| std::env::var_os(name)?.into_string().ok().filter(|value| !value.is_empty());
+    variable("AWS_SESSION_TOKEN").filter(|_| variable("AWS_ACCESS_KEY_ID").as_deref() == Some(access_key))
 }

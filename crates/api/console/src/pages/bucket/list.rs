@@ -3,6 +3,7 @@
 use admin_wire::buckets::{Buckets, ListedBucket};
 use axum::response::Response;
 use http::Method;
+use iam::Action;
 use maud::{Markup, html};
 use s3_client::{count, number, size};
 use s3_wire::xml::Element;
@@ -26,7 +27,11 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 
 /// Renders a page of at most `limit` buckets. Sizes come from the admin API, so only operators see them.
 pub(crate) async fn table_of(request: &PageRequest, limit: usize) -> Result<Markup> {
-    if request.is_operator() { with_usage(request, limit).await } else { with_names(request, limit).await }
+    if request.may(Action::AdminDataUsageInfo) {
+        with_usage(request, limit).await
+    } else {
+        with_names(request, limit).await
+    }
 }
 
 async fn with_usage(request: &PageRequest, limit: usize) -> Result<Markup> {

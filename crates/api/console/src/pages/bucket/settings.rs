@@ -3,6 +3,7 @@
 use admin_wire::buckets::{BucketQuota, NewQuota};
 use axum::response::Response;
 use http::Method;
+use iam::Action;
 use maud::{Markup, html};
 use s3_client::{count, size};
 use s3_wire::xml::{Element, Writer};
@@ -131,7 +132,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             (tags::editor(request, request.bucket(Method::GET, "tagging")?).await)
             (card(request, "Encryption", encryption(request).await))
             (card(request, "Object lock", retention(request).await))
-            @if request.is_operator() { (card(request, "Quota", quota(request).await)) }
+            @if request.may(Action::AdminGetBucketQuota) { (card(request, "Quota", quota(request).await)) }
             (view::card("Rules", documents))
             @for choice in &RARE { (choice.card(request).await) }
         }
@@ -160,7 +161,7 @@ async fn quota(request: &PageRequest) -> Result<Markup> {
             (form::select("Unit", "unit", &unit.to_string(), &UNITS))
         }
         (form::number("Object limit", "count", &text(quota.objects)))
-        (form::button("quota", "Save"))
+        @if request.may_submit("quota") { (form::button("quota", "Save")) }
     })
 }
 

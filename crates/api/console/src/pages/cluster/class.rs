@@ -40,8 +40,8 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             @else { "This class is not defined. " }
             "A change applies to new objects at once, and existing data is rewritten in the background."
         }
-        (card("Store on disks", disk_form(request, &cluster, &medium)))
-        @if !is_standard { (card("Store at a remote tier", tier_form(request, &medium))) }
+        @if request.may_submit("disks") { (card("Store on disks", disk_form(request, &cluster, &medium))) }
+        @if !is_standard && request.may_submit("tier") { (card("Store at a remote tier", tier_form(request, &medium))) }
     }))
 }
 

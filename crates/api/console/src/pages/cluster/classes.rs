@@ -34,6 +34,10 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     }
     let rows: Vec<Markup> = seen.classes.iter().map(class_row).chain(seen.closed_pools.iter().map(pool_row)).collect();
     let undefined = CLASS_NAMES.into_iter().filter(|name| seen.classes.iter().all(|class| class.name != *name));
+    let definitions = html! {
+        (hint("An undefined class is stored like STANDARD. GLACIER and DEEP_ARCHIVE must be defined before use."))
+        .tools { @for name in undefined { a.button href=(class::link(name, "")) { (name) } } }
+    };
     Ok(Page::new(request, "Storage classes").render(html! {
         .stack id="classes" data-live {
             @if let Some(suggestion) = &seen.suggestion { (self::suggestion(suggestion)) }
@@ -47,10 +51,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
             }
         }
         div id="rewrite" data-live { (card("Rewrite", rewrite(request, &seen.rewrite))) }
-        (card("Define a class", html! {
-            (hint("An undefined class is stored like STANDARD. GLACIER and DEEP_ARCHIVE must be defined before use."))
-            .tools { @for name in undefined { a.button href=(class::link(name, "")) { (name) } } }
-        }))
+        @if request.may_open("class") { (card("Define a class", definitions)) }
     }))
 }
 

@@ -2,6 +2,7 @@
 
 use admin_wire::classes::Rewrite;
 use admin_wire::cluster::{DiskState, NodeState, Overview, VerdictState};
+use iam::Action;
 use maud::{Markup, html};
 
 use super::{class, classes, disk, nodes, work};
@@ -44,6 +45,9 @@ pub(crate) fn is_available(cluster: &Overview) -> bool {
 /// Renders a button for the most urgent operator action.
 fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) -> Markup {
     let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
+    let change = |needed, label: &str, to: &str| {
+        if request.may(needed) { link(label, to) } else { link("View disks", "/console/nodes") }
+    };
     let disk_in = |states: &[DiskState]| cluster.disks.iter().find(|disk| states.contains(&disk.state));
     // Do not recommend a new disk if the cluster has only warnings: adding a disk does not resolve a warning.
     let has_only_warnings =
@@ -56,24 +60,28 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
     } else if cluster.heal.paused {
         work::button(request, "heal/start", "Resume repair")
     } else if let Some(offline) = disk_in(&[DiskState::Offline]) {
-        link("Bring the disk online", &disk::link(&offline.id))
+        change(Action::AdminDecommission, "Bring the disk online", &disk::link(&offline.id))
     } else if let Some(failed) = disk_in(&[DiskState::Absent, DiskState::Suspect]) {
-        link(if failed.slots == 0 { "Remove the failed disk" } else { "Replace the disk" }, &disk::link(&failed.id))
+        change(
+            Action::AdminDecommission,
+            if failed.slots == 0 { "Remove the failed disk" } else { "Replace the disk" },
+            &disk::link(&failed.id),
+        )
     } else if is_repairing {
         link("View repair progress", "/console/work")
     } else if cluster.rebalance.paused {
         work::button(request, "rebalance/resume", "Resume rebalancing")
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
-        link("Remove the unused disk", &disk::link(&unused.id))
+        change(Action::AdminDecommission, "Remove the unused disk", &disk::link(&unused.id))
     } else if cluster.rewrite.as_ref().is_some_and(Rewrite::has_work) {
         link("View rewrite progress", classes::LINK)
     } else if let Some(suggestion) = cluster.suggestion.as_ref().filter(|_| cluster.profile.ends_with("+0")) {
-        link("Add parity", &class::link("STANDARD", &suggestion.erasure))
+        change(Action::AdminConfigUpdate, "Add parity", &class::link("STANDARD", &suggestion.erasure))
     } else if cluster.profile.ends_with("+0") {
         // Do not recommend a new disk for a store without parity: a further disk alone adds no parity.
         link("View disks", "/console/nodes")
     } else if (*state != VerdictState::Healthy && !has_only_warnings) || cluster.disks.iter().any(|disk| disk.full) {
-        link("Add a disk", &nodes::link(cluster.answered_by))
+        change(Action::AdminConfigUpdate, "Add a disk", &nodes::link(cluster.answered_by))
     } else {
         link("Browse buckets", "/console/buckets")
     }

@@ -5,11 +5,12 @@ use admin_wire::cluster::Overview;
 use admin_wire::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
 use axum::response::Response;
 use http::Method;
+use iam::Action;
 use maud::{Markup, html};
 use s3_client::{count, number, size};
 
 use super::{disk, grid};
-use crate::failure::{Failure, Result};
+use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
@@ -29,19 +30,24 @@ const COLUMNS: [Column; 4] =
     [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Corrupt shards")];
 
 pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Markup {
-    form::action(request, "order", label, &[("order", order)])
+    let needed = if order.starts_with("rebalance/") { Action::AdminRebalance } else { Action::AdminHeal };
+    html! { @if request.may(needed) { (form::action(request, "order", label, &[("order", order)])) } }
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let api = request.api();
-    let (heal, moves, scrubs) = (api.status("heal").await?, api.status("rebalance").await?, api.status("scrub").await?);
-    let seen: Overview = api.status("cluster").await?;
+    let (heal, scrubs) = (permitted(api.status("heal").await)?, permitted(api.status("scrub").await)?);
+    let moves = api.status("rebalance").await;
+    // A user who may see no part of the page gets the refusal.
+    let moves = if heal.is_some() { permitted(moves)? } else { Some(moves?) };
+    let seen: Option<Overview> = permitted(api.status("cluster").await)?;
     Ok(Page::new(request, "Background work").render(html! {
         .columns id="work" data-live {
-            (card("Repair", repair(request, &heal))) (card("Rebalancing", rebalance(request, &moves)))
+            @if let Some(heal) = &heal { (card("Repair", repair(request, heal))) }
+            @if let Some(moves) = &moves { (card("Rebalancing", rebalance(request, moves))) }
         }
-        div id="scrub" data-live { (card("Scrub", scrub(request, &scrubs))) }
-        @if let Some(small) = seen.small_objects {
+        @if let Some(scrubs) = &scrubs { div id="scrub" data-live { (card("Scrub", scrub(request, scrubs))) } }
+        @if let Some(small) = seen.and_then(|seen| seen.small_objects) {
             div id="small-objects" data-live { (card("Small objects", small_objects(small))) }
         }
         section.card.split {

@@ -5,7 +5,7 @@ use maud::html;
 
 use super::{GROUP, USER, grants, groups, keys};
 use crate::api::Xml;
-use crate::failure::Result;
+use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::view::{Page, card, form, hint};
 
@@ -24,7 +24,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let content = html! {
         (hint(user.at("*/User/Arn")))
         @if !boundary.is_empty() { (hint(&format!("Permissions boundary: {boundary}"))) }
-        (keys::card(request).await?)
+        (permitted(keys::card(request).await)?.unwrap_or_default())
         .columns { (grants::card(request).await?) (card("Groups", groups::memberships(request, GROUP, &groups).await?)) }
     };
     Ok(Page::new(request, user.at("*/User/UserName"))

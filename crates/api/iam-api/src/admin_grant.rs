@@ -1,0 +1,89 @@
+//! [`AdminGrant`]: the admin actions that permit an IAM request in place of its `iam:` action (decision 0052).
+//!
+//! Each request maps to the action that MinIO checks for the same effect. MinIO has no roles, permissions boundaries,
+//! tags or renaming, so no admin action permits those.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use iam::{AccessRequest, Action, Resource, evaluate};
+
+use crate::call::Call;
+
+const ATTACH: &[Action] = &[Action::AdminAttachUserOrGroupPolicy, Action::AdminUpdatePolicyAssociation];
+const READ_POLICY: &[Action] = &[Action::AdminGetPolicy, Action::AdminListUserPolicies];
+
+/// The admin actions that permit a request: the caller needs one action of each list.
+#[derive(Clone, Copy)]
+pub(crate) struct AdminGrant(&'static [&'static [Action]]);
+
+impl AdminGrant {
+    /// Returns the grant that permits `call`, if there is one.
+    pub(crate) fn of(call: &Call<'_>) -> Option<Self> {
+        let lacks = |names: &[&str]| call.parameters.refuse(names).is_ok();
+        Some(Self(match call.parameters.action().ok()? {
+            "CreateUser" if lacks(&["Tags", "PermissionsBoundary"]) => &[&[Action::AdminCreateUser]],
+            "UpdateUser" if lacks(&["NewUserName", "NewPath"]) => &[&[Action::AdminEnableUser]],
+            "DeleteUser" => &[&[Action::AdminDeleteUser]],
+            "ListUsers" => &[&[Action::AdminListUsers]],
+            "GetUser" | "ListGroupsForUser" | "ListAttachedUserPolicies" | "ListUserPolicies" => {
+                &[&[Action::AdminGetUser]]
+            }
+
+            "CreateAccessKey" | "UpdateAccessKey" if is_about_user_secret(call) => &[&[Action::AdminCreateUser]],
+            "DeleteAccessKey" if is_about_user_secret(call) => &[&[Action::AdminDeleteUser]],
+            "CreateAccessKey" => &[&[Action::AdminCreateServiceAccount]],
+            "UpdateAccessKey" => &[&[Action::AdminUpdateServiceAccount]],
+            "DeleteAccessKey" => &[&[Action::AdminRemoveServiceAccount]],
+            "ListAccessKeys" | "GetAccessKeyLastUsed" => &[&[Action::AdminListServiceAccounts]],
+
+            "CreateGroup" | "DeleteGroup" | "AddUserToGroup" | "RemoveUserFromGroup" => {
+                &[&[Action::AdminAddUserToGroup]]
+            }
+            "UpdateGroup" if lacks(&["NewGroupName", "NewPath"]) => &[&[Action::AdminEnableGroup]],
+            "ListGroups" => &[&[Action::AdminListGroups]],
+            "GetGroup" | "ListAttachedGroupPolicies" | "ListGroupPolicies" => &[&[Action::AdminGetGroup]],
+
+            "CreatePolicy" | "CreatePolicyVersion" | "SetDefaultPolicyVersion" => &[&[Action::AdminCreatePolicy]],
+            "DeletePolicy" => &[&[Action::AdminDeletePolicy]],
+            "DeletePolicyVersion" => &[&[Action::AdminDeletePolicy, Action::AdminCreatePolicy]],
+            "ListPolicies" | "ListEntitiesForPolicy" => &[&[Action::AdminListUserPolicies]],
+            "GetPolicy" | "GetPolicyVersion" | "ListPolicyVersions" | "GetUserPolicy" | "GetGroupPolicy" => {
+                &[READ_POLICY]
+            }
+            "AttachUserPolicy" | "DetachUserPolicy" | "AttachGroupPolicy" | "DetachGroupPolicy" => &[ATTACH],
+            "PutUserPolicy" | "PutGroupPolicy" => &[&[Action::AdminCreatePolicy], ATTACH],
+            "DeleteUserPolicy" | "DeleteGroupPolicy" => &[&[Action::AdminDeletePolicy], ATTACH],
+            _ => return None,
+        }))
+    }
+
+    /// Returns whether the policies of the caller allow this grant's actions.
+    pub(crate) fn is_held(self, call: &Call<'_>) -> bool {
+        let (principal, policies, tags) = (&call.caller.principal, call.caller.policies(), BTreeMap::new());
+        // The root user has all admin actions without a policy. They must not open IAM to the root user's sessions.
+        if principal.is_root() && policies.session.is_none() {
+            return false;
+        }
+        let context = call.context(&tags);
+        let is_allowed = |&action: &Action| {
+            let request = AccessRequest { principal, action, resource: Resource::S3(""), context: &context };
+            evaluate(&request, &policies, None).is_allowed()
+        };
+        self.0.iter().all(|choice| choice.iter().any(is_allowed))
+    }
+}
+
+impl fmt::Display for AdminGrant {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names: Vec<_> = self.0.iter().filter_map(|choice| choice.first()).map(|action| action.name()).collect();
+        formatter.write_str(&names.join(" and "))
+    }
+}
+
+/// Returns whether `call` addresses the access key that is named like its user. In MinIO, that key is the user itself
+/// and not a service account.
+fn is_about_user_secret(call: &Call<'_>) -> bool {
+    let user = call.user_name().ok().flatten();
+    user.zip(call.parameters.optional("AccessKeyId")).is_some_and(|(user, key)| user.eq_ignore_ascii_case(key))
+}
