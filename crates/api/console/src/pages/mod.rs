@@ -18,7 +18,7 @@ use crate::login::{self, terminal};
 use crate::page_request::PageRequest;
 use bucket::{access, browse, changes, document, list, selection, settings, time};
 use cluster::{accounts, certificates, class, classes, disk, nodes, trace, work};
-use identity::{grants, groups, keys, policies, users};
+use identity::{grants, groups, key, keys, policies, users};
 pub(crate) use object::upload;
 use object::{download, lock, metadata, share, storage, versions};
 
@@ -77,17 +77,18 @@ pages! {
 
     "users" => users::list { "create" => users::create }
     "user" => users::show {
-        "delete" => users::delete, "join" => groups::join, "leave" => groups::leave,
+        "delete" => users::delete, "switch" => users::switch, "join" => groups::join, "leave" => groups::leave,
         "attach" => grants::attach, "detach" => grants::detach, "delete-inline" => grants::delete_inline,
         "create-key" => keys::create, "switch-key" => keys::switch, "delete-key" => keys::delete,
     }
     "groups" => groups::list { "create" => groups::create }
     "group" => groups::show {
-        "delete" => groups::delete, "join" => groups::join, "leave" => groups::leave,
+        "delete" => groups::delete, "switch" => groups::switch, "join" => groups::join, "leave" => groups::leave,
         "attach" => grants::attach, "detach" => grants::detach, "delete-inline" => grants::delete_inline,
     }
     "policies" => policies::list {}
     "policy" => policies::show { "explain" => policies::show, "save" => policies::save, "delete" => policies::delete }
+    "key" => key::show { "explain" => key::show, "save" => key::save }
     "keys" => keys::show { "create-key" => keys::create, "switch-key" => keys::switch, "delete-key" => keys::delete }
 
     "nodes" => nodes::list { "join" => nodes::invite, "upgrade" => nodes::finish_upgrade }

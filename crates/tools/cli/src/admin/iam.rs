@@ -11,6 +11,17 @@ use crate::terminal::plain;
 /// Name-value pairs.
 pub(super) type Parameters<'a> = &'a [(&'a str, &'a str)];
 
+/// The error message for a node that has ignored an extension parameter.
+pub(super) const OLDER_RELEASE: &str = "the node runs an earlier release that lacks this feature";
+
+/// An error response of the IAM API.
+#[derive(Debug, thiserror::Error)]
+#[error("{message} ({code})")]
+pub(super) struct Refusal {
+    pub(super) code: String,
+    message: String,
+}
+
 /// An IAM client that uses the credentials of an admin session.
 #[derive(Clone, Copy)]
 pub(super) struct Iam<'a>(pub(super) &'a Session);
@@ -29,7 +40,8 @@ impl Iam<'_> {
             }
             Err(Error::Refused { status, body, .. }) => match Element::parse(body.as_bytes(), "ErrorResponse") {
                 Ok(refusal) => {
-                    bail!("{} ({})", plain(&text(&refusal, "Error/Message")), plain(&text(&refusal, "Error/Code")))
+                    let [code, message] = ["Error/Code", "Error/Message"].map(|path| plain(&text(&refusal, path)));
+                    Err(Refusal { code, message }.into())
                 }
                 Err(_) if body.is_empty() => {
                     bail!("{} does not serve the IAM API ({status}): set --endpoint to the S3 address", self.0.url)

@@ -5,10 +5,11 @@ use percent_encoding::percent_decode_str;
 use s3_client::printable_json;
 use serde_json::{Value, json};
 
-use super::iam::{Iam, text};
+use super::access_keys;
+use super::iam::{Iam, OLDER_RELEASE, Refusal, text};
 use super::session::Session;
 use crate::arguments::{
-    AccessKeyAction, AdminArguments, GroupAction, Holder, IdentityCommand, PolicyAction, UserAction, read_text,
+    AdminArguments, GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction, read_text,
 };
 use crate::terminal::{self, Column, Table, Tone, plain};
 
@@ -16,17 +17,17 @@ use crate::terminal::{self, Column, Table, Tone, plain};
 const VERSIONS_MAX: usize = 5;
 
 /// The output of a command, as JSON and as text.
-struct Reply {
-    json: Value,
-    text: String,
+pub(super) struct Reply {
+    pub(super) json: Value,
+    pub(super) text: String,
 }
 
 impl Reply {
-    fn done(kind: &str, name: &str, outcome: &str) -> Self {
+    pub(super) fn done(kind: &str, name: &str, outcome: &str) -> Self {
         Self { json: json!({ kind: name }), text: plain(&format!("{kind} {name} {outcome}")) + "\n" }
     }
 
-    fn table<const N: usize>(list: &str, titles: [&'static str; N], rows: &[[String; N]]) -> Self {
+    pub(super) fn table<const N: usize>(list: &str, titles: [&'static str; N], rows: &[[String; N]]) -> Self {
         let mut table = Table::new(titles.map(Column::Left));
         rows.iter().for_each(|row| table.row(row.iter().map(|cell| (plain(cell), Tone::Plain))));
         let object = |row: &[String; N]| titles.map(field_name).into_iter().zip(row.clone()).collect::<Value>();
@@ -43,7 +44,7 @@ impl Reply {
     }
 }
 
-fn field_name(title: &str) -> String {
+pub(super) fn field_name(title: &str) -> String {
     title.to_lowercase().replace(' ', "_")
 }
 
@@ -58,7 +59,7 @@ pub(super) async fn run(
         IdentityCommand::User(action) => user(iam, action).await?,
         IdentityCommand::Group(action) => group(iam, action).await?,
         IdentityCommand::Policy(action) => policy(iam, action).await?,
-        IdentityCommand::Key(action) => key(iam, action).await?,
+        IdentityCommand::Key(action) => access_keys::run(iam, action).await?,
     };
     if arguments.json {
         return terminal::print_json(&reply.json);
@@ -81,14 +82,17 @@ async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
         }
         UserAction::List => Reply::table(
             "users",
-            ["NAME", "CREATED"],
-            &iam.list("ListUsers", &[], "Users", ["UserName", "CreateDate"]).await?,
+            ["NAME", "CREATED", "STATUS"],
+            &iam.list("ListUsers", &[], "Users", ["UserName", "CreateDate", "Status"]).await?,
         ),
         UserAction::Show { name } => {
             let [attached, inline] = policies_of(iam, "User", name, "PolicyName").await?;
             let (groups, keys) = (groups(name).await?, keys(name).await?);
             Reply::lists(&[("groups", groups), ("policies", attached), ("inline policies", inline), ("keys", keys)])
         }
+        UserAction::Disable { name } => set_status(iam, "User", name, "Inactive").await?,
+        UserAction::Enable { name } => set_status(iam, "User", name, "Active").await?,
+        UserAction::Remove { name } if try_remove(iam, "User", name).await? => Reply::done("user", name, "was removed"),
         UserAction::Remove { name } => {
             // Delete the user's access keys first. Removing a deny policy before them could widen their access.
             for key in keys(name).await? {
@@ -112,8 +116,8 @@ async fn group(iam: Iam<'_>, action: &GroupAction) -> anyhow::Result<Reply> {
         }
         GroupAction::List => Reply::table(
             "groups",
-            ["NAME", "CREATED"],
-            &iam.list("ListGroups", &[], "Groups", ["GroupName", "CreateDate"]).await?,
+            ["NAME", "CREATED", "STATUS"],
+            &iam.list("ListGroups", &[], "Groups", ["GroupName", "CreateDate", "Status"]).await?,
         ),
         GroupAction::Show { name } => {
             let [attached, inline] = policies_of(iam, "Group", name, "PolicyName").await?;
@@ -127,12 +131,35 @@ async fn group(iam: Iam<'_>, action: &GroupAction) -> anyhow::Result<Reply> {
             iam.call("RemoveUserFromGroup", &[("GroupName", group), ("UserName", user)]).await?;
             Reply::done("user", user, &format!("was removed from group {group}"))
         }
+        GroupAction::Disable { name } => set_status(iam, "Group", name, "Inactive").await?,
+        GroupAction::Enable { name } => set_status(iam, "Group", name, "Active").await?,
+        GroupAction::Remove { name } if try_remove(iam, "Group", name).await? => {
+            Reply::done("group", name, "was removed")
+        }
         GroupAction::Remove { name } => {
             ensure!(members(name).await?.is_empty(), "the group has members: remove them with `remove-user` first");
             remove_holder(iam, "Group", name).await?;
             Reply::done("group", name, "was removed")
         }
     })
+}
+
+/// Enables or disables a `User` or `Group`.
+async fn set_status(iam: Iam<'_>, kind: &str, name: &str, status: &str) -> anyhow::Result<Reply> {
+    let response = iam.call(&format!("Update{kind}"), &[(&format!("{kind}Name"), name), ("Status", status)]).await?;
+    ensure!(text(&response, &format!("Update{kind}Result/Status")) == status, OLDER_RELEASE);
+    Ok(Reply::done(&kind.to_lowercase(), name, &format!("is {}", status.to_lowercase())))
+}
+
+/// Removes a `User` or `Group` unless it has dependent resources, and returns whether it was removed. Trying this first
+/// stops a caller without the permission before any key or policy is removed.
+async fn try_remove(iam: Iam<'_>, kind: &str, name: &str) -> anyhow::Result<bool> {
+    match iam.call(&format!("Delete{kind}"), &[(&format!("{kind}Name"), name)]).await {
+        Err(error) if error.downcast_ref().is_some_and(|refusal: &Refusal| refusal.code == "DeleteConflict") => {
+            Ok(false)
+        }
+        removed => removed.map(|_| true),
+    }
 }
 
 /// Returns the field `member` of each attached policy of a `User` or `Group`, and the names of its inline policies.
@@ -158,15 +185,31 @@ async fn remove_holder(iam: Iam<'_>, kind: &str, name: &str) -> anyhow::Result<(
 async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
     let read = |file| read_text(iam.0.env.files.as_ref(), file);
     Ok(match action {
-        PolicyAction::Create { name, file } => {
-            iam.call("CreatePolicy", &[("PolicyName", name), ("PolicyDocument", &read(file)?)]).await?;
+        PolicyAction::Create { name, file, dialect } => {
+            let created = iam
+                .call(
+                    "CreatePolicy",
+                    &[("PolicyName", name), ("PolicyDocument", &read(file)?), dialect_parameter(*dialect)],
+                )
+                .await?;
+            check_dialect(&text(&created, "CreatePolicyResult/Policy/PolicyDialect"), *dialect)?;
             Reply::done("policy", name, "was created")
         }
-        PolicyAction::Update { name, file } => {
+        PolicyAction::Update { name, file, dialect } => {
             let (document, arn) = (read(file)?, policy_arn(iam, name).await?);
-            let parameters = [("PolicyArn", &*arn), ("PolicyDocument", &document), ("SetAsDefault", "true")];
+            let dialect = match dialect {
+                Some(dialect) => *dialect,
+                None => default_version(iam, &arn).await?.1,
+            };
+            let parameters = [
+                ("PolicyArn", &*arn),
+                ("PolicyDocument", &document),
+                ("SetAsDefault", "true"),
+                dialect_parameter(dialect),
+            ];
             trim_versions(iam, &arn, VERSIONS_MAX - 2).await?;
-            iam.call("CreatePolicyVersion", &parameters).await?;
+            let created = iam.call("CreatePolicyVersion", &parameters).await?;
+            check_dialect(&text(&created, "CreatePolicyVersionResult/PolicyVersion/PolicyDialect"), dialect)?;
             Reply::done("policy", name, "was updated")
         }
         PolicyAction::List => Reply::table(
@@ -175,11 +218,11 @@ async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
             &iam.list("ListPolicies", &[], "Policies", ["PolicyName", "Arn"]).await?,
         ),
         PolicyAction::Show { name } => {
-            let about = ("PolicyArn", &*policy_arn(iam, name).await?);
-            let version = text(&iam.call("GetPolicy", &[about]).await?, "GetPolicyResult/Policy/DefaultVersionId");
-            let response = iam.call("GetPolicyVersion", &[about, ("VersionId", &version)]).await?;
-            let escaped = text(&response, "GetPolicyVersionResult/PolicyVersion/Document");
-            let json: Value = serde_json::from_str(&percent_decode_str(&escaped).decode_utf8()?)?;
+            let (document, dialect) = default_version(iam, &policy_arn(iam, name).await?).await?;
+            if dialect == PolicyDialect::Minio {
+                eprintln!("stonecrop: this policy is evaluated by MinIO's rules");
+            }
+            let json: Value = serde_json::from_str(&document)?;
             Reply { text: format!("{}\n", printable_json(&format!("{json:#}"))), json }
         }
         PolicyAction::Attach { name, holder } => {
@@ -200,6 +243,29 @@ async fn policy(iam: Iam<'_>, action: &PolicyAction) -> anyhow::Result<Reply> {
             Reply::done("policy", name, "was removed")
         }
     })
+}
+
+/// Returns the document and the dialect of the policy version that is in effect.
+async fn default_version(iam: Iam<'_>, arn: &str) -> anyhow::Result<(String, PolicyDialect)> {
+    let about = ("PolicyArn", arn);
+    let version = text(&iam.call("GetPolicy", &[about]).await?, "GetPolicyResult/Policy/DefaultVersionId");
+    let response = iam.call("GetPolicyVersion", &[about, ("VersionId", &version)]).await?;
+    let member = |name| text(&response, &format!("GetPolicyVersionResult/PolicyVersion/{name}"));
+    let dialect = if member("PolicyDialect") == "MinIO" { PolicyDialect::Minio } else { PolicyDialect::Aws };
+    Ok((percent_decode_str(&member("Document")).decode_utf8()?.into_owned(), dialect))
+}
+
+fn dialect_parameter(dialect: PolicyDialect) -> (&'static str, &'static str) {
+    ("PolicyDialect", if dialect == PolicyDialect::Minio { "MinIO" } else { "AWS" })
+}
+
+/// Fails if the node has ignored the dialect, as earlier releases do. `stored` is the dialect in its response.
+fn check_dialect(stored: &str, wanted: PolicyDialect) -> anyhow::Result<()> {
+    ensure!(
+        wanted == PolicyDialect::Aws || stored == "MinIO",
+        "the policy was stored in the dialect aws: {OLDER_RELEASE}"
+    );
+    Ok(())
 }
 
 /// Returns the ARN of the account's policy with this name, or else of the built-in one.
@@ -228,30 +294,4 @@ async fn change_attachment(iam: Iam<'_>, verb: &str, policy: &str, holder: &Hold
     let name = holder.user.as_ref().or(holder.group.as_ref()).expect("one of the flags is required");
     let arn = policy_arn(iam, policy).await?;
     iam.call(&format!("{verb}{kind}Policy"), &[(&format!("{kind}Name"), name), ("PolicyArn", &arn)]).await.map(drop)
-}
-
-async fn key(iam: Iam<'_>, action: &AccessKeyAction) -> anyhow::Result<Reply> {
-    Ok(match action {
-        AccessKeyAction::Create { user } => {
-            let response = iam.call("CreateAccessKey", &[("UserName", user)]).await?;
-            let member = |name| text(&response, &format!("CreateAccessKeyResult/AccessKey/{name}"));
-            let (key, secret) = (member("AccessKeyId"), member("SecretAccessKey"));
-            let text = format!("access key  {key}\nsecret key  {secret}\nThe secret key is shown only once.\n");
-            Reply { json: json!({ "user": user, "access_key": key, "secret_key": secret }), text }
-        }
-        AccessKeyAction::List { user } => {
-            let members = ["AccessKeyId", "Status", "CreateDate"];
-            let keys = iam.list("ListAccessKeys", &[("UserName", user)], "AccessKeyMetadata", members).await?;
-            Reply::table("keys", ["ACCESS KEY", "STATUS", "CREATED"], &keys)
-        }
-        AccessKeyAction::Disable { user, key } | AccessKeyAction::Enable { user, key } => {
-            let status = if matches!(action, AccessKeyAction::Enable { .. }) { "Active" } else { "Inactive" };
-            iam.call("UpdateAccessKey", &[("UserName", user), ("AccessKeyId", key), ("Status", status)]).await?;
-            Reply::done("key", key, &format!("is {}", status.to_lowercase()))
-        }
-        AccessKeyAction::Remove { user, key } => {
-            iam.call("DeleteAccessKey", &[("UserName", user), ("AccessKeyId", key)]).await?;
-            Reply::done("key", key, "was removed")
-        }
-    })
 }

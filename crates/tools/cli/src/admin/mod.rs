@@ -3,6 +3,7 @@
 //! [`session`] sends the requests, which [`request`] builds, or [`v1`] for a server of release 0.1. [`text`] formats
 //! the responses. [`wait`] polls until a command has completed.
 
+mod access_keys;
 mod activity;
 mod buckets;
 mod bundles;

@@ -148,8 +148,8 @@ pub(crate) enum AdminCommand {
     Info(Watch),
     /// Create and print a token with which any number of new nodes can join the cluster for 24 hours.
     Token,
-    /// Print a token for reading the metrics that contain bucket names. The token is valid until the root secret
-    /// changes.
+    /// Print a token for reading the metrics that contain bucket names. The token is valid until the caller's secret
+    /// key changes or the caller loses the permission admin:Prometheus.
     MetricsToken,
     /// Show the queried node's requests, errors and latency in the last hour, and when the cluster will be full.
     Activity,

@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
+
+use super::AccessKeyAction;
 
 /// The subcommands that manage the identities of the caller's account.
 #[derive(Debug, Subcommand)]
@@ -33,6 +35,16 @@ pub(crate) enum UserAction {
     List,
     /// Show the groups, policies and access keys of a user.
     Show {
+        /// User name.
+        name: String,
+    },
+    /// Disable a user. The user's access keys and sessions are rejected until the user is enabled.
+    Disable {
+        /// User name.
+        name: String,
+    },
+    /// Enable a disabled user.
+    Enable {
         /// User name.
         name: String,
     },
@@ -74,6 +86,16 @@ pub(crate) enum GroupAction {
         /// User name.
         user: String,
     },
+    /// Disable a group. Its policies do not apply to its members until it is enabled.
+    Disable {
+        /// Group name.
+        name: String,
+    },
+    /// Enable a disabled group.
+    Enable {
+        /// Group name.
+        name: String,
+    },
     /// Remove a group that has no members, with its inline policies. Attached policies are detached and kept.
     Remove {
         /// Group name.
@@ -90,6 +112,9 @@ pub(crate) enum PolicyAction {
         name: String,
         /// File that contains the policy document, in JSON.
         file: PathBuf,
+        /// Evaluate the policy by these rules.
+        #[arg(long, value_name = "NAME", default_value = "aws")]
+        dialect: PolicyDialect,
     },
     /// Replace the document of a policy, for all identities to which it is attached.
     ///
@@ -99,6 +124,9 @@ pub(crate) enum PolicyAction {
         name: String,
         /// File that contains the new policy document, in JSON.
         file: PathBuf,
+        /// Evaluate the policy by these rules. By default, the policy keeps its dialect.
+        #[arg(long, value_name = "NAME")]
+        dialect: Option<PolicyDialect>,
     },
     /// List the policies of the caller's account, and the built-in policies.
     List,
@@ -130,42 +158,13 @@ pub(crate) enum PolicyAction {
     },
 }
 
-/// The subcommands of `stonecrop admin key`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum AccessKeyAction {
-    /// Create an access key for a user, and print it. The secret key is shown only once.
-    ///
-    /// A user can have up to 20 access keys.
-    Create {
-        /// User name.
-        user: String,
-    },
-    /// List the access keys of a user.
-    List {
-        /// User name.
-        user: String,
-    },
-    /// Disable an access key. Requests signed with it are rejected until it is enabled.
-    Disable {
-        /// User name.
-        user: String,
-        /// Access key id.
-        key: String,
-    },
-    /// Enable a disabled access key.
-    Enable {
-        /// User name.
-        user: String,
-        /// Access key id.
-        key: String,
-    },
-    /// Remove an access key permanently.
-    Remove {
-        /// User name.
-        user: String,
-        /// Access key id.
-        key: String,
-    },
+/// The rules by which a policy is evaluated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum PolicyDialect {
+    /// The rules of AWS IAM.
+    Aws,
+    /// The rules of MinIO.
+    Minio,
 }
 
 /// The user or group to which a policy is attached.

@@ -1,5 +1,6 @@
 //! The flags and environment variables of the commands, their examples, and parsers for flag values.
 
+mod access_keys;
 mod admin;
 mod bench;
 mod classes;
@@ -21,6 +22,7 @@ pub use login::LoginArguments;
 pub use shell::{ServiceArguments, read_span};
 pub use text_file::read_text;
 
+pub(crate) use access_keys::{AccessKeyAction, KeySettings};
 pub(crate) use admin::{
     AccountAction, AdminCommand, BucketAction, HealAction, RebalanceAction, ReclaimScope, ScrubAction,
     SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
@@ -29,7 +31,7 @@ pub(crate) use bench::{BenchArguments, BenchOperation};
 pub(crate) use classes::{ClassAction, ClassChange, ClassSettings, Survive};
 pub(crate) use client::Command;
 pub(crate) use disks::{DiskAction, NodeAction};
-pub(crate) use identities::{AccessKeyAction, GroupAction, Holder, IdentityCommand, PolicyAction, UserAction};
+pub(crate) use identities::{GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction};
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
     AliasAction, BackupCommand, CopyArguments, DiffArguments, DigestArguments, FilterArguments, FindArguments,

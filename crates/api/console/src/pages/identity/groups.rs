@@ -25,9 +25,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         (hint(group.at("*/Group/Arn")))
         .columns { (grants::card(request).await?) (card("Members", memberships(request, USER, &group).await?)) }
     };
-    Ok(Page::new(request, group.at("*/Group/GroupName"))
-        .tools(form::action(request, "delete", "Delete group", &[]))
-        .render(content))
+    Ok(Page::new(request, group.at("*/Group/GroupName")).tools(GROUP.tools(request, &group)).render(content))
 }
 
 /// Renders the groups of a user or the users of a group: the entries of kind `other` in `listed`.
@@ -50,6 +48,10 @@ pub(crate) async fn join(request: &PageRequest) -> Result<Response> {
 pub(crate) async fn leave(request: &PageRequest) -> Result<Response> {
     GROUP.call(request, "RemoveUserFromGroup", &[("UserName", request.required("user")?)]).await?;
     request.done("The user was removed from the group.")
+}
+
+pub(crate) async fn switch(request: &PageRequest) -> Result<Response> {
+    GROUP.switch(request, "Its policies will not apply to its members.").await
 }
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {

@@ -10,18 +10,30 @@ use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::connect;
 use crate::view::table::{Column, table};
-use crate::view::text::{date, name};
-use crate::view::{self, Page, Tone, form, hint, snippet};
+use crate::view::text::{date, name, short};
+use crate::view::{self, Page, Tone, form, hint, snippet, url};
 
-const COLUMNS: [Column; 4] =
-    [Column::Text("Access key"), Column::Extra("Created"), Column::Extra("Last used"), Column::Controls("Actions")];
+pub(super) const POLICY_HINT: &str =
+    "A request needs the permission of both this policy and the key's user. Leave it empty for no restriction.";
 
-async fn call(request: &PageRequest, action: &str, parameters: Parameters<'_>) -> Result<Element> {
-    if request.page() == USER.page {
+const COLUMNS: [Column; 5] = [
+    Column::Text("Access key"),
+    Column::Extra("Created"),
+    Column::Extra("Expires"),
+    Column::Extra("Last used"),
+    Column::Controls("Actions"),
+];
+
+pub(super) async fn call(request: &PageRequest, action: &str, parameters: Parameters<'_>) -> Result<Element> {
+    if request.page() == USER.page || request.page() == "key" && request.query.has(USER.page) {
         USER.call(request, action, parameters).await
     } else {
         request.api().iam(action, parameters).await
     }
+}
+
+pub(super) async fn list(request: &PageRequest) -> Result<Element> {
+    call(request, "ListAccessKeys", &[]).await
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
@@ -35,17 +47,25 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
-    let (listed, mut rows) = (call(request, "ListAccessKeys", &[]).await?, Vec::new());
+    let (listed, mut rows) = (list(request).await?, Vec::new());
     for key in listed.all("*/*/member") {
         let used = request.api().iam("GetAccessKeyLastUsed", &[("AccessKeyId", key.at("AccessKeyId"))]).await;
         rows.push(row(request, key, used.unwrap_or_default().at("*/*/LastUsedDate")));
     }
-    let period = form::number("Days until expiry (empty for no expiry)", "period", "");
+    let fields = html! {
+        (form::input("Name (optional)", "name", ""))
+        (form::input("Description (optional)", "description", ""))
+        (form::number("Days until expiry (empty for no expiry)", "period", ""))
+        details {
+            summary { "Restrict the key" }
+            .stack { (hint(POLICY_HINT)) (form::editor("Restrictions (JSON)", "")) }
+        }
+    };
     Ok(view::card(
         "Access keys",
         html! {
             (table(&COLUMNS, &rows, "No access keys have been created."))
-            .tools { (form::dialog(request, "create-key", ["New key", "Create"], period)) }
+            .tools { (form::dialog(request, "create-key", ["New key", "Create"], fields)) }
         },
     ))
 }
@@ -58,17 +78,35 @@ fn row(request: &PageRequest, key: &Element, used: &str) -> Markup {
         (form::hidden(&[("key", id), ("status", other)]))
         (form::button("switch-key", label)) (form::button("delete-key", "Delete"))
     };
+    let user = if request.page() == USER.page { request.parameter(USER.page) } else { "" };
     html! {
-        td { code { (name(id)) } " " (tone.badge(status)) }
+        td {
+            a href=(url("key", &[("user", user), ("key", id)])) { code { (name(id)) } } " " (tone.badge(status))
+            @if !key.at("PolicyDocument").is_empty() { " " (Tone::Plain.badge("Restricted")) }
+            small { (short(key.at("KeyName"), 100)) }
+        }
         td.extra { (date(key.at("CreateDate"))) }
+        td.extra { (date(key.at("ExpirationDate"))) }
         td.extra { (date(used)) }
         td { (form::post(request, buttons)) }
     }
 }
 
+/// Returns the lifetime in the submitted form, in seconds.
+pub(super) fn lifetime(request: &PageRequest) -> Result<Option<String>> {
+    Ok(request.number("period")?.map(|days| days.saturating_mul(86_400).to_string()))
+}
+
+/// Returns the IAM parameters for the name, description and policy in the submitted form.
+pub(super) fn settings(request: &PageRequest) -> Vec<(&str, &str)> {
+    let fields = [("KeyName", "name"), ("Description", "description"), ("PolicyDocument", "document")];
+    fields.into_iter().map(|(parameter, field)| (parameter, request.field(field))).collect()
+}
+
 pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
-    let seconds = request.number("period")?.map(|days| days.saturating_mul(86_400).to_string()).unwrap_or_default();
-    let key = call(request, "CreateAccessKey", &[("DurationSeconds", &seconds)]).await?;
+    let (seconds, mut parameters) = (lifetime(request)?.unwrap_or_default(), settings(request));
+    parameters.push(("DurationSeconds", &seconds));
+    let key = call(request, "CreateAccessKey", &parameters).await?;
     Ok(connect::reveal(request, connect::pair(&key), "", &request.here()))
 }
 

@@ -2,6 +2,7 @@
 
 pub(super) mod grants;
 pub(super) mod groups;
+pub(super) mod key;
 pub(super) mod keys;
 pub(super) mod policies;
 pub(super) mod users;
@@ -15,7 +16,7 @@ use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::view::table::{Column, pager, table};
 use crate::view::text::{date, name};
-use crate::view::{Icon, Page, form, url};
+use crate::view::{Icon, Page, Tone, form, url};
 
 /// A kind of identity that can hold policies: user or group.
 #[derive(Clone, Copy)]
@@ -57,14 +58,20 @@ impl Holder {
     async fn list(self, request: &PageRequest) -> Result<Response> {
         let Self { kind, parameter, page, .. } = self;
         let listed = request.api().iam(&format!("List{kind}s"), &page_of(request)).await?;
-        let row =
-            |one: &Element| html! { td { (self.link(one.at(parameter))) } td.number { (date(one.at("CreateDate"))) } };
+        let row = |one: &Element| {
+            html! {
+                td { (self.link(one.at(parameter))) }
+                td { @if is_disabled(one, "Status") { (Tone::Plain.badge("Disabled")) } @else { "Enabled" } }
+                td.number { (date(one.at("CreateDate"))) }
+            }
+        };
+        let columns = [Column::Text("Name"), Column::Text("Status"), Column::Number("Created")];
         let rows: Vec<_> = listed.all("*/*/member").into_iter().map(row).collect();
         let creator =
             form::dialog(request, "create", [&format!("New {page}"), "Create"], form::required("Name", page, ""));
         Ok(Page::new(request, &format!("{kind}s")).tools(creator).render(html! {
             section.card {
-                (table(&[Column::Text("Name"), Column::Number("Created")], &rows, &format!("No {page}s yet.")))
+                (table(&columns, &rows, &format!("No {page}s yet.")))
                 (pager(request, Some(listed.at("*/Marker"))))
             }
         }))
@@ -74,6 +81,27 @@ impl Holder {
         self.call(request, "Create_", &[]).await?;
         let notice = format!("The {} was created. It has no permissions yet.", self.page);
         request.done_at(&url(self.page, &[(self.page, request.required(self.page)?)]), notice)
+    }
+
+    /// Renders the status and the buttons of the identity in `response`.
+    fn tools(self, request: &PageRequest, response: &Element) -> Markup {
+        let is_disabled = is_disabled(response, &format!("*/{}/Status", self.kind));
+        let (verb, status) = if is_disabled { ("Enable", "Active") } else { ("Disable", "Inactive") };
+        html! {
+            @if is_disabled { (Tone::Fair.badge("Disabled")) }
+            (form::action(request, "switch", &format!("{verb} {}", self.page), &[("status", status)]))
+            (form::action(request, "delete", &format!("Delete {}", self.page), &[]))
+        }
+    }
+
+    /// Enables or disables the identity. `effect` describes the consequence of disabling it.
+    async fn switch(self, request: &PageRequest, effect: &str) -> Result<Response> {
+        let status = request.required("status")?;
+        if status != "Active" {
+            request.confirm(format!("Disable the {} {}? {effect}", self.page, request.required(self.page)?))?;
+        }
+        self.call(request, "Update_", &[("Status", status)]).await?;
+        request.done(format!("The {} was {}.", self.page, if status == "Active" { "enabled" } else { "disabled" }))
     }
 
     /// Asks for confirmation and tries to delete the identity, which fails if it has dependent resources. Returns
@@ -101,6 +129,10 @@ impl Holder {
             }
         }
     }
+}
+
+fn is_disabled(element: &Element, path: &str) -> bool {
+    element.at(path) == "Inactive"
 }
 
 fn page_of(request: &PageRequest) -> [(&str, &str); 2] {

@@ -1,7 +1,7 @@
 //! The pages for identity policies: managed policies, and inline policies of users and groups.
 
 use axum::response::Response;
-use iam::{Policy, PolicyLimit};
+use iam::{Policy, PolicyError, PolicyLimit};
 use maud::{Markup, html};
 use s3_wire::uri::decode;
 use s3_wire::xml::Element;
@@ -17,6 +17,9 @@ use crate::view::{Icon, Page, Tone, card, form, hint, url};
 
 /// Maximum number of versions that IAM keeps of a policy.
 const VERSIONS_MAX: usize = 5;
+
+/// The value of the IAM field `PolicyDialect` for a policy that follows MinIO's rules.
+const MINIO: &str = "MinIO";
 
 /// The policy being edited.
 #[derive(Clone, Copy)]
@@ -35,19 +38,34 @@ impl<'a> Subject<'a> {
         }
     }
 
-    async fn document(self, request: &PageRequest) -> Result<String> {
+    /// Returns the stored document and the name of its dialect, which is empty by default.
+    async fn document(self, request: &PageRequest) -> Result<(String, String)> {
         Ok(match self {
-            Self::New => template::read("my-bucket"),
+            Self::New => (template::read("my-bucket"), String::new()),
             Self::Inline { holder, name } => {
-                decode(holder.call(request, "Get_Policy", &[("PolicyName", name)]).await?.at("*/PolicyDocument"))?
+                let policy = holder.call(request, "Get_Policy", &[("PolicyName", name)]).await?;
+                (decode(policy.at("*/PolicyDocument"))?, String::new())
             }
             Self::Managed { arn } => {
                 let policy = request.api().iam("GetPolicy", &[("PolicyArn", arn)]).await?;
                 let version = [("PolicyArn", arn), ("VersionId", policy.at("*/Policy/DefaultVersionId"))];
-                decode(request.api().iam("GetPolicyVersion", &version).await?.at("*/*/Document"))?
+                let version = request.api().iam("GetPolicyVersion", &version).await?;
+                (decode(version.at("*/*/Document"))?, version.at("*/*/PolicyDialect").to_owned())
             }
         })
     }
+}
+
+pub(super) fn parse(document: &str, dialect: &str) -> std::result::Result<Policy, PolicyError> {
+    if dialect == MINIO {
+        Policy::of_minio_identity(document)
+    } else {
+        Policy::of_identity(document, PolicyLimit::Managed)
+    }
+}
+
+pub(super) fn dialect_hint(dialect: &str) -> Markup {
+    html! { @if dialect == MINIO { (hint("This policy is evaluated by MinIO's rules. Saving it keeps these rules.")) } }
 }
 
 fn name_of(arn: &str) -> &str {
@@ -84,11 +102,8 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let subject = Subject::of(request);
-    let document = if request.form.has("document") {
-        request.field("document").to_owned()
-    } else {
-        subject.document(request).await?
-    };
+    let (stored, dialect) = subject.document(request).await?;
+    let document = if request.form.has("document") { request.field("document").to_owned() } else { stored };
     let save = form::primary("save", "Save policy");
     let (title, controls, holders) = match subject {
         Subject::New => ("New policy", html! { (form::required("Name", "name", request.field("name"))) (save) }, None),
@@ -102,7 +117,8 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         }
     };
     Ok(Page::new(request, title).render(html! {
-        (policy::editor(request, &document, Policy::of_identity(&document, PolicyLimit::Managed), controls))
+        (dialect_hint(&dialect))
+        (policy::editor(request, &document, parse(&document, &dialect), controls))
         @if let Some(holders) = holders { (card("Attached to", holders)) }
     }))
 }
@@ -132,14 +148,15 @@ pub(crate) async fn save(request: &PageRequest) -> Result<Response> {
             holder.call(request, "Put_Policy", &[("PolicyName", name), document]).await?
         }
         Subject::Managed { arn } => {
-            Policy::of_identity(document.1, PolicyLimit::Managed)
-                .map_err(|error| Failure::invalid(error.to_string()))?;
+            let (_, dialect) = Subject::Managed { arn }.document(request).await?;
+            parse(document.1, &dialect).map_err(|error| Failure::invalid(error.to_string()))?;
             let old = old_versions(request, arn).await?;
             if VERSIONS_MAX <= old.len() + 1 {
                 request.confirm("A policy can have at most five versions. Delete the oldest version and save?")?;
                 delete_version(request, arn, &old[0]).await?;
             }
-            api.iam("CreatePolicyVersion", &[("PolicyArn", arn), document, ("SetAsDefault", "true")]).await?
+            let version = [("PolicyArn", arn), document, ("PolicyDialect", &dialect), ("SetAsDefault", "true")];
+            api.iam("CreatePolicyVersion", &version).await?
         }
     };
     request.done("The policy was saved.")

@@ -7,7 +7,7 @@ use super::{GROUP, USER, grants, groups, keys};
 use crate::api::Xml;
 use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
-use crate::view::{Page, card, form, hint};
+use crate::view::{Page, card, hint};
 
 pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     USER.list(request).await
@@ -27,9 +27,11 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         (permitted(keys::card(request).await)?.unwrap_or_default())
         .columns { (grants::card(request).await?) (card("Groups", groups::memberships(request, GROUP, &groups).await?)) }
     };
-    Ok(Page::new(request, user.at("*/User/UserName"))
-        .tools(form::action(request, "delete", "Delete user", &[]))
-        .render(content))
+    Ok(Page::new(request, user.at("*/User/UserName")).tools(USER.tools(request, &user)).render(content))
+}
+
+pub(crate) async fn switch(request: &PageRequest) -> Result<Response> {
+    USER.switch(request, "Its access keys and sessions will be rejected.").await
 }
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {

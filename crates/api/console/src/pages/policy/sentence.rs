@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
-const ACTIONS: [(&str, &str); 23] = [
+const ACTIONS: [(&str, &str); 24] = [
     ("*", "do everything"),
     ("s3:*", "do everything in S3"),
     ("iam:*", "manage all identities"),
+    ("admin:*", "administer the cluster"),
     ("s3:Get*", "read objects and settings"),
     ("s3:List*", "list buckets, objects and versions"),
     ("s3:Put*", "write objects and settings"),
@@ -58,6 +59,7 @@ pub(super) fn of(statement: &Value) -> String {
     };
     let what = part(statement, "Action", action, ["do anything except", if denies { "or" } else { "and" }]);
     let place = part(statement, "Resource", resource, ["everything except", "and"]);
+    let place = if place.is_empty() { "the cluster" } else { &place };
     format!("{who} {what}. This applies to {place}{}.", conditions(&statement["Condition"]))
 }
 
