@@ -73,12 +73,26 @@ def test_only_explicit_grants_whose_conditions_hold_apply(root, statements, stat
     assert user.send("GET", "/admin/v2/cluster").status == user.send("HEAD", "/admin/v1/info").status == status
 
 
+@pytest.mark.parametrize(("operator", "status"), [("IpAddress", 200), ("NotIpAddress", 403)])
+def test_conditions_apply_in_the_dialect_of_minio(root, operator, status):
+    statement = {"Effect": "Allow", "Action": ["admin:*"], "Condition": {operator: {"aws:SourceIp": "127.0.0.0/8"}}}
+    assert root.iam("CreatePolicy", PolicyName=operator, PolicyDocument=policy(statement), PolicyDialect="MinIO").status == 200
+    user = root.new_user()
+    root.admin(f"policy attach {operator} --user {user.user}")
+    assert user.send("GET", "/admin/v2/cluster").status == user.iam("ListUsers").status == status
+
+
 def test_other_accounts_have_no_admin_permissions(root):
     account = root.admin("account create tenant")
     owner = Signer(root.server, account["access_key"], account["secret_key"])
     for caller in (owner, owner.new_user(allow("admin:*"))):
         assert "does not belong to the account root" in caller.refusal("info")
         assert caller.send("GET", "/admin/v2/permissions").json() == {"root": False, "actions": []}
+
+
+def test_a_condition_limits_the_lifetime_of_new_keys(root):
+    user = root.new_user(allow("admin:CreateServiceAccount", Condition={"NumericLessThan": {"svc:DurationSeconds": 100}}))
+    assert [user.iam("CreateAccessKey", DurationSeconds=seconds).status for seconds in (99, 100, "")] == [200, 403, 403]
 
 
 def test_a_tier_needs_its_own_permission(root):

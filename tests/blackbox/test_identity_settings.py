@@ -63,10 +63,16 @@ def test_a_key_stays_within_its_policy(root, holder, actions):
     for named in ({}, {"UserName": (owner.user or "").upper()}):
         assert key.iam("CreateAccessKey", **named).status == 403
         assert key.iam("UpdateAccessKey", AccessKeyId=key.keys[0], PolicyDocument="", **named).status == 403
-    assert outcome(key.client("sts").get_session_token) == outcome(key.session) == "AccessDenied"
+    trust = policy({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "*"}})
+    role = root.client("iam").create_role(RoleName=key.keys[0], AssumeRolePolicyDocument=trust)["Role"]["Arn"]
+    issued = key.client("sts").get_session_token()["Credentials"]
+    for signer in (key, key.session(), Signer(root.server, issued["AccessKeyId"], issued["SecretAccessKey"], issued["SessionToken"])):
+        assert outcome(signer.client("sts").assume_role, RoleArn=role, RoleSessionName="own") == "AccessDenied"
+        assert outcome(signer.client("iam").create_access_key) == "AccessDenied"
+        assert access(signer) == ("served", "AccessDenied")
+    assert outcome(key.session, Policy=policy(allow("*"))) != "served"
     assert key.iam("CreateUser", UserName=f"by-{holder}").status == (200 if "admin:*" in actions else 403)
     assert key.send("POST", "/admin/v2/join-tokens").status == 403
-    assert access(key) == ("served", "AccessDenied")
 
 
 def test_the_permission_to_disable_keys_does_not_replace_secrets(root):

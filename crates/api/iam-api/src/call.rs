@@ -167,13 +167,8 @@ impl Call<'_> {
         }
         // Otherwise a key whose policy allows `*` with some exceptions could create an identity without them.
         let reads = ["iam:Get", "iam:List"].iter().any(|prefix| action.name().starts_with(prefix));
-        (self.has_key_policy() && !reads)
+        (known.is_restricted() && !known.is_temporary() && !reads)
             .then_some("because iam: permissions are read-only for an access key with its own policy")
-    }
-
-    /// Returns whether the request is signed with a long-term access key that has its own policy.
-    pub(crate) fn has_key_policy(&self) -> bool {
-        self.known.as_ref().is_some_and(|known| known.is_restricted() && !known.is_temporary())
     }
 
     /// Logs a denial and returns its `AccessDenied` error.
@@ -299,6 +294,10 @@ impl Context for CallContext<'_> {
             Key::TagKeys => {
                 let keys = parameters.members("Tags", "Key").into_iter().chain(parameters.list("TagKeys"));
                 Values::Many(keys.map(|key| Value::Text(key.into())).collect())
+            }
+            Key::Other(_) if *key == Key::parse("svc:DurationSeconds") => {
+                let seconds = parameters.number("DurationSeconds").ok().flatten();
+                seconds.map_or(Values::Missing, |seconds| one(Value::Number(seconds.into())))
             }
             _ => Values::Missing,
         }

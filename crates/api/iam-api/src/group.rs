@@ -5,6 +5,7 @@ use s3_wire::xml::Writer;
 
 use crate::call::Call;
 use crate::error::Result;
+use crate::extension::{sole_status, write_status};
 use crate::response::{write_end, write_page, write_time};
 use crate::user;
 
@@ -37,9 +38,13 @@ pub(crate) async fn get_group(call: &Call<'_>, document: &mut Writer) -> Result<
 }
 
 /// Handles UpdateGroup, which also requires the permission on the group's new ARN.
-pub(crate) async fn update_group(call: &Call<'_>, _: &mut Writer) -> Result<()> {
+pub(crate) async fn update_group(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let name = parameters.required("GroupName")?.to_owned();
+    if let Some(status) = sole_status(call)? {
+        write_status(document, status);
+        return Ok(call.directory().users().set_group_status(call.account(), name, status).await?);
+    }
     let (new_name, new_path) = (parameters.owned("NewGroupName"), parameters.owned("NewPath"));
     let (group, _) = call.directory().users().find_group(call.account(), name.clone(), parameters.listing()?).await?;
     let path = new_path.as_deref().unwrap_or(&group.path);
@@ -87,4 +92,5 @@ fn write(document: &mut Writer, group: &Group) {
     document.text("GroupId", &group.id);
     document.text("Arn", &group.arn);
     write_time(document, "CreateDate", group.created);
+    write_status(document, group.status);
 }

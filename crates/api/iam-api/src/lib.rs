@@ -21,6 +21,7 @@ mod attributes;
 mod call;
 mod certificate;
 mod error;
+mod extension;
 mod external;
 mod group;
 mod inline_policy;

@@ -1,21 +1,24 @@
 //! The IAM actions on managed policies and their versions.
 
-use identity::{HolderKind, ManagedPolicy, PolicyFilter, PolicyScope, PolicyUse, PolicyVersion};
+use identity::{Dialect, HolderKind, ManagedPolicy, PolicyFilter, PolicyScope, PolicyUse, PolicyVersion};
 use s3_wire::xml::Writer;
 
 use crate::call::Call;
 use crate::error::{CallError, Result};
+use crate::extension::{policy_text, write_dialect};
 use crate::response::{page_of, write_end, write_page, write_policy, write_tags, write_time};
 
 /// Handles CreatePolicy.
 pub(crate) async fn create_policy(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let name = (parameters.required("PolicyName")?.to_owned(), parameters.path());
-    let (text, description) = (parameters.required("PolicyDocument")?.to_owned(), parameters.owned("Description"));
+    let (text, description) = (policy_text(call, Dialect::Amazon)?, parameters.owned("Description"));
+    let dialect = text.dialect;
     let policy =
         call.directory().policies().create(call.account(), name, text, description, parameters.tags()?).await?;
     document.open("Policy");
     write(document, &policy);
+    write_dialect(document, dialect);
     document.close();
     Ok(())
 }
@@ -48,7 +51,7 @@ pub(crate) async fn list_policies(call: &Call<'_>, document: &mut Writer) -> Res
 
 /// Handles CreatePolicyVersion.
 pub(crate) async fn create_policy_version(call: &Call<'_>, document: &mut Writer) -> Result<()> {
-    let text = identity::PolicyText::amazon(call.parameters.required("PolicyDocument")?.to_owned());
+    let text = policy_text(call, Dialect::Amazon)?;
     let becomes_default = call.parameters.is_true("SetAsDefault");
     let version = call.directory().policies().create_version(call.account(), arn(call)?, text, becomes_default).await?;
     document.open("PolicyVersion");
@@ -151,4 +154,5 @@ fn write_version(document: &mut Writer, version: &PolicyVersion) {
     document.value("VersionId", format_args!("v{}", version.number));
     document.value("IsDefaultVersion", version.is_default);
     write_time(document, "CreateDate", version.created);
+    write_dialect(document, version.dialect);
 }

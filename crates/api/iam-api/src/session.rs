@@ -42,7 +42,6 @@ pub(crate) async fn get_caller_identity(call: &Call<'_>, document: &mut Writer) 
 /// Handles GetSessionToken, which requires long-term credentials.
 pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     refuse_second_factor(call)?;
-    refuse_key_policy(call)?;
     let known = call.known.as_ref().ok_or_else(CallError::unsigned)?;
     if known.is_temporary() {
         return Err(CallError::denied("Cannot call GetSessionToken with session credentials"));
@@ -63,7 +62,6 @@ pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) ->
 /// permission from its own policies.
 pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     refuse_second_factor(call)?;
-    refuse_key_policy(call)?;
     call.parameters.refuse(&["ProvidedContexts"])?;
     let parameters = &call.parameters;
     let Some(arn) = role_arn(call) else { return assume_own_identity(call, document).await };
@@ -77,6 +75,12 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     if call.caller.principal.is_federated_user() {
         return Err(CallError::denied(
             "Roles may not be assumed by sessions from certificate, OIDC claim or LDAP logins.",
+        ));
+    }
+    // The session of the role would not inherit the restriction.
+    if known.is_restricted() && !call.caller.principal.is_assumed_role() {
+        return Err(CallError::denied(
+            "Roles may not be assumed with a user's key or session that has its own policy.",
         ));
     }
     let user_session = known.is_temporary() && !call.caller.principal.is_assumed_role();
@@ -153,14 +157,6 @@ pub(crate) fn token_size_min(call: &Call<'_>) -> Result<usize> {
     let size = call.parameters.number("MinimumSessionTokenSize")?.unwrap_or(0);
     let size = usize::try_from(size).ok().filter(|size| *size <= TOKEN_SIZE_MIN_MAX);
     size.ok_or_else(|| CallError::validation("MinimumSessionTokenSize must not exceed 4096"))
-}
-
-/// Rejects an access key that has its own policy, because that policy would not limit the session.
-fn refuse_key_policy(call: &Call<'_>) -> Result<()> {
-    if call.has_key_policy() {
-        return Err(CallError::denied("An access key with its own policy cannot request temporary credentials."));
-    }
-    Ok(())
 }
 
 /// Rejects MFA parameters, because there are no MFA devices to verify a code against.

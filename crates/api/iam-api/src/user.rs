@@ -7,6 +7,7 @@ use s3_wire::xml::Writer;
 
 use crate::call::Call;
 use crate::error::Result;
+use crate::extension::{sole_status, write_status};
 use crate::response::{page_of, write_boundary, write_page, write_tags, write_time};
 
 /// Handles CreateUser.
@@ -40,9 +41,13 @@ pub(crate) async fn get_user(call: &Call<'_>, document: &mut Writer) -> Result<(
 }
 
 /// Handles UpdateUser, which also requires the permission on the user's new ARN.
-pub(crate) async fn update_user(call: &Call<'_>, _: &mut Writer) -> Result<()> {
+pub(crate) async fn update_user(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     let name = parameters.required("UserName")?.to_owned();
+    if let Some(status) = sole_status(call)? {
+        write_status(document, status);
+        return Ok(call.directory().users().set_status(call.account(), name, status).await?);
+    }
     let (new_name, new_path) = (parameters.owned("NewUserName"), parameters.owned("NewPath"));
     let user = call.directory().users().find(call.account(), name.clone()).await?;
     let path = new_path.as_deref().unwrap_or(&user.path);
@@ -115,6 +120,7 @@ pub(crate) fn write_listed(document: &mut Writer, user: &User) {
     document.text("UserId", &user.id);
     document.text("Arn", &user.arn);
     write_time(document, "CreateDate", user.created);
+    write_status(document, user.status);
 }
 
 fn write(document: &mut Writer, user: &User) {

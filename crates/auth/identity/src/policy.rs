@@ -272,7 +272,7 @@ impl Policies<'_> {
         self,
         account: String,
         (name, path): (String, String),
-        document: String,
+        text: PolicyText,
         description: Option<String>,
         tags: BTreeMap<String, String>,
     ) -> Result<ManagedPolicy> {
@@ -280,7 +280,6 @@ impl Policies<'_> {
         name::check_path(&path)?;
         description.as_deref().map(name::check_description).transpose()?;
         tags::check(&tags)?;
-        let text = PolicyText::amazon(document);
         text.compile()?;
         let created = self.documents.now();
         let record = PolicyRecord {

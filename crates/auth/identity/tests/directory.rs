@@ -227,7 +227,11 @@ async fn what_is_used_cannot_be_removed() {
     let directory = world.open("root-secret", None).await.unwrap();
     let key = user(&directory, "ann").await;
     let name = ("policy".to_owned(), "/".to_owned());
-    let policy = directory.policies().create(account(), name, allow("s3:*"), None, BTreeMap::new()).await.unwrap();
+    let policy = directory
+        .policies()
+        .create(account(), name, identity::PolicyText::amazon(allow("s3:*")), None, BTreeMap::new())
+        .await
+        .unwrap();
     let ann = (HolderKind::User, "ann".to_owned());
     directory.policies().attach(account(), ann.clone(), policy.arn.clone()).await.unwrap();
     assert!(may(&directory.find(&key, None).await.unwrap().known, Action::PutObject));

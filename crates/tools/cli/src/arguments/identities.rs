@@ -86,7 +86,7 @@ pub(crate) enum GroupAction {
         /// User name.
         user: String,
     },
-    /// Disable a group. Its policies do not apply to its members until it is enabled.
+    /// Disable a group. Its members have no permissions at all until it is enabled.
     Disable {
         /// Group name.
         name: String,

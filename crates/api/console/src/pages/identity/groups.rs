@@ -51,7 +51,7 @@ pub(crate) async fn leave(request: &PageRequest) -> Result<Response> {
 }
 
 pub(crate) async fn switch(request: &PageRequest) -> Result<Response> {
-    GROUP.switch(request, "Its policies will not apply to its members.").await
+    GROUP.switch(request, "Its members will lose all their permissions.").await
 }
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {

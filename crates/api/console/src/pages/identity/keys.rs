@@ -4,12 +4,12 @@ use axum::response::Response;
 use maud::{Markup, html};
 use s3_wire::xml::Element;
 
-use super::USER;
+use super::{USER, page_of};
 use crate::api::{Parameters, Xml};
 use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::connect;
-use crate::view::table::{Column, table};
+use crate::view::table::{Column, pager, table};
 use crate::view::text::{date, name, short};
 use crate::view::{self, Page, Tone, form, hint, snippet, url};
 
@@ -33,7 +33,7 @@ pub(super) async fn call(request: &PageRequest, action: &str, parameters: Parame
 }
 
 pub(super) async fn list(request: &PageRequest) -> Result<Element> {
-    call(request, "ListAccessKeys", &[]).await
+    call(request, "ListAccessKeys", &page_of(request)).await
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
@@ -65,6 +65,7 @@ pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
         "Access keys",
         html! {
             (table(&COLUMNS, &rows, "No access keys have been created."))
+            (pager(request, Some(listed.at("*/Marker"))))
             .tools { (form::dialog(request, "create-key", ["New key", "Create"], fields)) }
         },
     ))
@@ -79,9 +80,10 @@ fn row(request: &PageRequest, key: &Element, used: &str) -> Markup {
         (form::button("switch-key", label)) (form::button("delete-key", "Delete"))
     };
     let user = if request.page() == USER.page { request.parameter(USER.page) } else { "" };
+    let link = url("key", &[("user", user), ("key", id), ("after", request.parameter("after"))]);
     html! {
         td {
-            a href=(url("key", &[("user", user), ("key", id)])) { code { (name(id)) } } " " (tone.badge(status))
+            a href=(link) { code { (name(id)) } } " " (tone.badge(status))
             @if !key.at("PolicyDocument").is_empty() { " " (Tone::Plain.badge("Restricted")) }
             small { (short(key.at("KeyName"), 100)) }
         }

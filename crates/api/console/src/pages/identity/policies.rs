@@ -57,11 +57,7 @@ impl<'a> Subject<'a> {
 }
 
 pub(super) fn parse(document: &str, dialect: &str) -> std::result::Result<Policy, PolicyError> {
-    if dialect == MINIO {
-        Policy::of_minio_identity(document)
-    } else {
-        Policy::of_identity(document, PolicyLimit::Managed)
-    }
+    if dialect == MINIO { Policy::of_minio(document) } else { Policy::of_identity(document, PolicyLimit::Managed) }
 }
 
 pub(super) fn dialect_hint(dialect: &str) -> Markup {
