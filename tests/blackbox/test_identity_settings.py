@@ -121,10 +121,11 @@ def test_a_console_admin_manages_identities_in_the_browser(root, open_tab):
     tab.follow("consoleAdmin")
     tab.sees("administer the cluster")
     tab.go("policy")
-    tab.submit("Save policy", {"Name": "writers", "Policy (JSON)": policy(allow("s3:*"))})
+    # The name hides a built-in policy.
+    tab.submit("Save policy", {"Name": "writeonly", "Policy (JSON)": policy(allow("s3:*"))})
     tab.go("groups")
     tab.dialog("New group", "Create", {"Name": "lab"})
-    tab.submit("Attach", {"Policy": "writers"})
+    tab.submit("Attach", {"Policy": "writeonly"})
     tab.go("users")
     tab.dialog("New user", "Create", {"Name": "ann"})
     tab.submit("Add", {"Group": "lab"})

@@ -36,22 +36,30 @@ pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
     ))
 }
 
-/// Returns the ARN of the managed policy with this name or ARN.
+/// Returns the ARN of the managed policy with this name or ARN. The account's own policy hides a built-in one.
 async fn find(request: &PageRequest, wanted: &str) -> Result<String> {
     if wanted.starts_with("arn:") {
         return Ok(wanted.to_owned());
     }
+    match find_in(request, "Local", wanted).await? {
+        Some(own) => Ok(own),
+        None => find_in(request, "AWS", wanted).await?.ok_or_else(|| missing("policy")),
+    }
+}
+
+async fn find_in(request: &PageRequest, scope: &str, wanted: &str) -> Result<Option<String>> {
     let mut marker = String::new();
     loop {
-        let page = request.api().iam("ListPolicies", &[("MaxItems", "1000"), ("Marker", &marker)]).await?;
+        let page =
+            request.api().iam("ListPolicies", &[("Scope", scope), ("MaxItems", "1000"), ("Marker", &marker)]).await?;
         if let Some(found) =
             page.all("*/*/member").into_iter().find(|one| one.at("PolicyName").eq_ignore_ascii_case(wanted))
         {
-            return Ok(found.at("Arn").to_owned());
+            return Ok(Some(found.at("Arn").to_owned()));
         }
         marker = page.at("*/Marker").to_owned();
         if marker.is_empty() {
-            return Err(missing("policy"));
+            return Ok(None);
         }
     }
 }

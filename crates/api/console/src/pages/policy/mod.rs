@@ -57,6 +57,7 @@ fn meaning(policy: &Policy, document: &Value) -> Markup {
     let items = fitting(statements.iter().map(item), SENTENCES_SIZE_MAX);
     html! {
         @if policy.is_public() { p.notice.fair { "This policy makes the bucket public." } }
+        @if document["Dialect"] == "MinIO" { p { "As in MinIO, this policy applies only to anonymous requests." } }
         ul.sentences { @for item in &items { li { (item) } } }
         @if items.len() < statements.len() { p { "Statements not shown: " (statements.len() - items.len()) } }
         (hint("An explicit Deny takes precedence over every Allow, including those in other policies."))
