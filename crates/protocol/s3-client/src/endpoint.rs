@@ -7,6 +7,7 @@ use http::{HeaderMap, Uri};
 use https::{Reach, Roots};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use crate::object_access::ObjectAccess;
 use crate::skew::Skew;
 use crate::{Error, Result};
 
@@ -31,6 +32,7 @@ pub struct Endpoint {
     pub(crate) headers: HeaderMap,
     /// The clock skew, if requests are signed with the server's time.
     pub(crate) skew: Option<Skew>,
+    pub(crate) access: ObjectAccess,
 }
 
 /// The kind of ETags that a service returns.
@@ -72,6 +74,7 @@ impl Endpoint {
             region: region.to_owned(),
             credentials: None,
             skew: None,
+            access: ObjectAccess::default(),
         };
         Ok(if endpoint.is_encrypted() { Self { roots: Roots::of_system(), ..endpoint } } else { endpoint })
     }
@@ -140,6 +143,12 @@ impl Endpoint {
     #[must_use]
     pub fn insecure(self) -> Self {
         Self { roots: Roots::insecure(), ..self }
+    }
+
+    /// Signs requests for `region`, and creates buckets there.
+    #[must_use]
+    pub fn in_region(self, region: &str) -> Self {
+        Self { region: region.to_owned(), ..self }
     }
 
     /// Returns the host and port, as in the `Host` header.

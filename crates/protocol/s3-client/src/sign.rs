@@ -92,6 +92,7 @@ impl Endpoint {
 
     /// Builds the HTTP request for `call`, signed at time `now`.
     pub(crate) fn signed(&self, call: &Call, cover: Cover, now: UnixMillis) -> Result<Request<Full<Bytes>>> {
+        let call = &*self.access.applied_to(call);
         let mut request = Request::builder().method(call.method.clone()).uri(&call.path);
         let headers = request.headers_mut();
         if let Some(headers) = headers {

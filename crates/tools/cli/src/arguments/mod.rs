@@ -34,6 +34,10 @@ pub(crate) use disks::{DiskAction, NodeAction};
 pub(crate) use identities::{GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction};
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
+    AgeArguments, CatArguments, CustomerKeyArguments, HeadArguments, MakeBucketArguments, PutArguments,
+    RemoveBucketArguments, RevisionArguments, ShareArguments, WriteArguments, values,
+};
+pub(crate) use shell::{
     AliasAction, BackupCommand, CopyArguments, DiffArguments, DigestArguments, FilterArguments, FindArguments,
     FolderArguments, HistoryCommand, In, MirrorArguments, Openness, RemoveArguments, ReplicateArguments,
     ReplicateCommand, Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,

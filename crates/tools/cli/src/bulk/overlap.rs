@@ -1,13 +1,16 @@
 //! Keeps a command from overwriting or deleting its own sources and results (decision 0041).
 
 use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
+use env::Env;
 use http::HeaderMap;
 use md5::{Digest, Md5};
 
 use crate::bulk::file_name::PARTIAL;
 use crate::bulk::run::{Job, Target};
 use crate::services::place::Remote;
+use crate::transfer::resolved;
 use crate::{Error, Result};
 
 /// The error for a source and a target that overlap.
@@ -53,6 +56,8 @@ pub(crate) struct Reserved {
     keys: BTreeSet<String>,
     /// The prefixes of the recursively copied sources that are in the target's bucket.
     prefixes: Vec<String>,
+    /// The resolved paths of the local sources, if the target is local too.
+    paths: BTreeSet<PathBuf>,
     /// Digests of the target names so far, to detect two copies to one name. A single source needs none, because its
     /// names are distinct.
     targets: Option<BTreeSet<[u8; 16]>>,
@@ -60,7 +65,12 @@ pub(crate) struct Reserved {
 
 impl Reserved {
     pub(crate) fn new(source_count: usize) -> Self {
-        Self { keys: BTreeSet::new(), prefixes: Vec::new(), targets: (1 < source_count).then(BTreeSet::new) }
+        Self {
+            keys: BTreeSet::new(),
+            prefixes: Vec::new(),
+            paths: BTreeSet::new(),
+            targets: (1 < source_count).then(BTreeSet::new),
+        }
     }
 
     /// Protects a source object from being overwritten by the command's copies.
@@ -73,15 +83,25 @@ impl Reserved {
         self.prefixes.push(source.as_folder().key);
     }
 
+    /// Protects a local file or folder from being overwritten by the command's copies.
+    pub(crate) fn add_path(&mut self, env: &Env, source: &Path) {
+        self.paths.insert(resolved(env, source));
+    }
+
     /// Reserves the target name of the copy `job`, so that no other copy of the command overwrites it.
     ///
     /// # Errors
     ///
     /// [`Error::Collision`] if it is reserved already.
-    pub(crate) fn claim(&mut self, job: &Job) -> Result<()> {
+    pub(crate) fn claim(&mut self, env: &Env, job: &Job) -> Result<()> {
         let refuse = |reason| Err(Error::Collision { name: job.source.shown(), target: job.target.shown(), reason });
         if let Target::Object(Remote { key, .. }) = &job.target
             && (self.keys.contains(key) || self.prefixes.iter().any(|prefix| key.starts_with(prefix)))
+        {
+            return refuse("belongs to a source of this command");
+        }
+        if !self.paths.is_empty()
+            && resolved(env, Path::new(&job.target.shown())).ancestors().any(|path| self.paths.contains(path))
         {
             return refuse("belongs to a source of this command");
         }

@@ -1,5 +1,7 @@
 //! [`Filter`]: selects names by include and exclude patterns.
 
+use crate::bulk::age::Age;
+
 /// Selects the names that match an include pattern, or all names if there is none, except those that match an exclude
 /// pattern. `*` matches any text, including slashes, and `?` matches one character. An exclude pattern that ends with a
 /// slash matches everything below that folder, except `*/`, which matches folder markers.
@@ -11,6 +13,10 @@ pub(crate) struct Filter {
     pub(crate) exclude: Vec<String>,
     /// The part of a name that a pattern without a slash must match.
     pub(crate) scope: PatternScope,
+    /// The path that precedes each name, for [`PatternScope::WholePath`].
+    pub(crate) parent: String,
+    /// The modification times to select. [`Filter::has`] does not check them.
+    pub(crate) age: Age,
 }
 
 /// The part of a name that a pattern without a slash must match.
@@ -29,7 +35,24 @@ impl Filter {
         self.include.is_empty() && self.exclude.is_empty()
     }
 
+    /// Returns the filter for the names in the subfolder or bucket `folder`, which ends with a slash.
+    pub(crate) fn below(&self, folder: &str) -> Self {
+        let parent = if self.scope == PatternScope::WholePath { folder.to_owned() } else { String::new() };
+        Self { parent, ..self.clone() }
+    }
+
     pub(crate) fn has(&self, name: &str) -> bool {
+        if self.parent.is_empty() { self.has_path(name) } else { self.has_path(&format!("{}{name}", self.parent)) }
+    }
+
+    /// Returns whether an exclude pattern protects a file that [`Filter::has`] selects from deletion. In `mc`, patterns
+    /// can also match the `absolute_path` of a local target.
+    pub(crate) fn protects(&self, name: &str, absolute_path: &str) -> bool {
+        let matches = |pattern: &String| !absolute_path.is_empty() && matches_whole(pattern, absolute_path);
+        self.scope == PatternScope::WholePath && (!self.has_path(name) || self.exclude.iter().any(matches))
+    }
+
+    fn has_path(&self, name: &str) -> bool {
         let is_match = if self.scope == PatternScope::WholePath { matches_whole } else { is_match };
         let excludes = |pattern: &String| {
             let is_folder = pattern.ends_with('/') && pattern != "*/";
@@ -46,7 +69,7 @@ pub(crate) fn is_match(pattern: &str, name: &str) -> bool {
     matches_whole(pattern, name)
 }
 
-fn matches_whole(pattern: &str, name: &str) -> bool {
+pub(crate) fn matches_whole(pattern: &str, name: &str) -> bool {
     let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
     let (mut at, mut seen) = (0, 0);
     // The backtracking point, at which the last `*` consumes one more character.

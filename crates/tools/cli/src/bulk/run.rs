@@ -18,8 +18,9 @@ use crate::bulk::freshness::{compare_and_unmark, is_current};
 use crate::bulk::task_pool::TaskPool;
 use crate::bulk::tree::Leaf;
 use crate::services::place::{Place, Remote};
+use crate::terminal::output::Topic;
 use crate::terminal::progress::Progress;
-use crate::transfer::{Folder, Mover, needs_service};
+use crate::transfer::{Folder, Mover};
 use crate::{Error, Result, Shell};
 
 /// The maximum number of upload attempts for a file that keeps changing.
@@ -125,6 +126,8 @@ struct Event<'a> {
     target: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     size: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version_id: Option<&'a str>,
 }
 
 /// The totals of a command's copies and deletions, which are printed last.
@@ -151,8 +154,11 @@ impl Run {
         let bar = is_shown.then(|| progress.clone().show(&shell.env, shell.output.clone()));
         Self {
             shell: shell.clone(),
-            mover: Mover::new(&shell.env, progress, records),
-            tasks: TaskPool::new(&shell.env),
+            mover: Mover::new(&shell.env, progress, records).with_options(shell.transfer.clone()),
+            tasks: match shell.transfer.files_at_once {
+                Some(size) => TaskPool::with_size(&shell.env, size),
+                None => TaskPool::new(&shell.env),
+            },
             mode,
             tally: Arc::default(),
             begun: shell.env.clock.monotonic(),
@@ -207,11 +213,11 @@ impl Run {
         self.tasks.begin(work).await;
     }
 
-    /// Uploads a stream, such as standard input.
-    pub(crate) async fn copy_stream(&self, read: fn(u64) -> io::Result<Bytes>, target: &Remote) -> Result<()> {
+    /// Uploads a stream, such as standard input. Returns the number of bytes transferred so far.
+    pub(crate) async fn copy_stream(&self, read: fn(u64) -> io::Result<Bytes>, target: &Remote) -> Result<u64> {
         self.mover.upload_stream(read, target).await?;
         self.tally.copied.fetch_add(1, Relaxed);
-        Ok(())
+        Ok(self.mover.progress.bytes().0)
     }
 
     /// Schedules the deletion of files or objects for when all copies have finished.
@@ -277,7 +283,7 @@ impl Run {
         if self.is_repeated && is_idle {
             return Ok(());
         }
-        self.shell.output.report(&summary, || summary.text(self.mode))
+        self.shell.output.report_as(Topic::CopyTotals, &summary, || summary.text(self.mode))
     }
 }
 
@@ -315,8 +321,17 @@ impl Shell {
     fn report_copy(&self, status: &'static str, job: &Job) {
         let action = if job.afterwards == Afterwards::Delete { "move" } else { "copy" };
         let (source, target) = (job.source.shown(), job.target.shown());
-        let event = Event { status, action, source: Some(&source), target: &target, size: Some(job.leaf.size) };
-        let _ = self.output.report(&event, || format!("{action} {} -> {}", printable(&source), printable(&target)));
+        let event = Event {
+            status,
+            action,
+            source: Some(&source),
+            target: &target,
+            size: Some(job.leaf.size),
+            version_id: None,
+        };
+        let _ = self
+            .output
+            .report_as(Topic::Copy, &event, || format!("{action} {} -> {}", printable(&source), printable(&target)));
     }
 
     /// Reports the files that are not deleted because they are behind symbolic links.
@@ -327,9 +342,9 @@ impl Shell {
     }
 
     /// Prints one deletion.
-    pub(crate) fn report_deletion(&self, status: &'static str, target: &str) {
-        let event = Event { status, action: "delete", source: None, target, size: None };
-        let _ = self.output.report(&event, || format!("delete {}", printable(target)));
+    pub(crate) fn report_deletion(&self, status: &'static str, target: &str, version_id: Option<&str>) {
+        let event = Event { status, action: "delete", source: None, target, size: None, version_id };
+        let _ = self.output.report_as(Topic::Deletion, &event, || format!("delete {}", printable(target)));
     }
 }
 
@@ -367,12 +382,10 @@ impl Job {
             }
         };
         match &self.source {
-            Place::Remote(source) => {
-                mover.download(source, self.leaf.size, &path).await?;
-                if self.afterwards == Afterwards::Delete { mover.sync_name(&path).await } else { Ok(()) }
-            }
-            Place::Local(_) => needs_service(&self.source, &Place::Local(path)),
+            Place::Remote(source) => mover.download(source, self.leaf.size, &path).await?,
+            Place::Local(source) => mover.copy_file(source, &path).await?,
         }
+        if self.afterwards == Afterwards::Delete { mover.sync_name(&path).await } else { Ok(()) }
     }
 
     /// Uploads a file, and repeats the upload if the file was overwritten with the same size meanwhile. The object

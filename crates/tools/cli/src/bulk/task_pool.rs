@@ -6,12 +6,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use env::Env;
 use tokio::sync::Semaphore;
 
-/// The maximum number of concurrent tasks. Small files need many, because each request waits for disks and the network.
+/// The default number of concurrent tasks. Small files need many, because each request waits for disks and the network.
 const SIZE: u32 = 64;
 
-/// A task pool that runs at most [`SIZE`] tasks at a time.
+/// A task pool that runs a limited number of tasks at a time.
 pub(crate) struct TaskPool {
     env: Env,
+    size: u32,
     places: Arc<Semaphore>,
     begun: AtomicU64,
     ended: Arc<AtomicU64>,
@@ -19,8 +20,12 @@ pub(crate) struct TaskPool {
 
 impl TaskPool {
     pub(crate) fn new(env: &Env) -> Self {
-        let places = Arc::new(Semaphore::new(SIZE as usize));
-        Self { env: env.clone(), places, begun: AtomicU64::new(0), ended: Arc::default() }
+        Self::with_size(env, SIZE)
+    }
+
+    pub(crate) fn with_size(env: &Env, size: u32) -> Self {
+        let places = Arc::new(Semaphore::new(size as usize));
+        Self { env: env.clone(), size, places, begun: AtomicU64::new(0), ended: Arc::default() }
     }
 
     /// Waits for a free slot, then spawns `work`.
@@ -42,7 +47,7 @@ impl TaskPool {
     ///
     /// Panics if a task has panicked.
     pub(crate) async fn finish(&self) {
-        let _all = self.places.acquire_many(SIZE).await.expect("the semaphore is never closed");
+        let _all = self.places.acquire_many(self.size).await.expect("the semaphore is never closed");
         assert_eq!(self.ended.load(Ordering::Relaxed), self.begun.load(Ordering::Relaxed), "a task has panicked");
     }
 }

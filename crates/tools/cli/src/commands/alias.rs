@@ -56,15 +56,21 @@ impl Shell {
             Some(Keys { access_key, secret_key, session_token: None })
         };
         let alias = Alias { url, keys, region };
-        let service = Service::new(&self.env, self.services.endpoint(&alias)?);
+        self.check_alias(&alias).await?;
+        self.keep_alias(&name, &alias)
+    }
+
+    /// Fails unless the service of `alias` accepts its credentials.
+    pub(crate) async fn check_alias(&self, alias: &Alias) -> Result<()> {
+        let service = Service::new(&self.env, self.services.endpoint(alias)?);
         if let Err(error) = service.buckets().await {
             // `AccessDenied` means that the credentials are valid but lack the permission to list buckets.
             let is_known = error.refusal().is_some_and(|refusal| refusal.code == "AccessDenied");
             if !is_known {
-                return Err(Error::Service { place: alias.url, source: error });
+                return Err(Error::Service { place: alias.url.clone(), source: error });
             }
         }
-        self.keep_alias(&name, &alias)
+        Ok(())
     }
 
     /// Saves the temporary credentials of a login as an alias. An alias with long-term credentials is never replaced.

@@ -2,16 +2,17 @@
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
-use s3_client::{Scope, count};
+use s3_client::{Checksum, ChecksumKind, Scope, count};
 use s3_wire::xml::Writer;
 use serde::Serialize;
 
 use crate::bulk::pattern::Filter;
 use crate::bulk::run::Mode;
-use crate::commands::remove::RemoveOptions;
+use crate::commands::remove::{Removal, RemoveOptions};
 use crate::commands::sites::warn_of_pinned;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
+use crate::terminal::output::Topic;
 use crate::{Error, Result, Shell};
 
 /// The options for a new bucket.
@@ -39,6 +40,7 @@ struct Event<'a> {
     status: &'static str,
     action: &'static str,
     bucket: &'a str,
+    path: String,
 }
 
 impl Shell {
@@ -49,29 +51,44 @@ impl Shell {
     /// Fails if a name is invalid, a request fails, or an existing bucket lacks the requested object lock.
     pub(crate) async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
         for target in self.whole_buckets(targets)? {
-            let mut headers = HeaderMap::new();
-            if options.with_lock {
-                headers.insert("x-amz-bucket-object-lock-enabled", HeaderValue::from_static("true"));
-            }
-            // Check for the bucket first, because Amazon S3 in us-east-1 and some other services report success when an
-            // existing bucket is created.
-            let is_there = target.service.has_bucket(&target.bucket).await.unwrap_or(false);
-            if is_there && !options.may_exist {
-                return Err(Error::BucketExists { name: target.shown() });
-            }
-            if is_there && options.with_lock {
-                require_lock(&target).await?;
-            }
-            if !is_there {
-                target.service.create_bucket(&target.bucket, headers).await.map_err(target.error())?;
-            }
-            if options.with_versioning {
-                enable_versions(&target).await?;
-            }
-            let event = Event { status: "success", action: "make", bucket: &target.bucket };
-            self.output.report(&event, || format!("created {}", target.shown()))?;
+            self.make_bucket(&target, options).await?;
         }
         Ok(())
+    }
+
+    /// Creates the bucket of `place`. If `place` has a key, the bucket may exist, and gets a marker for that folder.
+    pub(crate) async fn make_bucket(&self, place: &Remote, options: BucketOptions) -> Result<()> {
+        let target = place.at("");
+        let mut headers = HeaderMap::new();
+        if options.with_lock {
+            headers.insert("x-amz-bucket-object-lock-enabled", HeaderValue::from_static("true"));
+        }
+        // Check for the bucket first, because Amazon S3 in us-east-1 and some other services report success when an
+        // existing bucket is created.
+        let is_there = target.service.has_bucket(&target.bucket).await.unwrap_or(false);
+        if is_there && !options.may_exist && place.key.is_empty() {
+            return Err(Error::BucketExists { name: target.shown() });
+        }
+        if is_there && options.with_lock {
+            require_lock(&target).await?;
+        }
+        if !is_there {
+            match target.service.create_bucket(&target.bucket, headers).await {
+                // A concurrent job has created the bucket.
+                Err(error)
+                    if options.may_exist && !options.with_lock && error.has_code(&["BucketAlreadyOwnedByYou"]) => {}
+                created => created.map_err(target.error())?,
+            }
+        }
+        if options.with_versioning {
+            enable_versions(&target).await?;
+        }
+        if !place.key.is_empty() {
+            let (folder, sum) = (place.as_folder(), Checksum::of(ChecksumKind::Crc64Nvme, &[]));
+            folder.service.put(folder.name(), Bytes::new(), HeaderMap::new(), sum).await.map_err(folder.error())?;
+        }
+        let event = Event { status: "success", action: "make", bucket: &target.bucket, path: place.shown() };
+        self.output.report_as(Topic::NewBucket, &event, || format!("created {}", place.shown()))
     }
 
     /// Enables versioning on buckets.
@@ -82,7 +99,7 @@ impl Shell {
     pub(crate) async fn enable_versioning(&self, targets: &[String]) -> Result<()> {
         for target in self.whole_buckets(targets)? {
             enable_versions(&target).await?;
-            let event = Event { status: "success", action: "enable", bucket: &target.bucket };
+            let event = Event { status: "success", action: "enable", bucket: &target.bucket, path: target.shown() };
             self.output.report(&event, || format!("versioning is enabled for {}", target.shown()))?;
         }
         Ok(())
@@ -120,8 +137,8 @@ impl Shell {
                 return Err(Error::Refused { place: target.shown(), message: "the bucket is not empty".to_owned() });
             }
             let (status, verb) = if mode == Mode::Act { ("success", "removed") } else { ("would", "would remove") };
-            let event = Event { status, action: "remove", bucket: &target.bucket };
-            self.output.report(&event, || format!("{verb} {}", target.shown()))?;
+            let event = Event { status, action: "remove", bucket: &target.bucket, path: target.shown() };
+            self.output.report_as(Topic::RemovedBucket, &event, || format!("{verb} {}", target.shown()))?;
         }
         Ok(())
     }
@@ -132,7 +149,7 @@ impl Shell {
         let options = RemoveOptions {
             is_recursive: true,
             includes_named_object: false,
-            with_versions: true,
+            removal: Removal::AllVersions,
             is_forced: true,
             mode,
             filter: Filter::default(),

@@ -4,16 +4,17 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use env::{FileKind, UserFiles};
+use env::{FileKind, UnixMillis, UserFiles};
 use s3_client::Scope;
 
+use crate::bulk::entries::{Entries, Entry, Revision, View};
 use crate::bulk::file_name::relative;
 use crate::bulk::overlap::{NESTED, Reserved, have_nested_names, probe_same_bucket};
 use crate::bulk::pattern::Filter;
 use crate::bulk::run::{Afterwards, Job, Mode, Run, Target};
 use crate::bulk::tree::{Leaf, Leaves, is_behind_link};
 use crate::services::place::{Place, Remote, last_part};
-use crate::transfer::{Folder, needs_service};
+use crate::transfer::Folder;
 use crate::{Error, Result, Shell};
 
 /// The options of `cp` and `mv`.
@@ -29,6 +30,8 @@ pub(crate) struct CopyOptions {
     pub(crate) mode: Mode,
     /// Selects the files to copy.
     pub(crate) filter: Filter,
+    /// Selects the version of each source.
+    pub(crate) revision: Revision,
 }
 
 /// Which source folders keep their names below the target. For other folders, only the content is copied.
@@ -51,6 +54,12 @@ impl Shell {
     /// Fails if the arguments are invalid or the target cannot be checked. Failures of single files are reported, and
     /// the command continues.
     pub(crate) async fn copy(&self, sources: &[String], target: &str, options: &CopyOptions) -> Result<()> {
+        if options.afterwards == Afterwards::Delete && options.revision != Revision::Current {
+            return Err(Error::Usage("only current versions can be moved"));
+        }
+        if matches!(options.revision, Revision::Id(_)) && (options.is_recursive || 1 < sources.len()) {
+            return Err(Error::Usage("--version-id requires a single source object"));
+        }
         let parse = |text: &String| Place::parse(&self.services, text);
         let keeps_name = |text: &String| match options.folder_names {
             FolderNames::OfSeveral => 1 < sources.len(),
@@ -63,7 +72,7 @@ impl Shell {
             Place::Remote(remote) => Place::Remote(remote.in_bucket()?),
             local => local,
         };
-        sources.iter().try_for_each(|source| needs_service(source, &target))?;
+        sources.iter().try_for_each(|source| self.check_local_copy(source, &target))?;
         let is_folder = match &target {
             Place::Remote(remote) if is_folder || remote.key.is_empty() => true,
             Place::Remote(remote) if options.folder_names == FolderNames::WithoutSlash => {
@@ -71,7 +80,14 @@ impl Shell {
             }
             _ => is_folder,
         };
-        let reserved = reserve_sources(&sources, &target, options).await?;
+        let reserved = match (&sources[..], &target) {
+            ([Place::Remote(source)], Place::Remote(target))
+                if !(options.is_recursive && keep_names[0]) && rewrites_in_place(self, source, target, options) =>
+            {
+                Reserved::new(1)
+            }
+            _ => reserve_sources(self, &sources, &target, options).await?,
+        };
         let run = Run::new(self, options.mode);
         let mut copying = Copying { shell: self, run: &run, options, target: &target, is_folder, reserved };
         for (source, keeps_name) in sources.iter().zip(keep_names) {
@@ -124,7 +140,12 @@ impl Copying<'_> {
             return Err(Error::Usage("copying a folder requires --recursive"));
         }
         let target = if keeps_name { own_folder(self.target, source)? } else { self.target.clone() };
-        match (self.copy_tree(source, &target).await, source) {
+        let seen = match (&self.options.revision, source) {
+            (Revision::At(time), Place::Remote(_)) => self.copy_past_tree(source, &target, *time).await?,
+            (Revision::Current, _) => self.copy_tree(source, &target).await,
+            _ => return Err(Error::Usage("a local file has no versions")),
+        };
+        match (seen, source) {
             // No key was found below the source prefix, but an object may have exactly this name, so copy that.
             (0, Place::Remote(remote)) if !remote.is_folder() => self.copy_one(source).await,
             // No key was found below the source folder. It then exists only if it has a marker object.
@@ -145,7 +166,7 @@ impl Copying<'_> {
         while let Some(found) = leaves.next().await {
             seen += 1;
             match found {
-                Ok(leaf) if !options.filter.has(&leaf.name) || targets.has_no_use_for(&leaf) => {}
+                Ok(leaf) if !self.selects(&leaf.name, &leaf) || targets.has_no_use_for(&leaf) => {}
                 Ok(leaf) => {
                     let stays =
                         options.afterwards == Afterwards::Delete && is_behind_link(&shell.env, source, &leaf.name);
@@ -161,23 +182,54 @@ impl Copying<'_> {
         seen
     }
 
+    /// Like [`Copying::copy_tree`], for the versions that were current at `time`.
+    async fn copy_past_tree(&mut self, source: &Place, target: &Place, time: UnixMillis) -> Result<u64> {
+        let (targets, mut seen) = (Targets::new(self.shell, target), 0);
+        let view = View { is_recursive: true, with_versions: false, at: Some(time) };
+        let mut entries = Entries::open(self.shell, &inside(source, ""), view).await?;
+        while let Some(Entry { place, name, object, .. }) = entries.next(self.shell).await? {
+            seen += 1;
+            let leaf = Leaf { name, size: object.size, modified: object.modified, etag: Some(object.etag) };
+            if !leaf.name.is_empty() && self.selects(&leaf.name, &leaf) && !targets.has_no_use_for(&leaf) {
+                let target = targets.at(&leaf.name);
+                self.begin(Job::new(place, leaf, target)).await;
+            }
+        }
+        Ok(seen)
+    }
+
+    fn selects(&self, name: &str, leaf: &Leaf) -> bool {
+        self.options.filter.has(name) && self.options.filter.age.has(leaf.modified, self.shell.env.clock.now())
+    }
+
     async fn copy_one(&mut self, source: &Place) -> Result<()> {
+        let source = &self.options.revision.of(self.shell, source).await?;
         let name = if self.is_folder { Some(last_part(source)?) } else { None };
         let leaf = self.shell.look_at(source).await?;
-        if last_part(source).is_ok_and(|name| !self.options.filter.has(&name)) {
+        if !self.selects(&last_part(source).unwrap_or_default(), &leaf) {
             return Ok(());
         }
         let target = match (self.target, name) {
             (_, Some(name)) => Targets::new(self.shell, self.target).at(&name),
             (Place::Remote(remote), None) => Target::Object(remote.clone()),
-            (Place::Local(path), None) => Target::File(path.clone()),
+            (Place::Local(path), None) => {
+                self.create_parent(path)?;
+                Target::File(path.clone())
+            }
         };
         self.begin(Job { afterwards: self.options.afterwards, ..Job::new(source.clone(), leaf, target) }).await;
         Ok(())
     }
 
+    /// Creates the missing folders above a target file, as `mc` does.
+    fn create_parent(&self, file: &Path) -> Result<()> {
+        let is_wanted = self.options.folder_names == FolderNames::WithoutSlash && self.options.mode == Mode::Act;
+        let Some(parent) = file.parent().filter(|parent| is_wanted && *parent != Path::new("")) else { return Ok(()) };
+        self.shell.env.files.create_directories(parent).map_err(Error::file("create", parent))
+    }
+
     async fn begin(&mut self, job: Job) {
-        match self.reserved.claim(&job) {
+        match self.reserved.claim(&self.shell.env, &job) {
             Ok(()) => self.run.copy(job).await,
             Err(error) => self.shell.output.fail(&error),
         }
@@ -251,9 +303,16 @@ fn is_folder_here(path: &Path) -> bool {
 }
 
 /// Reserves the sources that the command could overwrite, and refuses a target that is a source or lies in one.
-async fn reserve_sources(sources: &[Place], target: &Place, options: &CopyOptions) -> Result<Reserved> {
+async fn reserve_sources(shell: &Shell, sources: &[Place], target: &Place, options: &CopyOptions) -> Result<Reserved> {
     let mut reserved = Reserved::new(sources.len());
-    let Place::Remote(target) = target else { return Ok(reserved) };
+    let Place::Remote(target) = target else {
+        for source in sources {
+            if let Place::Local(path) = source {
+                reserved.add_path(&shell.env, path);
+            }
+        }
+        return Ok(reserved);
+    };
     let deletes = options.afterwards == Afterwards::Delete && options.mode == Mode::Act;
     let mut is_same_by_alias = BTreeMap::new();
     for source in sources {
@@ -275,6 +334,13 @@ async fn reserve_sources(sources: &[Place], target: &Place, options: &CopyOption
         }
     }
     Ok(reserved)
+}
+
+/// Returns whether a copy gives objects new attributes or an earlier content under their own keys.
+fn rewrites_in_place(shell: &Shell, source: &Remote, target: &Remote, options: &CopyOptions) -> bool {
+    let has_attributes = !shell.transfer.headers.is_empty() || !shell.transfer.encryption.is_empty();
+    let keeps_keys = !options.is_recursive || source.as_folder().key == target.as_folder().key;
+    options.afterwards == Afterwards::Keep && keeps_keys && (has_attributes || options.revision != Revision::Current)
 }
 
 /// Rejects a target that is the source or is inside it. A move onto itself would delete the object, and a recursive

@@ -9,6 +9,7 @@ use crate::bulk::tree::Leaves;
 use crate::commands::copy::inside;
 use crate::commands::sync::{bucket_or_folder, check_readable};
 use crate::services::place::Place;
+use crate::terminal::output::Topic;
 use crate::{Error, Result, Shell};
 
 /// The property by which `diff` compares two files or objects.
@@ -27,6 +28,8 @@ struct Difference<'a> {
     key: &'a str,
     /// The size of the file or object in the first and in the second compared folder.
     sizes: [Option<u64>; 2],
+    /// The absolute paths or URLs in both folders.
+    urls: [String; 2],
 }
 
 impl Shell {
@@ -66,8 +69,9 @@ impl Shell {
                 }
             };
             count += 1;
-            let event = Difference { status: "success", difference: sign, key: &name, sizes };
-            self.output.report(&event, || format!("{sign} {}", printable(&name)))?;
+            let urls = [&first, &second].map(|folder| inside(folder, &name).url());
+            let event = Difference { status: "success", difference: sign, key: &name, sizes, urls };
+            self.output.report_as(Topic::Difference, &event, || format!("{sign} {}", printable(&name)))?;
         }
         let is_prefix = |place: &&Place| matches!(place, Place::Remote(remote) if !remote.key.is_empty());
         match [&first, &second].into_iter().find(is_prefix) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
-use s3_client::{Connection, Keep, printable};
+use s3_client::{Connection, Endpoint, Keep, printable};
 use serde_json::json;
 
 use crate::services::Alias;
@@ -17,6 +17,26 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Shell {
+    /// Returns the anonymous endpoint of the alias `name`.
+    pub(crate) fn health_endpoint(&self, name: &str) -> Result<Endpoint> {
+        let url = self.services.aliases()?.remove(name).map(|(alias, _)| alias.url);
+        let url = url.or_else(|| (name == LOCAL.0).then(|| LOCAL.1.to_owned()));
+        let url = url.ok_or_else(|| Error::NoAlias { name: name.to_owned(), path: self.services.alias_file().path })?;
+        self.services.endpoint(&Alias { url, keys: None, region: None })
+    }
+
+    /// Requests the health check at `path` once, and returns its error.
+    pub(crate) async fn health_failure(&self, endpoint: &Endpoint, path: &str) -> Option<s3_client::Error> {
+        let pending = async {
+            let mut connection = Connection::open(&self.env, endpoint).await?;
+            connection.send(Method::GET, path, Bytes::new(), Keep::Nothing).await
+        };
+        tokio::select! {
+            response = pending => response.err(),
+            () = self.env.clock.sleep(RESPONSE_TIMEOUT) => Some(s3_client::Error::Silent),
+        }
+    }
+
     /// Polls the health check at `path` of the service `name` until it succeeds. There is no overall timeout.
     ///
     /// # Errors
@@ -24,19 +44,9 @@ impl Shell {
     /// Fails if the alias does not exist or is invalid.
     pub(crate) async fn wait_until_ready(&self, name: &str, path: &str) -> Result<()> {
         let name = name.trim_end_matches('/');
-        let url = self.services.aliases()?.remove(name).map(|(alias, _)| alias.url);
-        let url = url.or_else(|| (name == LOCAL.0).then(|| LOCAL.1.to_owned()));
-        let url = url.ok_or_else(|| Error::NoAlias { name: name.to_owned(), path: self.services.alias_file().path })?;
-        let endpoint = self.services.endpoint(&Alias { url, keys: None, region: None })?;
+        let endpoint = self.health_endpoint(name)?;
         loop {
-            let pending = async {
-                let mut connection = Connection::open(&self.env, &endpoint).await?;
-                connection.send(Method::GET, path, Bytes::new(), Keep::Nothing).await
-            };
-            let failure = tokio::select! {
-                response = pending => response.err(),
-                () = self.env.clock.sleep(RESPONSE_TIMEOUT) => Some(s3_client::Error::Silent),
-            };
+            let failure = self.health_failure(&endpoint, path).await;
             let state = failure.as_ref().map_or("ready".to_owned(), |error| format!("not ready: {error}"));
             let event = json!({ "status": "success", "alias": name, "healthy": failure.is_none() });
             self.output

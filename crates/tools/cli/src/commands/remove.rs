@@ -1,12 +1,15 @@
 //! The `rm` command, and the batched deletion that other commands use.
 
+use env::UnixMillis;
 use s3_client::{Histories, KeyRange, Object, Scope, Undeleted, count};
 use s3_wire::xml::is_writable;
 
+use crate::bulk::age::Age;
 use crate::bulk::pattern::Filter;
 use crate::bulk::run::Mode;
 use crate::commands::locate::Selection;
 use crate::services::place::{Place, Remote};
+use crate::terminal::output::Topic;
 use crate::{Error, Result, Shell};
 
 /// The maximum number of keys in one DeleteObjects request.
@@ -18,9 +21,10 @@ pub(crate) struct RemoveOptions {
     /// Whether all keys below a name are deleted.
     pub(crate) is_recursive: bool,
     /// Whether a recursive deletion also deletes the object that is named exactly like the folder, as in `mc`.
+    /// A deletion that is not recursive can then name the marker object of a folder.
     pub(crate) includes_named_object: bool,
-    /// Whether all versions are deleted permanently. Otherwise a versioned bucket only adds delete markers.
-    pub(crate) with_versions: bool,
+    /// What is deleted for each selected key.
+    pub(crate) removal: Removal,
     /// Whether a whole bucket may be emptied.
     pub(crate) is_forced: bool,
     /// Whether this is a dry run.
@@ -29,7 +33,28 @@ pub(crate) struct RemoveOptions {
     pub(crate) filter: Filter,
 }
 
+/// What a deletion removes from a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// The current object. A versioned bucket only adds a delete marker.
+    Current,
+    AllVersions,
+    /// The noncurrent versions and the delete markers.
+    Noncurrent,
+    /// The version with this ID.
+    Version(String),
+    /// The incomplete multipart uploads.
+    Uploads,
+}
+
 impl RemoveOptions {
+    /// Returns whether an object or version in the listing of `start` is to be deleted.
+    fn selects_version(&self, start: &Remote, object: &Object, now: UnixMillis) -> bool {
+        let is_current = object.version.as_ref().is_none_or(|version| version.is_latest && !version.is_marker);
+        let is_kept = is_current && self.removal == Removal::Noncurrent;
+        !is_kept && self.selects(start, &object.key) && self.filter.age.has(object.modified, now)
+    }
+
     /// Returns whether the listing of `start` has nothing to delete from `key` on. A key sorts before all longer keys
     /// that start with it.
     fn ends_before(&self, start: &Remote, key: &str) -> bool {
@@ -37,7 +62,7 @@ impl RemoveOptions {
     }
 
     /// Returns whether a key in the listing of `start` is to be deleted.
-    fn selects(&self, start: &Remote, key: &str) -> bool {
+    pub(super) fn selects(&self, start: &Remote, key: &str) -> bool {
         let name = key.strip_prefix(&start.key).unwrap_or(key);
         if self.is_recursive {
             self.filter.has(name)
@@ -77,7 +102,9 @@ impl<'a> Deleter<'a> {
         let batch = std::mem::take(&mut self.batch);
         if self.mode == Mode::DryRun {
             self.deleted += batch.len() as u64;
-            batch.iter().for_each(|(key, _)| self.shell.report_deletion("would", &self.bucket.shown_key(key)));
+            for (key, version) in &batch {
+                self.shell.report_deletion("would", &self.bucket.shown_key(key), version.as_deref());
+            }
             return Ok(());
         }
         // A key that XML cannot represent is deleted by a separate request, which has the key in its path.
@@ -90,29 +117,29 @@ impl<'a> Deleter<'a> {
         for Undeleted { key, message } in &left {
             self.shell.output.fail(&Error::Undeleted { name: self.bucket.shown_key(key), message: message.clone() });
         }
-        for (key, _) in &listed {
+        for (key, version) in &listed {
             // Report the keys that were deleted. Each error in the DeleteObjects response accounts for one version of
             // its key.
             match left.iter().position(|undeleted| undeleted.key == *key) {
                 Some(at) => drop(left.swap_remove(at)),
-                None => self.report_key(key),
+                None => self.report_key(key, version.as_deref()),
             }
         }
         for (key, version) in single {
             let object = self.bucket.at(&key);
             let name = s3_client::ObjectName { version: version.as_deref(), ..object.name() };
             match object.service.delete(name).await {
-                Ok(()) => self.report_key(&key),
+                Ok(()) => self.report_key(&key, version.as_deref()),
                 Err(error) => self.shell.output.fail(&object.error()(error)),
             }
         }
         Ok(())
     }
 
-    fn report_key(&mut self, key: &str) {
+    fn report_key(&mut self, key: &str, version: Option<&str>) {
         self.deleted += 1;
         if self.shell.output.is_json() || self.shell.is_verbose {
-            self.shell.report_deletion("success", &self.bucket.shown_key(key));
+            self.shell.report_deletion("success", &self.bucket.shown_key(key), version);
         }
     }
 }
@@ -131,7 +158,7 @@ impl Shell {
         let parse = |text: &String| Remote::parse(&self.services, text)?.in_bucket();
         let targets = targets.iter().map(parse).collect::<Result<Vec<_>>>()?;
         for target in &targets {
-            let is_folder = target.is_folder();
+            let is_folder = if options.includes_named_object { target.key.is_empty() } else { target.is_folder() };
             if is_folder && !options.is_recursive {
                 return Err(Error::Usage("deleting a folder or the contents of a bucket requires --recursive"));
             }
@@ -143,17 +170,23 @@ impl Shell {
         }
         let mut deleted = 0;
         for target in targets {
+            if options.removal == Removal::Uploads {
+                deleted += self.abort_uploads(&target, options).await?;
+                continue;
+            }
             if options.is_recursive && options.includes_named_object && !target.is_folder() {
                 deleted += self.remove_named(&target, options).await?;
             }
-            deleted += match (options.is_recursive, options.with_versions) {
-                (false, false) => self.remove_one(target, options.mode).await?,
-                (true, false) => self.remove_all(&target, options).await?,
-                (_, true) => self.erase(&target, options).await?,
+            deleted += match &options.removal {
+                Removal::Current if options.is_recursive => self.remove_all(&target, options).await?,
+                Removal::Current => self.remove_one(target, options).await?,
+                Removal::Version(id) => self.remove_one(target.pinned_to(id), options).await?,
+                Removal::AllVersions if options.filter.age == Age::default() => self.erase(&target, options).await?,
+                _ => self.remove_all(&target, options).await?,
             };
         }
         if !self.output.is_json() {
-            self.output.report(&(), || match options.mode {
+            self.output.report_as(Topic::DeletionTotals, &(), || match options.mode {
                 Mode::Act => format!("deleted {}", count(deleted, "object")),
                 Mode::DryRun => format!("nothing was changed: {} to delete", count(deleted, "object")),
             })?;
@@ -161,12 +194,20 @@ impl Shell {
         Ok(())
     }
 
-    async fn remove_one(&self, target: Remote, mode: Mode) -> Result<u64> {
+    async fn remove_one(&self, target: Remote, options: &RemoveOptions) -> Result<u64> {
         // Check that the object exists, because S3 reports success when a missing key is deleted, which would hide a
         // typing mistake.
-        target.service.head_explained(target.name()).await.map_err(target.error())?;
-        let mut deleter = Deleter::new(self, target.clone(), mode);
-        deleter.delete(target.key, None).await?;
+        let age = options.filter.age;
+        match target.service.head_explained(target.name()).await {
+            Ok(found) if !age.has(found.modified, self.env.clock.now()) => return Ok(0),
+            Ok(_) => {}
+            // An object with a customer key (400) and a delete marker (405) exist, but cannot be read.
+            Err(s3_client::Error::Refused { status, .. })
+                if matches!(status.as_u16(), 400 | 405) && age == Age::default() => {}
+            Err(error) => return Err(target.error()(error)),
+        }
+        let mut deleter = Deleter::new(self, target.clone(), options.mode);
+        deleter.delete(target.key.clone(), target.name().version.map(str::to_owned)).await?;
         deleter.finish().await
     }
 
@@ -203,17 +244,17 @@ impl Shell {
     pub(crate) async fn remove_all(&self, target: &Remote, options: &RemoveOptions) -> Result<u64> {
         let start = if options.is_recursive { target.as_folder() } else { target.clone() };
         let mut deleter = Deleter::new(self, start.clone(), options.mode);
-        let (mut next, mut has_markers) = (None, false);
+        let (mut next, mut has_markers, now) = (None, false, self.env.clock.now());
         loop {
             let scope = Scope { prefix: &start.key, is_folded: false };
-            let page = if options.with_versions {
+            let page = if options.removal != Removal::Current {
                 start.service.list_versions(&start.bucket, scope, next.as_ref()).await
             } else {
                 start.service.list(&start.bucket, scope, next.as_ref()).await
             };
             let page = page.map_err(start.error())?;
             let is_past = page.objects.last().is_some_and(|object| options.ends_before(&start, &object.key));
-            for object in page.objects.into_iter().filter(|object| options.selects(&start, &object.key)) {
+            for object in page.objects.into_iter().filter(|object| options.selects_version(&start, object, now)) {
                 if object.is_marker() && options.mode == Mode::Act {
                     has_markers = true;
                 } else {
@@ -227,7 +268,7 @@ impl Shell {
         }
         if has_markers {
             deleter.send().await?;
-            delete_lone_markers(&mut deleter, &start, options).await?;
+            delete_lone_markers(&mut deleter, &start, options, now).await?;
         }
         deleter.finish().await
     }
@@ -247,12 +288,17 @@ impl Shell {
                     deleter.delete(remote.key, None).await?;
                 }
                 Place::Local(path) if mode == Mode::Act => match self.env.files.remove(&path) {
-                    Ok(()) => deleted += 1,
+                    Ok(()) => {
+                        deleted += 1;
+                        if self.output.is_json() || self.is_verbose {
+                            self.report_deletion("success", &path.to_string_lossy(), None);
+                        }
+                    }
                     Err(error) => self.output.fail(&Error::file("delete", path)(error)),
                 },
                 Place::Local(path) => {
                     deleted += 1;
-                    self.report_deletion("would", &path.to_string_lossy());
+                    self.report_deletion("would", &path.to_string_lossy(), None);
                 }
             }
         }
@@ -263,15 +309,21 @@ impl Shell {
     }
 }
 
-/// Deletes the delete markers of the selected keys that have no other version.
-async fn delete_lone_markers(deleter: &mut Deleter<'_>, start: &Remote, options: &RemoveOptions) -> Result<()> {
+/// Deletes the selected delete markers of the keys that have no other selected version.
+async fn delete_lone_markers(
+    deleter: &mut Deleter<'_>,
+    start: &Remote,
+    options: &RemoveOptions,
+    now: UnixMillis,
+) -> Result<()> {
     let range = KeyRange { prefix: start.key.clone(), with_versions: true, ..KeyRange::default() };
     let mut histories = Histories::new(&start.service, &start.bucket, range);
-    while let Some(history) = histories.next().await.map_err(start.error())? {
+    while let Some(mut history) = histories.next().await.map_err(start.error())? {
         if options.ends_before(start, &history.key) {
             break;
         }
-        if options.selects(start, &history.key) && history.versions.iter().all(Object::is_marker) {
+        history.versions.retain(|version| options.selects_version(start, version, now));
+        if history.versions.iter().all(Object::is_marker) {
             for marker in history.versions {
                 deleter.delete(marker.key, marker.version.map(|version| version.id)).await?;
             }

@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
+use env::UnixMillis;
 use http::Method;
+use s3_wire::timestamp::iso_8601;
 use serde::Serialize;
+use serde_json::json;
 
 use crate::services::place::Remote;
 use crate::{Error, Result, Shell};
 
 /// The maximum lifetime of a presigned URL in Signature Version 4.
-const VALID_MAX: Duration = Duration::from_secs(7 * 86_400);
+pub(crate) const VALID_MAX: Duration = Duration::from_secs(7 * 86_400);
 
 /// The operation that a presigned URL permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,16 +31,47 @@ struct PresignedUrl<'a> {
     seconds: u64,
 }
 
+/// The conditions of an upload with a signed form.
+pub(crate) struct FormOptions {
+    /// Whether all keys that start with the given key are allowed.
+    pub(crate) is_prefix: bool,
+    pub(crate) content_type: Option<String>,
+    pub(crate) valid: Duration,
+}
+
+/// Fails unless a signature can be valid for this long.
+pub(crate) fn check_lifetime(valid: Duration) -> Result<()> {
+    if valid.as_secs() == 0 || VALID_MAX < valid {
+        return Err(Error::Usage("the lifetime of a presigned URL must be between 1 second and 7 days"));
+    }
+    Ok(())
+}
+
 impl Shell {
+    /// Returns the fields, other than `key` and `file`, of a form that uploads to `target` with POST.
+    pub(crate) fn upload_form(&self, target: &Remote, options: &FormOptions) -> Result<Vec<(&'static str, String)>> {
+        check_lifetime(options.valid)?;
+        let expiration = iso_8601(UnixMillis(self.env.clock.now().0 + options.valid.as_secs() * 1000));
+        let mut fields = vec![("bucket", target.bucket.clone())];
+        fields.extend(options.content_type.clone().map(|kind| ("Content-Type", kind)));
+        let signed = target.service.sign_form(|signed| {
+            let mut conditions =
+                vec![json!([if options.is_prefix { "starts-with" } else { "eq" }, "$key", target.key])];
+            conditions
+                .extend(signed.iter().chain(&fields).map(|(name, value)| json!(["eq", format!("${name}"), value])));
+            json!({ "expiration": expiration, "conditions": conditions }).to_string()
+        });
+        fields.extend(signed.map_err(target.error())?);
+        Ok(fields)
+    }
+
     /// Prints a presigned URL for each object. The URLs expire after `valid`.
     ///
     /// # Errors
     ///
     /// Fails if a name or the lifetime is invalid, or a request fails.
     pub(crate) async fn share(&self, targets: &[String], access: Access, valid: Duration) -> Result<()> {
-        if valid.is_zero() || VALID_MAX < valid {
-            return Err(Error::Usage("the lifetime of a presigned URL must be between 1 second and 7 days"));
-        }
+        check_lifetime(valid)?;
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
             let method = match access {

@@ -4,34 +4,36 @@ use std::io::{self, Read, stdin};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use s3_client::{ObjectName, Verifier};
 
+use crate::bulk::entries::Revision;
 use crate::bulk::run::{Job, Mode, Run, Target};
+use crate::commands::content::{Content, Start};
 use crate::services::place::{Place, Remote};
-use crate::{Error, Result, Shell};
+use crate::{Result, Shell};
 
 impl Shell {
     /// Writes objects to standard output, in order.
     ///
     /// # Errors
     ///
-    /// Fails if a name is invalid or a request fails. Returns [`Error::Damaged`] after writing the content if it does
+    /// Fails if a name is invalid or a request fails. Returns `Error::Damaged` after writing the content if it does
     /// not match its digest.
-    pub(crate) async fn cat(&self, targets: &[String], version: Option<&str>) -> Result<()> {
+    pub(crate) async fn cat(&self, targets: &[String], revision: &Revision, start: Start) -> Result<()> {
         for target in targets {
-            let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
-            let name = ObjectName { version, ..target.name() };
-            let (found, mut download) = target.service.get(name, None, None).await.map_err(target.error())?;
-            let mut verifier = Verifier::of(&target.service, name, &found).await.map_err(target.error())?;
-            while let Some(piece) = download.next().await.map_err(target.error())? {
-                verifier.iter_mut().for_each(|verifier| verifier.add(&piece));
+            let mut content = self.content(target, revision, start).await?;
+            while let Some(piece) = content.next(self).await? {
                 self.output.write(&piece)?;
-            }
-            if !verifier.is_none_or(Verifier::matches) {
-                return Err(Error::Damaged { name: target.shown() });
             }
         }
         Ok(())
+    }
+
+    async fn content(&self, target: &str, revision: &Revision, start: Start) -> Result<Content> {
+        let place = match self.transfer.allows_local_copies {
+            true => Place::parse(&self.services, target)?,
+            false => Place::Remote(Remote::parse(&self.services, target)?),
+        };
+        Content::open(revision.of(self, &place).await?, start).await
     }
 
     /// Writes the first lines of objects to standard output, and stops each download after them.
@@ -39,14 +41,12 @@ impl Shell {
     /// # Errors
     ///
     /// Fails like [`Shell::cat`].
-    pub(crate) async fn head(&self, targets: &[String], line_count: u64, version: Option<&str>) -> Result<()> {
+    pub(crate) async fn head(&self, targets: &[String], line_count: u64, revision: &Revision) -> Result<()> {
         for target in targets {
-            let target = Remote::parse(&self.services, target)?.in_bucket()?.in_object()?;
-            let name = ObjectName { version, ..target.name() };
-            let (_, mut download) = target.service.get(name, None, None).await.map_err(target.error())?;
+            let mut content = self.content(target, revision, Start::BEGINNING).await?;
             let mut left = line_count;
             while 0 < left
-                && let Some(piece) = download.next().await.map_err(target.error())?
+                && let Some(piece) = content.next(self).await?
             {
                 let (lines, seen) = first_lines(&piece, left);
                 self.output.write(lines)?;
@@ -56,29 +56,31 @@ impl Shell {
         Ok(())
     }
 
-    /// Writes a file, or standard input, to an object.
+    /// Writes a file, or standard input, to an object, and returns its size.
     ///
     /// # Errors
     ///
     /// Fails if a name is invalid, the input cannot be read, or a request fails.
-    pub(crate) async fn put(&self, source: Option<&str>, target: &str) -> Result<()> {
+    pub(crate) async fn put(&self, source: Option<&str>, target: &str) -> Result<u64> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
         let run = Run::new(self, Mode::Act);
-        match source.filter(|source| *source != "-") {
+        let size = match source.filter(|source| *source != "-") {
             Some(path) => {
                 let source = Place::Local(PathBuf::from(path));
                 let is_folder = target.key.is_empty() || target.key.ends_with('/');
                 let name = if is_folder { crate::services::place::last_part(&source)? } else { String::new() };
                 let leaf = self.look_at(&source).await?;
                 let target = Target::Object(target.at(format!("{}{name}", target.key)));
+                let size = leaf.size;
                 run.copy(Job::new(source, leaf, target)).await;
+                size
             }
             None => {
                 let target = target.in_object()?;
-                run.copy_stream(read_input, &target).await?;
+                run.copy_stream(read_input, &target).await?
             }
-        }
-        run.finish().await
+        };
+        run.finish().await.map(|()| size)
     }
 }
 

@@ -12,8 +12,9 @@ use crate::bulk::pattern::Filter;
 use crate::bulk::run::{Job, Mode, Run, Twin};
 use crate::bulk::tree::{Leaf, Leaves, is_behind_link};
 use crate::commands::copy::{Targets, inside};
-use crate::services::place::{Place, Remote};
-use crate::transfer::needs_service;
+use crate::commands::sync_buckets::is_service;
+use crate::services::place::Place;
+use crate::transfer::resolved;
 use crate::{Error, Result, Shell};
 
 /// In watch mode, the wait between two scans is at least this many times the duration of the last scan.
@@ -26,6 +27,8 @@ pub(crate) enum Existing {
     Overwrite,
     /// Keep the target's files that differ from the source, and report each as a failure.
     Keep,
+    /// Keep and report them, but succeed, as `mc` does.
+    Tolerate,
 }
 
 /// Limits on the deletion of files that only the target has.
@@ -50,6 +53,8 @@ pub(crate) struct SyncOptions {
     pub(crate) mode: Mode,
     /// Selects the files to synchronize. Other files are neither copied nor deleted.
     pub(crate) filter: Filter,
+    /// Patterns for the buckets of a whole service that are skipped.
+    pub(crate) excluded_buckets: Vec<String>,
     /// The interval between synchronizations in watch mode. `None` synchronizes once.
     pub(crate) watch: Option<Duration>,
 }
@@ -64,8 +69,18 @@ impl Shell {
     /// and the command continues.
     pub(crate) async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
         let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
-        needs_service(&source, &target)?;
-        refuse_nested(&source, &target, options).await?;
+        self.check_local_copy(&source, &target)?;
+        for place in [&source, &target].into_iter().filter(|place| !is_service(place)) {
+            bucket_or_folder(place.clone())?;
+        }
+        // Only `mc` turns subfolders into buckets. An empty variable in `s3://$BUCKET` would do that too.
+        if !is_service(&source) && !self.transfer.allows_local_copies {
+            bucket_or_folder(target.clone())?;
+        }
+        if !options.excluded_buckets.is_empty() && !is_service(&source) && !is_service(&target) {
+            return Err(Error::Usage("--exclude-bucket requires a whole service as the source or the target"));
+        }
+        refuse_nested(self, &source, &target, options).await?;
         let Some(interval) = options.watch else { return self.sync_once(&source, &target, options).await };
         loop {
             let started = self.env.clock.monotonic();
@@ -82,19 +97,10 @@ impl Shell {
     async fn sync_once(&self, source: &Place, target: &Place, options: &SyncOptions) -> Result<()> {
         let run = Run::new(self, options.mode);
         let run = if options.watch.is_some() { run.repeated() } else { run };
-        let synced = match (source, target) {
-            (Place::Remote(from), Place::Remote(to)) if from.bucket.is_empty() && to.bucket.is_empty() => {
-                self.sync_buckets(&run, from, to, options).await
-            }
-            _ => match (bucket_or_folder(source.clone()), bucket_or_folder(target.clone())) {
-                (Ok(source), Ok(target)) => {
-                    let is_missing =
-                        matches!(&target, Place::Local(path) if !self.env.files.exists(path).unwrap_or(true));
-                    let there = (!is_missing).then(|| Leaves::of(&self.env, &target));
-                    self.sync_folder(&run, &source, &target, there, options).await
-                }
-                (Err(error), _) | (_, Err(error)) => Err(error),
-            },
+        let synced = if is_service(source) || is_service(target) {
+            self.sync_buckets(&run, [source, target], options).await
+        } else {
+            self.sync_folder(&run, source, target, self.list_target(target), options).await
         };
         if let Some(limit) = options.deletes.and_then(|limits| limits.count_max).filter(|_| synced.is_ok()) {
             run.limit_deletions(limit);
@@ -105,24 +111,14 @@ impl Shell {
         }
     }
 
-    /// Synchronizes all buckets of a service, and creates the missing ones.
-    async fn sync_buckets(&self, run: &Run, source: &Remote, target: &Remote, options: &SyncOptions) -> Result<()> {
-        for bucket in source.service.buckets().await.map_err(source.error())? {
-            let [source, target] = [source, target].map(|service| service.with_bucket(&bucket.name));
-            let is_there = target.service.has_bucket(&bucket.name).await.map_err(target.error())?;
-            if !is_there && options.mode == Mode::Act {
-                let made = target.service.create_bucket(&bucket.name, http::HeaderMap::new()).await;
-                made.map_err(target.error())?;
-            }
-            let target = Place::Remote(target);
-            let there = is_there.then(|| Leaves::of(&self.env, &target));
-            self.sync_folder(run, &Place::Remote(source), &target, there, options).await?;
-        }
-        Ok(())
+    /// Starts to list `target`, unless it is a local folder that does not exist yet.
+    pub(super) fn list_target(&self, target: &Place) -> Option<Leaves> {
+        let is_missing = matches!(target, Place::Local(path) if !self.env.files.exists(path).unwrap_or(true));
+        (!is_missing).then(|| Leaves::of(&self.env, target))
     }
 
     /// Synchronizes one folder. `there` is the listing of `target`, or `None` if the target does not exist yet.
-    async fn sync_folder(
+    pub(super) async fn sync_folder(
         &self,
         run: &Run,
         source: &Place,
@@ -134,7 +130,7 @@ impl Shell {
         let targets = Targets::new(self, target);
         let mut comparison = Comparison::new(Some(Leaves::of(&self.env, source)), there);
         let (mut unwanted, mut is_complete, mut is_source_empty) = (Vec::new(), true, true);
-        let mut linked = 0;
+        let (mut linked, now) = (0, self.env.clock.now());
         while let Some(pair) = comparison.next().await {
             if let Ok(Pair::First(leaf) | Pair::Both(leaf, _)) = &pair {
                 is_source_empty &= !options.filter.has(&leaf.name) || leaf.name.ends_with('/');
@@ -147,8 +143,10 @@ impl Shell {
                 Err(error) => return Err(error),
                 Ok(pair) if !options.filter.has(&pair.leaf().name) => {}
                 Ok(Pair::Second(_)) if options.deletes.is_none() => {}
+                Ok(Pair::Second(leaf)) if options.filter.protects(&leaf.name, &absolute_path(target, &leaf)) => {}
                 Ok(Pair::Second(leaf)) if is_behind_link(&self.env, target, &leaf.name) => linked += 1,
                 Ok(Pair::Second(leaf)) => unwanted.push(inside(target, &leaf.name)),
+                Ok(pair) if !options.filter.age.has(pair.leaf().modified, now) => {}
                 Ok(Pair::First(leaf)) if targets.has_no_use_for(&leaf) => {}
                 Ok(Pair::First(leaf)) => {
                     let to = targets.at(&leaf.name);
@@ -184,6 +182,9 @@ impl Shell {
         let freshness = match job.leaf.size == there.size {
             false => Freshness::Stale,
             true if options.by_content => Freshness::Ambiguous,
+            // A file with a restored modification time is older than its object, even if it is current.
+            true if self.transfer.preserves && job.leaf.etag.is_some() && there.etag.is_none() => Freshness::Ambiguous,
+            true if job.leaf.etag.is_some() && job.leaf.etag == there.etag && !may_replace => Freshness::Current,
             true => freshness::by_dates(&job.leaf, there),
         };
         let is_same = match freshness {
@@ -208,12 +209,28 @@ impl Shell {
         match (is_same, may_replace) {
             (true, _) => run.keep(),
             (false, true) => run.copy(job).await,
+            (false, false) if options.existing == Existing::Tolerate => {
+                self.output.warn(&Error::Exists { name: twin.shown() })
+            }
             (false, false) => self.output.fail(&Error::Exists { name: twin.shown() }),
         }
     }
 }
 
-async fn refuse_nested(source: &Place, target: &Place, options: &SyncOptions) -> Result<()> {
+/// Returns the absolute path of a file in a folder that was given by a relative path. Otherwise the result is empty.
+fn absolute_path(folder: &Place, leaf: &Leaf) -> String {
+    match inside(folder, &leaf.name) {
+        Place::Local(path) if path.is_relative() => std::path::absolute(&path).unwrap_or(path).display().to_string(),
+        _ => String::new(),
+    }
+}
+
+pub(super) async fn refuse_nested(shell: &Shell, source: &Place, target: &Place, options: &SyncOptions) -> Result<()> {
+    if let (Place::Local(source), Place::Local(target)) = (source, target)
+        && resolved(&shell.env, source).starts_with(resolved(&shell.env, target))
+    {
+        return Err(NESTED);
+    }
     let (Place::Remote(source), Place::Remote(target)) = (source, target) else { return Ok(()) };
     // Equal folder names need no overlap probe, because synchronizing a folder with itself deletes nothing.
     let could_delete_source =

@@ -63,6 +63,13 @@ impl FolderSizes {
         }
     }
 
+    /// Returns each folder with its bytes and objects, in name order after its subfolders.
+    pub(crate) fn into_totals(self) -> Vec<(String, (u64, u64))> {
+        let mut totals = Vec::from_iter(self.folders);
+        totals.sort_by_cached_key(|(folder, _)| format!("{folder}{}", char::MAX));
+        totals
+    }
+
     pub(crate) fn report(self, output: &Output, place: &Place) -> Result<()> {
         // Print the folders in reverse order, so that the total comes last, as in `du`.
         for (folder, (bytes, objects)) in self.folders.into_iter().rev() {

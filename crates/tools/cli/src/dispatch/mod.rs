@@ -3,6 +3,7 @@
 mod backup;
 mod replicate;
 pub(crate) mod shell;
+mod writes;
 
 use std::process::ExitCode;
 

@@ -9,20 +9,24 @@ use anyhow::Context;
 use env::Env;
 use s3_client::Keys;
 
+use crate::arguments::{AgeArguments, CatArguments, HeadArguments, PutArguments, RevisionArguments};
 use crate::arguments::{
     AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, HistoryCommand,
     MirrorArguments, Openness, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
 };
+use crate::bulk::age::Age;
+use crate::bulk::entries::Revision;
 use crate::bulk::pattern::{Filter, PatternScope};
 use crate::bulk::run::{Afterwards, Mode};
 use crate::commands::alias::NewAlias;
 use crate::commands::buckets::{BucketOptions, Remains};
+use crate::commands::content::Start;
 use crate::commands::copy::{CopyOptions, FolderNames};
 use crate::commands::diff::Compared;
 use crate::commands::find::FindOptions;
 use crate::commands::list::ListOptions;
 use crate::commands::public;
-use crate::commands::remove::RemoveOptions;
+use crate::commands::remove::{Removal, RemoveOptions};
 use crate::commands::share::Access;
 use crate::commands::snapshots::{MergeOptions, RestoreOptions, Snapshots};
 use crate::commands::sync::{DeletionLimits, Existing, SyncOptions};
@@ -30,6 +34,7 @@ use crate::commands::undo::UndoOptions;
 use crate::exit::{self, WRONG_USE};
 use crate::hooks::ServerHooks;
 use crate::services::ClientConfig;
+use crate::services::place::Remote;
 use crate::terminal::Consent;
 use crate::terminal::output::{Form, Output};
 use crate::{Error, Result, Shell};
@@ -143,22 +148,17 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> Result<Ex
         ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep, FolderNames::OfSeveral).await?,
         ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::OfSeveral).await?,
         ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,
-        ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::LastPart).await?,
+        ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::LastPart, Existing::Keep).await?,
         ShellCommand::Import(With { own, .. }) => {
             return Ok(exit::of_check(shell.import(&own.from, own.options()).await? == 0));
         }
         ShellCommand::Rm(With { own, .. }) => remove(shell, own).await?,
-        ShellCommand::Cat(With { own, .. }) => shell.cat(&own.places, own.version_id.as_deref()).await?,
-        ShellCommand::Head(With { own, .. }) => {
-            shell.head(&own.places, own.lines, own.version_id.as_deref()).await?;
-        }
+        ShellCommand::Cat(With { own, .. }) => cat(shell, own).await?,
+        ShellCommand::Head(With { own, .. }) => head(shell, own).await?,
         ShellCommand::Stat(With { own, .. }) => shell.stat(&own.places, own.version_id.as_deref()).await?,
         ShellCommand::Du(With { own, .. }) if own.is_own => shell.snapshots().own_usage(&own.places, own.depth).await?,
         ShellCommand::Du(With { own, .. }) => shell.usage(&own.places, own.depth).await?,
-        ShellCommand::Put(With { own, .. }) => {
-            let (target, source) = own.places.split_last().ok_or(Error::Usage("specify the object to write"))?;
-            shell.put(source.first().map(String::as_str), target).await?;
-        }
+        ShellCommand::Put(With { own, .. }) => put(shell, own).await.map(drop)?,
         ShellCommand::Find(With { own, .. }) => {
             let FindArguments { place, name: names, older, newer, larger, smaller } = own;
             shell.find(&place, &FindOptions { names, older, newer, larger, smaller }).await?;
@@ -276,63 +276,91 @@ async fn snapshot(snapshots: &Snapshots, command: SnapshotCommand) -> Result<()>
     }
 }
 
+pub(crate) async fn cat(shell: &Shell, own: CatArguments) -> Result<()> {
+    own.keys.apply(shell)?;
+    shell.cat(&own.places, &own.revision.select(shell), own.tail.map_or(Start::Offset(own.offset), Start::Tail)).await
+}
+
+pub(crate) async fn head(shell: &Shell, own: HeadArguments) -> Result<()> {
+    own.keys.apply(shell)?;
+    shell.head(&own.places, own.lines, &own.revision.select(shell)).await
+}
+
+pub(crate) async fn put(shell: &Shell, own: PutArguments) -> Result<u64> {
+    let (target, source) = own.places.split_last().ok_or(Error::Usage("specify the object to write"))?;
+    own.write.apply(shell)?.put(source.first().map(String::as_str), target).await
+}
+
 pub(crate) async fn copy(
     shell: &Shell,
     own: CopyArguments,
     afterwards: Afterwards,
     folder_names: FolderNames,
 ) -> Result<()> {
-    let (is_recursive, mode, filter) = (own.recursive, mode(own.dry_run), filter(own.filter));
-    let options = CopyOptions { is_recursive, afterwards, folder_names, mode, filter };
+    let (is_recursive, mode, filter) = (own.recursive, mode(own.dry_run), filter(&own.filter));
+    let options =
+        CopyOptions { is_recursive, afterwards, folder_names, mode, filter, revision: own.revision.select(shell) };
     let (target, sources) = own.places.split_last().ok_or(Error::Usage("specify a source and a target"))?;
-    shell.telling(own.verbose).copy(sources, target, &options).await
+    own.write.apply(shell)?.telling(own.verbose).copy(sources, target, &options).await
 }
 
-async fn sync(shell: &Shell, SyncArguments { folders, delete }: SyncArguments) -> Result<()> {
+async fn sync(shell: &Shell, SyncArguments { folders, delete, write }: SyncArguments) -> Result<()> {
     let options = SyncOptions {
         deletes: delete.then(|| deletion_limits(&folders)),
         existing: Existing::Overwrite,
         by_content: folders.checksum,
         mode: mode(folders.dry_run),
-        filter: filter(folders.filter),
+        filter: filter(&folders.filter),
+        excluded_buckets: folders.exclude_bucket,
         watch: None,
     };
-    shell.telling(folders.verbose).sync(&folders.source, &folders.target, &options).await
+    write.apply(shell)?.telling(folders.verbose).sync(&folders.source, &folders.target, &options).await
 }
 
 fn deletion_limits(folders: &FolderArguments) -> DeletionLimits {
     DeletionLimits { allows_empty_source: folders.allow_empty_source, count_max: folders.max_delete }
 }
 
-pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternScope) -> Result<()> {
+pub(crate) async fn mirror(shell: &Shell, own: MirrorArguments, scope: PatternScope, kept: Existing) -> Result<()> {
     let folders = own.folders;
     let options = SyncOptions {
         deletes: own.remove.then(|| deletion_limits(&folders)),
-        existing: if own.overwrite { Existing::Overwrite } else { Existing::Keep },
+        existing: if own.overwrite { Existing::Overwrite } else { kept },
         by_content: folders.checksum,
         mode: mode(folders.dry_run),
-        filter: Filter { scope, ..filter(folders.filter) },
+        filter: Filter { scope, ..filter(&folders.filter) },
+        excluded_buckets: folders.exclude_bucket,
         watch: own.watch.then_some(own.interval),
     };
-    shell.telling(folders.verbose || own.watch).sync(&folders.source, &folders.target, &options).await
+    own.write.apply(shell)?.telling(folders.verbose || own.watch).sync(&folders.source, &folders.target, &options).await
 }
 
 async fn remove(shell: &Shell, own: RemoveArguments) -> Result<()> {
+    if own.bypass {
+        own.places.iter().try_for_each(|place| bypass_governance(shell, place))?;
+    }
     shell.telling(own.verbose).remove(&own.places, &remove_options(&own)).await
+}
+
+pub(crate) fn bypass_governance(shell: &Shell, place: &str) -> Result<()> {
+    shell.services.adjust(&Remote::parse(&shell.services, place)?, s3_client::Endpoint::bypassing_governance);
+    Ok(())
 }
 
 pub(crate) fn remove_options(own: &RemoveArguments) -> RemoveOptions {
     RemoveOptions {
         is_recursive: own.recursive,
         includes_named_object: false,
-        with_versions: own.versions,
+        removal: match &own.version_id {
+            Some(id) => Removal::Version(id.clone()),
+            None if own.incomplete => Removal::Uploads,
+            None if own.non_current => Removal::Noncurrent,
+            None if own.versions => Removal::AllVersions,
+            None => Removal::Current,
+        },
         is_forced: own.force,
         mode: mode(own.dry_run),
-        filter: Filter {
-            include: own.filter.include.clone(),
-            exclude: own.filter.exclude.clone(),
-            ..Filter::default()
-        },
+        filter: filter(&own.filter),
     }
 }
 
@@ -348,8 +376,21 @@ pub(crate) fn mode(dry_run: bool) -> Mode {
     if dry_run { Mode::DryRun } else { Mode::Act }
 }
 
-fn filter(FilterArguments { exclude, include }: FilterArguments) -> Filter {
-    Filter { include, exclude, scope: PatternScope::LastPart }
+fn filter(FilterArguments { exclude, include, age }: &FilterArguments) -> Filter {
+    Filter { include: include.clone(), exclude: exclude.clone(), age: age.into(), ..Filter::default() }
+}
+
+impl From<&AgeArguments> for Age {
+    fn from(&AgeArguments { older_than, newer_than }: &AgeArguments) -> Self {
+        Self { older_than, newer_than }
+    }
+}
+
+impl RevisionArguments {
+    pub(crate) fn select(&self, shell: &Shell) -> Revision {
+        let at = self.rewind.map(|moment| Revision::At(moment.time(shell.env.clock.now())));
+        self.version_id.clone().map(Revision::Id).or(at).unwrap_or_default()
+    }
 }
 
 impl From<Openness> for public::Openness {

@@ -4,7 +4,8 @@ use s3_client::{Refusal, printable};
 use serde_json::{Value, json};
 
 use super::globals::Globals;
-use crate::terminal::output::{Dialect, Message};
+use super::results::Results;
+use crate::terminal::output::{Dialect, Message, Topic};
 use crate::{Error, Result, Shell};
 
 /// Prints one result: the object `fields` with `"status": "success"` for `--json`, and `text` otherwise. Unprintable
@@ -15,20 +16,25 @@ pub(super) fn success(shell: &Shell, mut fields: Value, text: &str) -> Result<()
     shell.output.report(&fields, || text.split('\n').map(escaped).collect::<Vec<_>>().join("\n"))
 }
 
-/// Formats the errors of one command as `mc` does.
+/// Formats the results and errors of one command as `mc` does.
 pub(super) struct McDialect {
     /// The command with its subcommands, such as `alias set`.
     command: String,
     has_details: bool,
+    results: Results,
 }
 
 impl McDialect {
     pub(super) fn new(command: String, globals: &Globals) -> Self {
-        Self { command, has_details: globals.debug }
+        Self { command, has_details: globals.debug, results: Results::default() }
     }
 }
 
 impl Dialect for McDialect {
+    fn result(&self, topic: Topic, event: Value) -> Option<Message> {
+        self.results.translate(&self.command, topic, event)
+    }
+
     fn failure(&self, error: &Error) -> Message {
         let (place, cause, fields) = match refusal(error) {
             Some((place, Refusal { code, message })) => {
@@ -36,6 +42,9 @@ impl Dialect for McDialect {
                 let cause = if is_missing { "Object does not exist" } else { &message };
                 let cause = if cause.is_empty() { &code } else { cause };
                 (format!(" for `{place}`"), cause.to_owned(), json!({ "Code": code, "Message": message }))
+            }
+            None if matches!(error, Error::Exists { .. }) => {
+                (String::new(), format!("Overwrite not allowed: {error}"), json!({}))
             }
             None => (String::new(), error.to_string(), json!({})),
         };

@@ -2,18 +2,34 @@
 //!
 //! Each family of commands has a file with its grammar. That file maps the words of `mc` to methods of `Shell`, and
 //! their results to the output of `mc`. `globals` has the flags of all commands, `words` accepts Go's flag syntax, and
-//! `dialect` formats errors. Stonecrop's client commands whose names `mc` lacks run unchanged.
+//! `dialect` and `results` format the output of shared code. Stonecrop's client commands whose names
+//! `mc` lacks run unchanged.
 //!
 //! Invariant: every failure of a command of `mc` has the exit code 1.
 
 mod dialect;
 mod globals;
+mod paths;
+mod results;
+mod text;
 mod words;
 
 mod anonymous;
 mod version;
 
+mod alias;
+mod buckets;
+mod copies;
+mod find;
+mod find_action;
+mod folders;
+mod list;
+mod ping;
 mod ready;
+mod remove;
+mod share;
+mod stat;
+mod stat_bucket;
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -21,12 +37,9 @@ use std::process::ExitCode;
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
 
-use crate::arguments::{ShellCommand, With};
-use crate::bulk::pattern::PatternScope;
+use crate::arguments::{CatArguments, DiffArguments, HeadArguments, ServiceArguments, ShellCommand, With};
 use crate::bulk::run::Afterwards;
-use crate::commands::copy::FolderNames;
-use crate::commands::remove::RemoveOptions;
-use crate::dispatch::shell::{carry_out, copy, mirror, remove_options, run_in};
+use crate::dispatch::shell::{carry_out, cat, head, run_in};
 use crate::hooks::ServerHooks;
 use crate::{Error, Result, Shell, exit};
 use dialect::{McDialect, success};
@@ -36,6 +49,50 @@ use globals::Globals;
 enum Family {
     /// Wait until a server accepts reads and writes.
     Ready(ready::Ready),
+    /// Check repeatedly whether a server responds.
+    Ping(ping::Ping),
+    /// Manage aliases, which are short names for S3 services and their credentials.
+    #[command(subcommand)]
+    Alias(alias::Alias),
+    /// Create buckets, or folders in them.
+    Mb(buckets::MakeBucket),
+    /// Delete buckets.
+    Rb(buckets::RemoveBucket),
+    /// List buckets, objects or local files.
+    Ls(list::List),
+    /// Draw the folders below a path.
+    Tree(folders::Tree),
+    /// Show the total size and number of objects.
+    Du(folders::Usage),
+    /// Show the metadata of objects, or the settings of buckets.
+    Stat(stat::Stat),
+    /// Find objects or local files by name, age, size, metadata and tags.
+    Find(Box<find::Find>),
+    /// Compare two folders by file names and sizes. Differences do not affect the exit code.
+    Diff(DiffArguments),
+    /// Write objects or files to standard output.
+    #[command(mut_arg("places", |places| places.required(false).default_value("-")))]
+    Cat(CatArguments),
+    /// Write the first lines of objects or files to standard output.
+    #[command(mut_arg("places", |places| places.required(false).default_value("-")))]
+    Head(HeadArguments),
+    /// Copy files and objects.
+    #[command(visible_alias = "get")]
+    Cp(Box<copies::Transfer>),
+    /// Move files and objects.
+    Mv(Box<copies::Transfer>),
+    /// Upload a file.
+    Put(Box<copies::Put>),
+    /// Upload standard input.
+    Pipe(Box<copies::Put>),
+    /// Copy one file or object, and print the speed.
+    Od(copies::Measure),
+    /// Copy the new files of a folder, a bucket or a whole service.
+    Mirror(Box<copies::Mirror>),
+    /// Delete objects.
+    Rm(remove::Remove),
+    /// Allow anyone to download or upload objects for a limited time.
+    Share(share::Share),
 
     // Settings of buckets and objects.
     /// Show or set anonymous access to a bucket.
@@ -54,6 +111,28 @@ impl Family {
     async fn run(self, shell: &Shell) -> Result<()> {
         match self {
             Self::Ready(command) => command.run(shell).await,
+            Self::Ping(command) => command.run(shell).await,
+            Self::Alias(command) => command.run(shell).await,
+            Self::Mb(command) => command.run(shell).await,
+            Self::Rb(command) => command.run(shell).await,
+            Self::Ls(command) => command.run(shell).await,
+            Self::Tree(command) => command.run(shell).await,
+            Self::Du(command) => command.run(shell).await,
+            Self::Stat(command) => command.run(shell).await,
+            Self::Find(command) => command.run(shell).await,
+            Self::Put(command) => command.run(shell).await,
+            Self::Od(command) => command.run(shell).await,
+            Self::Mirror(command) => command.run(shell).await,
+            Self::Rm(command) => command.run(shell).await,
+            Self::Share(command) => command.run(shell).await,
+            Self::Cp(command) => command.run(shell, Afterwards::Keep).await,
+            Self::Mv(command) => command.run(shell, Afterwards::Delete).await,
+            Self::Pipe(command) => command.pipe(shell).await,
+            Self::Cat(own) => cat(shell, own).await,
+            Self::Head(own) => head(shell, own).await,
+            Self::Diff(own) => {
+                carry_out(shell, ShellCommand::Diff(With { own, service: ServiceArguments::default() })).await.map(drop)
+            }
 
             // Settings of buckets and objects.
             Self::Anonymous(command) => command.run(shell).await,
@@ -93,29 +172,12 @@ pub fn run(hooks: &ServerHooks, words: Vec<OsString>) -> anyhow::Result<ExitCode
     let globals = Globals::from_arg_matches(&matches)?;
     if native_names.iter().any(|name| matches.subcommand_name() == Some(name)) {
         let command = ShellCommand::from_arg_matches(&matches)?;
-        return run_in(&globals.open(hooks, globals.output()), async |shell| run_native(shell, command).await);
+        return run_in(&globals.open(hooks, globals.output()), async |shell| carry_out(shell, command).await);
     }
     let family = Family::from_arg_matches(&matches)?;
     let output = globals.output().in_dialect(McDialect::new(command_path(&matches), &globals));
     let done = async |shell: &Shell| Box::pin(family.run(shell)).await.map(|()| ExitCode::SUCCESS);
     Ok(exit::of_check(run_in(&globals.open(hooks, output), done)? == ExitCode::SUCCESS))
-}
-
-async fn run_native(shell: &Shell, command: ShellCommand) -> Result<ExitCode> {
-    match command {
-        ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep, FolderNames::WithoutSlash).await?,
-        ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::WithoutSlash).await?,
-        ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::WholePath).await?,
-        ShellCommand::Rm(With { own, .. }) if (own.recursive || own.versions) && !own.force && !own.dry_run => {
-            return Err(Error::Usage("mc requires --force for rm --recursive and rm --versions"));
-        }
-        ShellCommand::Rm(With { own, .. }) => {
-            let options = RemoveOptions { includes_named_object: true, ..remove_options(&own) };
-            shell.telling(own.verbose).remove(&own.places, &options).await?;
-        }
-        other => return carry_out(shell, other).await,
-    }
-    Ok(ExitCode::SUCCESS)
 }
 
 /// Returns the grammar of `mc`, and the names of Stonecrop's own commands in it.
@@ -125,9 +187,8 @@ fn grammar() -> (Command, Vec<String>) {
     let is_free = |command: &&Command| families.find_subcommand(command.get_name()).is_none();
     let native = Vec::from_iter(native.get_subcommands().filter(is_free).cloned());
     let names = native.iter().map(|command| command.get_name().to_owned()).collect();
-    let spread = |flag: clap::Arg| if flag.get_help_heading() == Some("Service") { flag.global(true) } else { flag };
     let grammar = families
-        .subcommands(native.into_iter().map(|command| command.mut_args(spread).display_order(usize::MAX)))
+        .subcommands(native.into_iter().map(|command| command.display_order(usize::MAX)))
         .about("Run Stonecrop's client in place of MinIO's")
         .long_about(None)
         .version(concat!("(stonecrop) ", env!("CARGO_PKG_VERSION")))

@@ -16,21 +16,12 @@ pub(super) fn normalized(grammar: &Command, words: Vec<OsString>) -> Vec<OsStrin
                 word = "alias".into();
             } else if word == "-v" {
                 word = "--version".into();
-            } else if word == "pipe" {
-                word = "put".into();
             }
         }
         let text = word.to_str().unwrap_or_default();
         let (name, value) = text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
-        if command.get_name() == "set" && ["--api", "--path", "--lookup"].contains(&name) {
-            words.next_if(|_| value.is_none());
-            continue;
-        }
         let flag = command.get_arguments().chain(grammar.get_arguments()).find(|flag| is_named(flag, name));
         let Some((flag, long)) = flag.and_then(|flag| Some((flag, flag.get_long()?))) else {
-            if command.get_name() == "alias" && word == "add" {
-                word = "set".into();
-            }
             command = command.find_subcommand(&word).unwrap_or(command);
             result.push(word);
             continue;

@@ -27,9 +27,23 @@ struct Host {
     secret_key: String,
     #[serde(default)]
     session_token: Option<String>,
+    #[serde(default)]
+    region: Option<String>,
 }
 
-fn folder(client_config: &ClientConfig) -> PathBuf {
+impl Host {
+    fn into_alias(self) -> std::result::Result<Alias, &'static str> {
+        let keys = Keys::pair(Some(self.access_key), Some(self.secret_key), self.session_token)?;
+        Ok(Alias { url: self.url, keys, region: self.region })
+    }
+}
+
+/// Parses one alias in the form of the configuration file.
+pub(crate) fn read_mc_alias(entry: &serde_json::Value) -> std::result::Result<Alias, String> {
+    Ok(Host::deserialize(entry).map_err(|error| error.to_string())?.into_alias()?)
+}
+
+pub(super) fn folder(client_config: &ClientConfig) -> PathBuf {
     client_config.variable("MC_CONFIG_DIR").map_or_else(|| client_config.home().join(".mc"), PathBuf::from)
 }
 
@@ -52,10 +66,9 @@ pub(super) fn read(client_config: &ClientConfig) -> Result<(PathBuf, BTreeMap<St
     let path = folder(client_config).join("config.json");
     let Some(text) = read_text(&path)? else { return Ok((path, BTreeMap::new())) };
     let config: Config = serde_json::from_str(&text).map_err(|error| settings_error(&path, &error))?;
-    let alias = |(name, Host { url, access_key, secret_key, session_token }): (String, Host)| {
-        let keys = Keys::pair(Some(access_key), Some(secret_key), session_token);
-        let keys = keys.map_err(|reason| settings_error(&path, &format!("{name} {reason}")))?;
-        Ok((name, Alias { url, keys, region: None }))
+    let alias = |(name, host): (String, Host)| {
+        let alias = host.into_alias().map_err(|reason| settings_error(&path, &format!("{name} {reason}")))?;
+        Ok((name, alias))
     };
     let aliases = config.aliases.into_iter().map(alias).collect::<Result<_>>()?;
     Ok((path, aliases))

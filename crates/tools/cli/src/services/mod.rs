@@ -6,6 +6,7 @@
 
 mod alias_file;
 mod aws_profile;
+mod mc_aliases;
 mod mc_config;
 pub(crate) mod place;
 mod source;
@@ -21,6 +22,7 @@ use s3_client::{Endpoint, Keys, Service};
 
 use crate::{Error, Result};
 use alias_file::AliasFile;
+pub(crate) use mc_config::read_mc_alias;
 pub(crate) use source::MigrationSource;
 pub(crate) use tier_credentials::read_tier;
 
@@ -144,13 +146,21 @@ impl Services {
         let (path, aliases) = mc_config::read(&self.client_config)?;
         all.extend(aliases.into_iter().map(|(name, alias)| (name, (alias, path.display().to_string()))));
         let file = self.alias_file();
-        all.extend(file.read()?.into_iter().map(|(name, alias)| (name, (alias, file.path.display().to_string()))));
+        let mut own = file.read()?;
+        own.retain(|name, _| !(self.has_own_mc_folder() && all.contains_key(name)));
+        all.extend(own.into_iter().map(|(name, alias)| (name, (alias, file.path.display().to_string()))));
         for (variable, value) in &self.client_config.variables {
             if let Some((name, alias)) = variable.strip_prefix("MC_HOST_").zip(mc_config::read_host(value)) {
                 all.insert(name.to_owned(), (alias, variable.clone()));
             }
         }
         Ok(all)
+    }
+
+    /// Changes the endpoint of the service of `place`, for the locations that are parsed afterwards.
+    pub(crate) fn adjust(&self, place: &place::Remote, change: impl FnOnce(Endpoint) -> Endpoint) {
+        let name = place.start.trim_start_matches("s3://").trim_end_matches('/');
+        self.open.lock().insert(name.to_owned(), Service::new(&self.env, change(place.service.endpoint().clone())));
     }
 
     fn open(&self, name: &str, find: impl FnOnce() -> Result<Option<Alias>>) -> Result<Option<Service>> {

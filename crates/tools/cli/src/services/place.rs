@@ -54,6 +54,15 @@ impl Place {
         })
     }
 
+    /// Formats the location as an absolute path, or as a URL without escapes.
+    pub(crate) fn url(&self) -> String {
+        match self {
+            Self::Local(path) => std::path::absolute(path).unwrap_or_else(|_| path.clone()).display().to_string(),
+            Self::Remote(Remote { service, bucket, .. }) if bucket.is_empty() => format!("{}/", service.endpoint()),
+            Self::Remote(Remote { service, bucket, key, .. }) => format!("{}/{bucket}/{key}", service.endpoint()),
+        }
+    }
+
     /// Formats the location for messages.
     pub(crate) fn shown(&self) -> String {
         match self {
@@ -99,6 +108,11 @@ impl Remote {
     /// Returns the location of a listed version in the same bucket.
     pub(crate) fn at_version(&self, listed: &Object) -> Self {
         Self { version: listed.version_id().map(str::to_owned), ..self.at(&listed.key) }
+    }
+
+    /// Returns the location of one version of this object.
+    pub(crate) fn pinned_to(&self, version: &str) -> Self {
+        Self { version: Some(version.to_owned()), ..self.clone() }
     }
 
     /// Returns the location of another bucket in the same service.

@@ -24,6 +24,21 @@ pub(crate) struct Output {
 pub(crate) trait Dialect: Send + Sync {
     /// Formats an error.
     fn failure(&self, error: &Error) -> Message;
+
+    /// Formats a result, given Stonecrop's JSON for it. `None` prints nothing.
+    fn result(&self, topic: Topic, event: serde_json::Value) -> Option<Message>;
+}
+
+/// The kinds of results that a [`Dialect`] formats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Topic {
+    Copy,
+    CopyTotals,
+    Deletion,
+    DeletionTotals,
+    NewBucket,
+    RemovedBucket,
+    Difference,
 }
 
 /// One result or error in both output formats.
@@ -82,6 +97,13 @@ impl Output {
         self.write(format!("{line}\n").as_bytes())
     }
 
+    /// Prints one result like [`Output::report`], in the dialect if there is one.
+    pub(crate) fn report_as(&self, topic: Topic, event: &impl Serialize, text: impl FnOnce() -> String) -> Result<()> {
+        let Some(dialect) = &self.dialect else { return self.report(event, text) };
+        let message = dialect.result(topic, serde_json::json!(event));
+        message.map_or(Ok(()), |Message { json, text }| self.report(&json, || text))
+    }
+
     /// Writes raw bytes to standard output.
     ///
     /// # Errors
@@ -95,6 +117,11 @@ impl Output {
     /// Reports the failure of one item. The command continues, and exits with an error at the end.
     pub(crate) fn fail(&self, error: &Error) {
         self.failures.fetch_add(1, Ordering::Relaxed);
+        self.warn(error);
+    }
+
+    /// Prints an error that does not affect the exit code.
+    pub(crate) fn warn(&self, error: &Error) {
         let Message { json, text } = match &self.dialect {
             Some(dialect) => dialect.failure(error),
             None => Message {

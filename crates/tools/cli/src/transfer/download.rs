@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use http::HeaderMap;
 use s3_client::{Checksum, ChecksumKind, Description, Download, Summing, Verifier};
 
 use super::partial::Partial;
@@ -31,6 +32,7 @@ impl Mover {
             if description.size <= PART_SIZE {
                 let mut pieces = Vec::new();
                 while let Some(piece) = download.next().await.map_err(source.error())? {
+                    self.options.download_limit.pass(piece.len() as u64).await;
                     pieces.push(piece);
                 }
                 return self.store(source, description, pieces, target).await;
@@ -39,7 +41,7 @@ impl Mover {
         let description = source.service.head(source.name()).await.map_err(source.error())?;
         let target_path = target.to_owned();
         let partial = self.env.blocking(move || Partial::open(&target_path)).await;
-        let partial = Arc::new(partial.map_err(Error::file("write", target))?);
+        let partial = Arc::new(partial.map_err(Error::file("write", target))?.restoring(self.preserved(&description)));
         let is_damaged = match self.fetch_all(source, &description, &partial).await {
             Err(Error::Damaged { .. }) => true,
             fetched => fetched.map(|()| false)?,
@@ -55,13 +57,20 @@ impl Mover {
         finished.map_err(Error::file("write", target))
     }
 
+    /// Returns the headers from which a downloaded file gets its attributes.
+    fn preserved(&self, found: &Description) -> HeaderMap {
+        if self.options.preserves { found.attributes() } else { HeaderMap::new() }
+    }
+
     /// Verifies a small object and writes it to its file.
     async fn store(&self, source: &Remote, found: Description, pieces: Vec<Bytes>, target: &Path) -> Result<()> {
         let (env, path, size, name) = (self.env.clone(), target.to_owned(), found.size, source.shown());
         let verifier = verifier_of(source, &found).await?;
+        let attributes = self.preserved(&found);
         let stored = self.env.blocking(move || {
             check(verifier, size, &pieces, || name)?;
             let written = Partial::open(&path).and_then(|partial| {
+                let partial = partial.restoring(attributes);
                 let written = partial.write(&pieces, 0).and_then(|()| partial.finish(&env, size, file_date(&found)));
                 if written.is_err() {
                     partial.discard(&env);
@@ -140,6 +149,7 @@ impl Mover {
             pieces.iter().for_each(|piece| summing.add(piece));
             let written = self.env.blocking(move || partial.write(&pieces, offset)).await;
             written.map_err(Error::file("write", reader.source.shown()))?;
+            self.options.download_limit.pass(reader.left.start - offset).await;
             self.progress.advance(reader.left.start - offset);
         }
         Ok(summing.sum())

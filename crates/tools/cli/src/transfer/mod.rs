@@ -7,7 +7,10 @@
 
 mod download;
 mod durable;
+pub(crate) mod file_attributes;
 mod folder;
+mod local;
+mod options;
 mod partial;
 mod replica;
 mod source;
@@ -23,10 +26,11 @@ use env::{Env, Throttle};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::services::place::Place;
 use crate::terminal::progress::Progress;
-use crate::{Error, Result};
 pub(crate) use folder::Folder;
+pub(crate) use local::resolved;
+pub(crate) use options::{PART_SIZE_MAX, RateLimit, TransferOptions};
+pub(crate) use source::headers_of;
 
 /// The multipart threshold and the minimum part size, in bytes.
 pub(crate) const PART_SIZE: u64 = 16 << 20;
@@ -46,6 +50,7 @@ const PARTS_AT_ONCE: usize = 8;
 pub(crate) struct Mover {
     pub(crate) env: Env,
     pub(crate) progress: Arc<Progress>,
+    options: Arc<TransferOptions>,
     memory: Arc<Semaphore>,
     throttle: Option<Arc<Throttle>>,
     /// The folder that records unfinished multipart uploads.
@@ -60,7 +65,20 @@ impl Mover {
     pub(crate) fn new(env: &Env, progress: Arc<Progress>, records: PathBuf) -> Self {
         let memory = Arc::new(Semaphore::new(MEMORY_MAX as usize));
         let (durable_folders, encrypting_buckets) = (Arc::default(), Arc::default());
-        Self { env: env.clone(), progress, memory, throttle: None, records, durable_folders, encrypting_buckets }
+        Self {
+            env: env.clone(),
+            progress,
+            options: Arc::default(),
+            memory,
+            throttle: None,
+            records,
+            durable_folders,
+            encrypting_buckets,
+        }
+    }
+
+    pub(crate) fn with_options(self, options: Arc<TransferOptions>) -> Self {
+        Self { options, ..self }
     }
 
     /// Limits the rate at which an import reads versions from its source to `rate` bytes per second.
@@ -84,24 +102,18 @@ impl Mover {
 
 /// Returns the part size for an object of `size` bytes. The last part may be smaller.
 fn part_size(size: u64) -> u64 {
-    PART_SIZE.max(size.div_ceil(PARTS_MAX).next_multiple_of(MEMORY_UNIT))
+    PART_SIZE.max(part_size_min(size))
+}
+
+/// Returns the smallest part size with which an object of `size` bytes has at most [`PARTS_MAX`] parts.
+fn part_size_min(size: u64) -> u64 {
+    size.div_ceil(PARTS_MAX).next_multiple_of(MEMORY_UNIT)
 }
 
 /// Returns the byte range of each part.
 fn ranges(size: u64, part_size: u64) -> impl Iterator<Item = std::ops::Range<u64>> {
     let count = usize::try_from(size.div_ceil(part_size)).expect("at most 10 000 parts");
     (0..count as u64).map(move |number| number * part_size..size.min((number + 1) * part_size))
-}
-
-/// Rejects a copy whose source and target are both local.
-pub(crate) fn needs_service(source: &Place, target: &Place) -> Result<()> {
-    let is_here = |place: &Place| matches!(place, Place::Local(_));
-    if is_here(source) && is_here(target) {
-        return Err(Error::Usage(
-            "the source and the target are both local: one must be s3://BUCKET or start with an alias",
-        ));
-    }
-    Ok(())
 }
 
 #[cfg(test)]

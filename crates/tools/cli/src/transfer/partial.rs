@@ -13,8 +13,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
 use env::{Env, FileKind, FileStat, UnixMillis, UserFiles};
+use http::HeaderMap;
 use s3_client::hex_md5;
 
+use super::file_attributes;
 use crate::bulk::file_name::PARTIAL;
 
 /// The size in bytes of the object fingerprint that a download's temporary file stores in its trailer.
@@ -25,6 +27,8 @@ pub(super) struct Partial {
     file: File,
     path: PathBuf,
     target: PathBuf,
+    /// The headers whose file attributes the finished file gets.
+    attributes: HeaderMap,
 }
 
 impl Partial {
@@ -61,7 +65,7 @@ impl Partial {
                     // no permissions and refuse this.
                     let _ = file.set_permissions(Permissions::from_mode(0o600));
                 }
-                return Ok(Self { file, path, target: target.to_owned() });
+                return Ok(Self { file, path, target: target.to_owned(), attributes: HeaderMap::new() });
             }
         }
     }
@@ -82,6 +86,18 @@ impl Partial {
             return Ok(vec![false; count]);
         }
         Ok(kept[IDENTITY_SIZE..].iter().map(|part| *part == 1).collect())
+    }
+
+    /// Makes the finished file get the permissions, owner and times that these headers record.
+    pub(super) fn restoring(self, attributes: HeaderMap) -> Self {
+        Self { attributes, ..self }
+    }
+
+    /// Writes the content of `source` with its permissions, and returns its size.
+    pub(super) fn fill(&self, source: &mut File) -> io::Result<u64> {
+        // Some file systems have no permissions and refuse this.
+        let _ = self.file.set_permissions(Permissions::from_mode(source.metadata()?.permissions().mode() & 0o777));
+        io::copy(source, &mut &self.file)
     }
 
     /// Discards all parts.
@@ -121,6 +137,7 @@ impl Partial {
         }
         self.file.set_modified(UNIX_EPOCH + Duration::from_millis(modified.0))?;
         UserFiles.copy_permissions(&self.target, &self.file)?;
+        file_attributes::restore(&self.file, &self.attributes)?;
         self.file.sync_data()?;
         let renamed = env.files.rename(&self.path, &self.target);
         if renamed.is_err() {

@@ -13,7 +13,6 @@ use env::{Env, FileStat, UserFiles};
 use http::{HeaderMap, HeaderValue};
 use s3_client::{Checksum, ChecksumKind, Description, Verifier};
 
-use super::PART_SIZE;
 use super::download::RangeReader;
 use super::download::verifier_of;
 use crate::services::place::Remote;
@@ -25,24 +24,24 @@ pub(crate) enum Source {
     /// A small body that is in memory.
     Whole { body: Bytes, headers: HeaderMap },
     /// A large file.
-    File { file: Arc<File>, path: PathBuf, stat: FileStat },
+    File { file: Arc<File>, path: PathBuf, stat: FileStat, headers: HeaderMap },
     /// A large object in another S3 service, which is read in ranges.
     Object { remote: Remote, description: Box<Description>, headers: HeaderMap },
 }
 
 impl Source {
-    /// Opens a local file. A small file is read immediately.
-    pub(crate) async fn file(env: &Env, path: &Path) -> Result<Self> {
+    /// Opens a local file. A file of at most `part_size` bytes is read immediately.
+    pub(crate) async fn file(env: &Env, path: &Path, part_size: u64) -> Result<Self> {
         let path = path.to_owned();
         env.blocking(move || {
             let reading = || Error::file("read", &path);
             let mut file = UserFiles.open(&path).map_err(reading())?;
             let stat = FileStat::try_from(&file).map_err(reading())?;
-            if PART_SIZE < stat.size {
-                return Ok(Self::File { file: Arc::new(file), path, stat });
+            if part_size < stat.size {
+                return Ok(Self::File { file: Arc::new(file), headers: headers_of(&path), path, stat });
             }
             let mut body = Vec::with_capacity(usize::try_from(stat.size).unwrap_or_default() + 1);
-            (&mut file).take(PART_SIZE + 1).read_to_end(&mut body).map_err(reading())?;
+            (&mut file).take(part_size + 1).read_to_end(&mut body).map_err(reading())?;
             if body.len() as u64 != stat.size || FileStat::try_from(&file).map_err(reading())? != stat {
                 return Err(Error::Changed { name: path.to_string_lossy().into_owned() });
             }
@@ -52,11 +51,11 @@ impl Source {
     }
 
     /// Opens an object of about `size` bytes in another service. A small object is read immediately.
-    pub(super) async fn object(remote: &Remote, size: u64) -> Result<Self> {
-        if size <= PART_SIZE {
+    pub(super) async fn object(remote: &Remote, size: u64, part_size: u64) -> Result<Self> {
+        if size <= part_size {
             let (description, mut download) =
                 remote.service.get(remote.name(), None, None).await.map_err(remote.error())?;
-            if description.size <= PART_SIZE {
+            if description.size <= part_size {
                 let mut pieces = Vec::new();
                 while let Some(piece) = download.next().await.map_err(remote.error())? {
                     pieces.extend_from_slice(&piece);
@@ -84,10 +83,15 @@ impl Source {
 
     /// Returns the HTTP headers with which the object is uploaded.
     pub(super) fn headers(&self) -> HeaderMap {
-        match self {
-            Self::Whole { headers, .. } | Self::Object { headers, .. } => headers.clone(),
-            Self::File { path, .. } => headers_of(path),
-        }
+        let (Self::Whole { headers, .. } | Self::File { headers, .. } | Self::Object { headers, .. }) = self;
+        headers.clone()
+    }
+
+    /// Adds or replaces headers of the upload.
+    pub(super) fn with_headers(mut self, more: HeaderMap) -> Self {
+        let (Self::Whole { headers, .. } | Self::File { headers, .. } | Self::Object { headers, .. }) = &mut self;
+        headers.extend(more);
+        self
     }
 
     /// Returns a string that distinguishes this content from other versions of the same file or object.
@@ -146,7 +150,7 @@ impl Source {
     pub(super) fn check(&self, sum: Checksum, verifier: Option<Verifier>) -> Result<()> {
         match self {
             Self::Whole { .. } => Ok(()),
-            Self::File { file, path, stat } => {
+            Self::File { file, path, stat, .. } => {
                 let now = FileStat::try_from(&**file).map_err(Error::file("read", path))?;
                 if now == *stat { Ok(()) } else { Err(Error::Changed { name: path.to_string_lossy().into_owned() }) }
             }
@@ -162,7 +166,7 @@ impl Source {
 }
 
 /// Returns the `Content-Type` header for a file, based on its extension. Browsers depend on it.
-pub(super) fn headers_of(path: &Path) -> HeaderMap {
+pub(crate) fn headers_of(path: &Path) -> HeaderMap {
     let kind = mime_guess::from_path(path).first_raw().unwrap_or("application/octet-stream");
     HeaderMap::from_iter([(http::header::CONTENT_TYPE, HeaderValue::from_static(kind))])
 }

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use s3_client::{Checksum, ChecksumKind, Part};
 
+use super::Mover;
 use super::source::headers_of;
-use super::{Mover, PART_SIZE, PARTS_AT_ONCE};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
@@ -23,17 +23,19 @@ type Sent<'a> = Pin<Box<dyn Future<Output = Result<(Part, Checksum)>> + Send + '
 impl Mover {
     /// Uploads all data from `read` as one object. The object appears only when it is complete.
     pub(crate) async fn upload_stream(&self, read: Read, target: &Remote) -> Result<()> {
-        let headers = headers_of(Path::new(&target.key));
-        let first = self.env.blocking(move || read(PART_SIZE)).await.map_err(Error::Pipe)?;
-        if (first.len() as u64) < PART_SIZE {
+        let headers = self.options.headers_for(target, headers_of(Path::new(&target.key)));
+        let part_size = self.options.part_size;
+        let first = self.env.blocking(move || read(part_size)).await.map_err(Error::Pipe)?;
+        if (first.len() as u64) < part_size {
             let (size, sum) = (first.len() as u64, Checksum::of(ChecksumKind::Crc64Nvme, &first));
+            self.options.upload_limit.pass(size).await;
             target.service.put(target.name(), first, headers, sum).await.map_err(target.error())?;
             self.progress.advance(size);
             return Ok(());
         }
         let upload = target.service.begin_upload(target.name(), headers).await.map_err(target.error())?;
         let next = async |(number, first): (u32, Option<Bytes>)| {
-            let size = PART_SIZE << (number / PARTS_OF_ONE_SIZE);
+            let size = part_size.max(super::PART_SIZE.min(part_size) << (number / PARTS_OF_ONE_SIZE));
             let body = match first {
                 Some(first) => first,
                 None => self.env.blocking(move || read(size)).await.map_err(Error::Pipe)?,
@@ -45,12 +47,13 @@ impl Mover {
             Box::pin(async move {
                 let (number, body) = read?;
                 let (size, sum) = (body.len() as u64, Checksum::of(ChecksumKind::Crc64Nvme, &body));
+                self.options.upload_limit.pass(size).await;
                 let part = target.service.put_part(upload, number, body, sum).await.map_err(target.error())?;
                 self.progress.advance(size);
                 Ok((part, sum))
             })
         };
-        let parts = stream::try_unfold((1, Some(first)), next).map(send).buffered(PARTS_AT_ONCE);
+        let parts = stream::try_unfold((1, Some(first)), next).map(send).buffered(self.options.parts_at_once);
         let sent: Result<Vec<(Part, Checksum)>> = parts.try_collect().await;
         let completed = match sent {
             Ok(sent) => {

@@ -9,9 +9,10 @@ use http::HeaderMap;
 use s3_client::{Checksum, ChecksumKind, ObjectName, Part, Service, Upload};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::options::customer_key;
 use super::source::Source;
 use super::upload_record::UploadRecord;
-use super::{Mover, PART_SIZE, PARTS_AT_ONCE, part_size, ranges};
+use super::{Mover, file_attributes, part_size, part_size_min, ranges};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
@@ -28,19 +29,27 @@ type Unverified = (Bytes, OwnedSemaphorePermit);
 impl Mover {
     /// Uploads a file of about `size` bytes.
     pub(crate) async fn upload(&self, path: &Path, size: u64, target: &Remote) -> Result<()> {
-        let memory = self.reserve(size.min(PART_SIZE)).await;
-        let source = Source::file(&self.env, path).await?;
-        self.send(source, memory, target).await
+        let memory = self.reserve(size.min(self.options.part_size)).await;
+        let source = Source::file(&self.env, path, self.options.part_size).await?;
+        let kept = if self.options.preserves { file_attributes::read(path)? } else { HeaderMap::new() };
+        self.send(source.with_headers(self.options.headers_for(target, kept)), memory, target).await
     }
 
     /// Copies an object with its metadata, within its service or to another one.
     pub(crate) async fn relay(&self, source: &Remote, size: u64, target: &Remote) -> Result<()> {
-        if source.service.is_same(&target.service) {
+        // A server-side copy uses the customer keys of the target's alias for the source too.
+        let has_key = customer_key(source) == customer_key(&target.with_bucket(&source.bucket).at(&source.key));
+        if source.service.is_same(&target.service) && has_key {
             return self.copy_within(source.name(), target).await;
         }
-        let memory = self.reserve(size.min(PART_SIZE)).await;
-        let source = Source::object(source, size).await?;
-        self.send(source, memory, target).await
+        let memory = self.reserve(size.min(self.options.part_size)).await;
+        let kept =
+            if self.options.preserves { tags_of(source).await.map_err(source.error())? } else { HeaderMap::new() };
+        let source = Source::object(source, size, self.options.part_size).await?;
+        if let Source::Whole { .. } = source {
+            self.options.download_limit.pass(size).await;
+        }
+        self.send(source.with_headers(self.options.headers_for(target, kept)), memory, target).await
     }
 
     /// Uploads `source`. `memory` is the reservation for a body that is already in memory.
@@ -52,6 +61,7 @@ impl Mover {
             return self.send_large(&source, target, HeaderMap::new()).await;
         };
         let (size, sum) = (body.len() as u64, Checksum::of(ChecksumKind::Crc64Nvme, &body));
+        self.options.upload_limit.pass(size).await;
         target.service.put(target.name(), body, headers, sum).await.map_err(target.error())?;
         self.progress.advance(size);
         Ok(())
@@ -59,7 +69,8 @@ impl Mover {
 
     /// Runs a multipart upload, or resumes the one of an interrupted run.
     pub(super) async fn send_large(&self, source: &Source, target: &Remote, completion: HeaderMap) -> Result<()> {
-        let record = UploadRecord::open(&self.env, &self.records, &source.identity(), target).await;
+        let identity = source.identity() + &self.options.identity(target);
+        let record = UploadRecord::open(&self.env, &self.records, &identity, target).await;
         let (upload, known) = self.begin_or_resume(source, target, record.as_ref()).await?;
         let upload = Upload { completion, ..upload };
         let sent = self.send_parts(source, &upload, &known, target).await;
@@ -118,6 +129,9 @@ impl Mover {
                 let length = range.end - range.start;
                 let memory = self.reserve(length).await;
                 self.pace(length).await;
+                if let Source::Object { .. } = source {
+                    self.options.download_limit.pass(length).await;
+                }
                 let (body, sum) = source.read(&self.env, range).await?;
                 let kept = is_verified.then(|| body.clone());
                 let is_same = |part: &&Part| {
@@ -133,6 +147,7 @@ impl Mover {
                         part.clone()
                     }
                     None => {
+                        self.options.upload_limit.pass(length).await;
                         let sent = target.service.put_part(upload, number, body, sum).await.map_err(target.error())?;
                         self.progress.advance(length);
                         sent
@@ -143,7 +158,8 @@ impl Mover {
         };
         // Upload parts reserve memory in order, so finished parts that wait for their turn cannot starve an earlier
         // one.
-        let mut parts = stream::iter(ranges(size, part_size(size)).zip(1..).map(send)).buffered(PARTS_AT_ONCE);
+        let ranges = ranges(size, self.options.part_size.max(part_size_min(size)));
+        let mut parts = stream::iter(ranges.zip(1..).map(send)).buffered(self.options.parts_at_once);
         let mut sent = Vec::new();
         while let Some((part, sum, unverified)) = parts.try_next().await? {
             sent.push((part, sum));
@@ -166,17 +182,18 @@ impl Mover {
         let service = &target.service;
         let description =
             service.head(source).await.map_err(target.with_bucket(source.bucket).at(source.key).error())?;
-        let mut headers = description.encryption();
+        let mut headers = if self.options.encrypts(target) { HeaderMap::new() } else { description.encryption() };
         if !headers.is_empty() && source.bucket != target.bucket && self.may_encrypt_by_default(target).await {
             headers.clear();
         }
         if description.size <= COPY_SIZE_MAX {
+            let headers = self.options.copy_headers(&description, target, headers);
             service.copy(source, target.name(), headers).await.map_err(target.error())?;
             self.progress.advance(description.size);
             return Ok(());
         }
         headers.extend(description.attributes());
-        let begun = service.begin_upload(target.name(), headers).await;
+        let begun = service.begin_upload(target.name(), self.options.headers_for(target, headers)).await;
         let upload = begun.map_err(target.error())?;
         let copied = self.copy_parts(service, &upload, source, description.size).await;
         let completed = match copied {
@@ -220,6 +237,13 @@ impl Mover {
         }
         Ok(parts)
     }
+}
+
+/// Returns the header that gives an upload the tags of `source`.
+async fn tags_of(source: &Remote) -> s3_client::Result<HeaderMap> {
+    let found = source.service.head(source.name()).await?;
+    let tags = source.service.details(source.name(), &found).await?.headers()?.remove("x-amz-tagging");
+    Ok(tags.into_iter().map(|tags| (http::HeaderName::from_static("x-amz-tagging"), tags)).collect())
 }
 
 /// Returns whether an upload can never be completed. After any other failure, the next run resumes it.

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use clap::Args;
 
+use super::WriteArguments;
 use super::span::read_span;
+use super::values::read_moment;
+use crate::bulk::age::Moment;
 
 #[derive(Debug, Args)]
 pub(crate) struct CopyArguments {
@@ -32,6 +35,38 @@ pub(crate) struct CopyArguments {
 
     #[command(flatten)]
     pub(crate) filter: FilterArguments,
+
+    #[command(flatten)]
+    pub(crate) revision: RevisionArguments,
+
+    #[command(flatten)]
+    pub(crate) write: WriteArguments,
+}
+
+/// The flags that select an earlier version.
+#[derive(Debug, Args)]
+pub(crate) struct RevisionArguments {
+    /// Read this version of the object instead of the latest.
+    #[arg(long, alias = "vid", value_name = "ID")]
+    pub(crate) version_id: Option<String>,
+
+    /// Read the versions that were current at this time, such as 2h (ago) or 2026-01-31T12:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = read_moment, conflicts_with = "version_id")]
+    pub(crate) rewind: Option<Moment>,
+}
+
+/// The flags that select files by their modification time.
+#[derive(Debug, Args)]
+pub(crate) struct AgeArguments {
+    /// Select only files that were last modified before this time, such as 7d10h (ago) or 2026-01-31.
+    ///
+    /// In `sync` and `mirror`, the age selects the files to copy, and does not affect deletions.
+    #[arg(long, alias = "older", value_name = "TIME", value_parser = read_moment)]
+    pub(crate) older_than: Option<Moment>,
+
+    /// Select only files that were last modified after this time.
+    #[arg(long, alias = "newer", value_name = "TIME", value_parser = read_moment)]
+    pub(crate) newer_than: Option<Moment>,
 }
 
 /// The patterns that select files within a folder.
@@ -50,6 +85,9 @@ pub(crate) struct FilterArguments {
     /// The wildcards are the same as in --exclude, which takes precedence.
     #[arg(long, value_name = "PATTERN")]
     pub(crate) include: Vec<String>,
+
+    #[command(flatten)]
+    pub(crate) age: AgeArguments,
 }
 
 #[derive(Debug, Args)]
@@ -63,6 +101,9 @@ pub(crate) struct SyncArguments {
     /// --include or --exclude leave out are kept.
     #[arg(long, group = "deletes")]
     pub(crate) delete: bool,
+
+    #[command(flatten)]
+    pub(crate) write: WriteArguments,
 }
 
 #[derive(Debug, Args)]
@@ -93,6 +134,9 @@ pub(crate) struct MirrorArguments {
     /// scanning takes at most a tenth of the time.
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = read_span)]
     pub(crate) interval: Duration,
+
+    #[command(flatten)]
+    pub(crate) write: WriteArguments,
 }
 
 /// The arguments that `sync` and `mirror` share.
@@ -121,6 +165,10 @@ pub(crate) struct FolderArguments {
     /// New and changed files are still copied.
     #[arg(long, value_name = "COUNT", requires = "deletes")]
     pub(crate) max_delete: Option<u64>,
+
+    /// Skip the buckets of a whole service whose names match this pattern. Repeatable.
+    #[arg(long, value_name = "PATTERN")]
+    pub(crate) exclude_bucket: Vec<String>,
 
     /// Show what would be done, without changing anything.
     #[arg(long)]

@@ -7,13 +7,17 @@ mod objects;
 mod sites;
 mod snapshots;
 mod span;
+pub(crate) mod values;
+mod writes;
 
 use std::ffi::OsString;
 
 use clap::{Args, Subcommand};
 
 pub(crate) use backup::{BackupCommand, In, Repository};
-pub(crate) use copies::{CopyArguments, FilterArguments, FolderArguments, MirrorArguments, SyncArguments};
+pub(crate) use copies::{
+    AgeArguments, CopyArguments, FilterArguments, FolderArguments, MirrorArguments, RevisionArguments, SyncArguments,
+};
 use import::ImportArguments;
 pub(crate) use objects::{
     AliasAction, AliasArguments, CatArguments, DiffArguments, FindArguments, HeadArguments, ListArguments,
@@ -23,6 +27,7 @@ pub(crate) use objects::{
 pub(crate) use sites::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand};
 pub(crate) use snapshots::{HistoryCommand, SnapshotCommand};
 pub use span::read_span;
+pub(crate) use writes::{CustomerKeyArguments, WriteArguments};
 
 /// The client commands. Their paths are `s3://BUCKET/KEY`, `ALIAS/BUCKET/KEY` or local paths.
 #[derive(Debug, Subcommand)]
@@ -47,12 +52,12 @@ pub(crate) enum ShellCommand {
     /// Copy new and changed files from one folder to another.
     ///
     /// A file in the target is overwritten if its size differs or if the source is newer. The source and the target
-    /// cannot both be local. If both are whole services, all buckets are copied, and missing buckets are created.
+    /// cannot both be local. From a whole service, all buckets are copied, and missing buckets are created.
     Sync(With<SyncArguments>),
     /// Copy new files from one folder to another, like `mc mirror`.
     ///
-    /// Files that differ are replaced only with --overwrite. The source and the target cannot both be local. If both
-    /// are whole services, all buckets are copied, and missing buckets are created.
+    /// Files that differ are replaced only with --overwrite. The source and the target cannot both be local. From
+    /// a whole service, all buckets are copied, and missing buckets are created.
     Mirror(With<MirrorArguments>),
     /// Import buckets, versions, settings and users from MinIO or any S3 service.
     ///

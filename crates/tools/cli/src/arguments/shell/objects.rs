@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::super::admin::read_size;
-use super::FilterArguments;
 use super::span::read_span;
+use super::{CustomerKeyArguments, FilterArguments, RevisionArguments, WriteArguments};
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
@@ -53,6 +53,23 @@ pub(crate) struct RemoveArguments {
     #[arg(long)]
     pub(crate) versions: bool,
 
+    /// With --versions, keep the current objects, and delete only older versions and delete markers.
+    #[arg(long, requires = "versions")]
+    pub(crate) non_current: bool,
+
+    /// Delete this version or delete marker permanently.
+    #[arg(long, alias = "vid", value_name = "ID", conflicts_with_all = ["versions", "recursive", "non_current"])]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(crate) version_id: Option<String>,
+
+    /// Abort incomplete multipart uploads instead of deleting objects.
+    #[arg(long, short = 'I', conflicts_with_all = ["versions", "version_id", "non_current"])]
+    pub(crate) incomplete: bool,
+
+    /// Delete versions even during a retention period in governance mode.
+    #[arg(long)]
+    pub(crate) bypass: bool,
+
     /// Allow a recursive deletion of objects from a whole bucket. The bucket itself is kept.
     ///
     /// When the program runs as `mc`, every use of --recursive or --versions requires this flag.
@@ -77,9 +94,19 @@ pub(crate) struct CatArguments {
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Read this version of the object instead of the latest.
-    #[arg(long, value_name = "ID")]
-    pub(crate) version_id: Option<String>,
+    /// Skip this many bytes.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    pub(crate) offset: u64,
+
+    /// Write only this many bytes from the end.
+    #[arg(long, value_name = "N", conflicts_with = "offset")]
+    pub(crate) tail: Option<u64>,
+
+    #[command(flatten)]
+    pub(crate) revision: RevisionArguments,
+
+    #[command(flatten)]
+    pub(crate) keys: CustomerKeyArguments,
 }
 
 #[derive(Debug, Args)]
@@ -89,6 +116,9 @@ pub(crate) struct PutArguments {
     /// A file keeps its name if the target is a bucket or ends with a slash.
     #[arg(value_name = "FILE|TARGET", num_args = 1..=2, required = true)]
     pub(crate) places: Vec<String>,
+
+    #[command(flatten)]
+    pub(crate) write: WriteArguments,
 }
 
 #[derive(Debug, Args)]
@@ -101,9 +131,11 @@ pub(crate) struct HeadArguments {
     #[arg(long, short = 'n', value_name = "N", default_value_t = 10)]
     pub(crate) lines: u64,
 
-    /// Read this version of the object instead of the latest.
-    #[arg(long, value_name = "ID")]
-    pub(crate) version_id: Option<String>,
+    #[command(flatten)]
+    pub(crate) revision: RevisionArguments,
+
+    #[command(flatten)]
+    pub(crate) keys: CustomerKeyArguments,
 }
 
 #[derive(Debug, Args)]
@@ -208,7 +240,7 @@ pub(crate) struct MakeBucketArguments {
     pub(crate) with_versioning: bool,
 
     /// Enable object lock, which lets retention periods and legal holds protect versions. This also enables versioning.
-    #[arg(long)]
+    #[arg(long, short = 'l')]
     pub(crate) with_lock: bool,
 
     /// Succeed if the bucket already exists.
