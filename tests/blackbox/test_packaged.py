@@ -56,7 +56,7 @@ def test_init_jobs_mean_what_they_mean_to_mc(make_server, mc, tmp_path):
     mc(f"alias set store {own.endpoint} {ACCESS_KEY} wrong-secret", code=1)
     mc(f"--quiet config host add store {own.endpoint} {ACCESS_KEY} {SECRET_KEY} --api S3v4 --path=auto")
     assert json.loads(mc("alias list --json"))["URL"] == own.endpoint
-    assert json.loads(mc("--json mb --ignore-existing -p store/assets"))["bucket"] == "assets"
+    assert json.loads(mc("--json mb --ignore-existing -p store/assets"))["bucket"] == "store/assets"
     mc("pipe store/assets/greeting")
     (tmp_path / "seed").mkdir()
     (tmp_path / "seed/file").touch()

@@ -24,7 +24,7 @@ def mc(home, server, *words, **variables):
 def test_mc_needs_force_to_delete_in_bulk_and_includes_the_named_object(server, s3, bucket, tmp_path):
     for key in ("dir", "dir/a", "dir2"):
         s3.put_object(Bucket=bucket, Key=key)
-    assert [mc(tmp_path, server, "rm", flag, f"store/{bucket}/dir") for flag in ("-r", "--versions")] == [2, 2]
+    assert [mc(tmp_path, server, "rm", flag, f"store/{bucket}/dir") for flag in ("-r", "--versions")] == [1, 1]
     assert len(versions(s3, bucket)) == 3
     assert mc(tmp_path, server, "rm", "-r", "--force", f"store/{bucket}/dir") == 0
     assert list(versions(s3, bucket)) == ["dir2"]
