@@ -37,6 +37,14 @@ def test_the_origins_of_the_server_apply_to_buckets_without_rules(make_server):
     assert anonymous(server, "GET", "/plain/key", {"Origin": ORIGIN}).status == 403
 
 
+def test_the_origins_of_the_server_apply_to_health_checks_and_may_contain_question_marks(make_server):
+    server, path = make_server(flags=["--cors-allow-origin", "http://app?.*.test"]).start(), "/minio/health/live"
+    for origin, is_allowed in [("http://app1.a.test", True), ("http://app.a.test", False), ("http://app12.a.test", False)]:
+        expected, response = origin if is_allowed else None, anonymous(server, "GET", path, {"Origin": origin})
+        assert (response.status, response.getheader("Access-Control-Allow-Origin")) == (200, expected)
+        assert allowed_origin(server, path, origin) == expected
+
+
 def test_only_a_store_that_is_created_with_the_root_of_minio_allows_every_origin(make_server):
     created, converted = make_server(environment=ROOT_OF_MINIO).start(), make_server().start()
     for server, other in [(created, dict(converted.environment)), (converted, dict(created.environment))]:

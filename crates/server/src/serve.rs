@@ -229,7 +229,7 @@ async fn run_node(
     let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access);
     let admin = s3::with_conditions(frontend.clone(), admin).merge(commands);
     let pages = s3::with_conditions(frontend.clone(), admin::minio_routes(env.clone(), metrics, state.clone(), access))
-        .merge(admin::health_routes(&stack.store));
+        .merge(s3::with_cors(frontend.clone(), admin::health_routes(&stack.store)));
     let router = s3::router(frontend.clone()).merge(pages);
 
     announce(

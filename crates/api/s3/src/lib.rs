@@ -66,6 +66,7 @@ pub use iam_api::Logins;
 pub use iam_call::iam_router;
 pub use observer::{LoggedObject, ObservedRequest, Observer, RedactedHead};
 pub use operation::extension::key_usage::key_usage_page;
+pub use operation::with_cors;
 pub use remote::{Peer, Remote, TlsSession};
 pub use serve::{router, serve};
 pub use signed::{observed, signed, signed_whole, with_conditions};

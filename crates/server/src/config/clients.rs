@@ -36,8 +36,8 @@ pub(super) struct ClientSettings {
     /// Allow web pages of these origins to use the buckets that have no CORS rules, such as `https://*.example.com`
     /// [default: off; `*` in a store that was created with MinIO's root credentials].
     ///
-    /// Each `*` matches any text. `off` allows no origin. Requests still need a signature or a public policy. Repeat
-    /// the flag, or separate several origins with commas.
+    /// Each `*` matches any text, and each `?` one character. `off` allows no origin. Requests still need a signature
+    /// or a public policy. Repeat the flag, or separate several origins with commas.
     #[arg(long, value_name = "ORIGIN", env = "STONECROP_CORS_ALLOW_ORIGIN", value_delimiter = ',')]
     cors_allow_origin: Option<Vec<String>>,
 

@@ -84,7 +84,10 @@ pub(super) fn fill(
                 minio::update(&mut alone, line.clone())
                     .and_then(|()| alone.login.check(files).map(drop).and(alone.observers.check(files).map(drop)))
                     .and_then(|()| minio::update(settings, line))
-                    .map_err(|error| error.to_string())
+                    .map_err(|error| error.to_string())?;
+                settings.observers.is_audit_token_verbatim |=
+                    is_audit && group.get("AUTH_TOKEN").is_some() && !is_set("audit_token");
+                Ok(())
             };
             let outcome = if is_enabled(&group) && !is_set(main_setting) { apply() } else { Ok(()) };
             match outcome {
@@ -148,8 +151,7 @@ fn ldap(group: &Group<'_>) -> Result<Values, Reason> {
 fn audit(group: &Group<'_>) -> Result<Values, Reason> {
     Ok(vec![
         ("audit_webhook", Some(group.require("ENDPOINT")?.to_owned())),
-        // MinIO sends this token without a scheme. The space marks it as a full header value, and is not sent.
-        ("audit_token", group.get("AUTH_TOKEN").map(|token| format!("{token} "))),
+        ("audit_token", owned(group, "AUTH_TOKEN")),
     ])
 }
 

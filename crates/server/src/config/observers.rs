@@ -35,6 +35,11 @@ pub(super) struct ObserverSettings {
     #[arg(long, value_name = "TOKEN", env = "STONECROP_AUDIT_TOKEN", hide_env_values = true)]
     audit_token: Option<String>,
 
+    /// Whether the token is sent without a scheme, as MinIO sends the token of its variable.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(super) is_audit_token_verbatim: bool,
+
     /// Read the token for the audit webhook from this file, unless --audit-token is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_AUDIT_TOKEN_FILE")]
     audit_token_file: Option<PathBuf>,
@@ -101,7 +106,7 @@ impl ObserverSettings {
         let url = read_url(url).ok_or(Error::Together(takes))?;
         let mut headers = HeaderMap::new();
         if let Some(token) = token {
-            let scheme = if token.contains(' ') { "" } else { "Bearer " };
+            let scheme = if self.is_audit_token_verbatim || token.contains(' ') { "" } else { "Bearer " };
             let value =
                 HeaderValue::try_from(format!("{scheme}{}", token.trim())).ok().filter(|_| !token.trim().is_empty());
             headers.insert(AUTHORIZATION, value.ok_or(Error::Together("--audit-token takes one line of text"))?);

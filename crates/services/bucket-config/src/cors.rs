@@ -58,7 +58,8 @@ pub struct Allowed {
 impl CorsRequest<'_> {
     /// Returns the response headers if one of the server's `origins` matches. They allow all methods and headers.
     pub fn allowed_from(&self, origins: &[String]) -> Option<Allowed> {
-        let is_allowed = METHODS.contains(&self.method) && origins.iter().any(|pattern| matches(pattern, self.origin));
+        let is_allowed =
+            METHODS.contains(&self.method) && origins.iter().any(|pattern| matches_glob(pattern, self.origin));
         let (origin, methods) = (self.origin.to_owned(), METHODS.join(", "));
         is_allowed.then_some(Allowed { origin, methods, exposed: None, max_age_seconds: None })
     }
@@ -140,12 +141,24 @@ fn refuse(message: String) -> Error {
     Error::with_message(ErrorCode::InvalidRequest, message)
 }
 
-/// Returns whether `text` matches `pattern`, in which each `*` matches any text.
+/// Returns whether `text` matches the `pattern` of a rule, in which one `*` matches any text.
 fn matches(pattern: &str, text: &str) -> bool {
-    let Some((start, rest)) = pattern.split_once('*') else { return pattern == text };
-    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let between = text.strip_prefix(start).and_then(|text| text.strip_suffix(end));
-    between.and_then(|text| middle.split('*').try_fold(text, |text, part| Some(text.split_once(part)?.1))).is_some()
+    let Some((start, end)) = pattern.split_once('*') else { return pattern == text };
+    text.strip_prefix(start).is_some_and(|rest| rest.ends_with(end))
+}
+
+/// Returns whether the ASCII `text` matches `pattern`, in which each `*` matches any text and each `?` one character.
+fn matches_glob(pattern: &str, text: &str) -> bool {
+    // The lengths of the prefixes of `text` that match the pattern so far, in ascending order.
+    let mut lengths = vec![0];
+    for wanted in pattern.bytes() {
+        let fits = |at: &usize| text.as_bytes().get(*at).is_some_and(|found| wanted == b'?' || wanted == *found);
+        lengths = match (wanted, lengths.first()) {
+            (b'*', Some(shortest)) => (*shortest..=text.len()).collect(),
+            _ => lengths.into_iter().filter(fits).map(|at| at + 1).collect(),
+        };
+    }
+    lengths.last() == Some(&text.len())
 }
 
 impl Document for Cors {

@@ -55,6 +55,7 @@ use crate::response::Response;
 
 pub(crate) use choice::Call;
 pub(crate) use preflight::{allow_cors, preflight};
+pub use preflight::with_cors;
 pub(crate) use properties::LogName;
 pub(crate) use upload::upload_id;
 

@@ -1,5 +1,10 @@
 //! CORS: preflight (OPTIONS) requests, and the response headers for cross-origin requests.
 
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
 use bucket_config::{Allowed, CorsRequest};
 use http::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
@@ -39,12 +44,17 @@ pub(crate) async fn preflight(
         Ok(allowed) => allowed,
         Err(no_rules) => request.allowed_from(&frontend.config.cors_origins).ok_or(no_rules)?,
     };
+    Ok(permission(&request, &allowed))
+}
+
+/// Builds the response to a preflight request that is allowed.
+fn permission(request: &CorsRequest<'_>, allowed: &Allowed) -> Response {
     let mut response = response::empty(StatusCode::OK);
     if !request.headers.is_empty() {
         set(response.headers_mut(), ACCESS_CONTROL_ALLOW_HEADERS, &request.headers.join(", ").to_ascii_lowercase());
     }
-    write(response.headers_mut(), &allowed);
-    Ok(response)
+    write(response.headers_mut(), allowed);
+    response
 }
 
 /// Evaluates the CORS rules of the addressed bucket. The inner error means that there are none.
@@ -90,6 +100,25 @@ pub(crate) fn allow_cors(
     if let Some(allowed) = allowed {
         write(response, &allowed);
     }
+}
+
+/// Lets web pages of the server's origins use `routes`, which belong to no bucket.
+pub fn with_cors(frontend: Arc<Frontend>, routes: Router) -> Router {
+    routes.route_layer(from_fn(move |request: Request, next: Next| {
+        let (frontend, (head, body)) = (frontend.clone(), request.into_parts());
+        async move {
+            if head.method == Method::OPTIONS
+                && let Some(request) = CorsRequest::of(&head.headers, &head.method)
+                && let Some(allowed) = request.allowed_from(&frontend.config.cors_origins)
+            {
+                return permission(&request, &allowed);
+            }
+            let (method, sent) = (head.method.clone(), head.headers.clone());
+            let mut response = next.run(Request::from_parts(head, body)).await;
+            allow_cors(&frontend, (&method, &sent), None, response.headers_mut());
+            response
+        }
+    }))
 }
 
 /// Writes the CORS response headers.
