@@ -89,6 +89,11 @@ impl Error {
         &self.headers
     }
 
+    /// Returns the value of an additional response header.
+    pub(crate) fn header_mut(&mut self, name: &HeaderName) -> Option<&mut String> {
+        self.headers.iter_mut().find(|(own, _)| own == name).map(|(_, value)| value)
+    }
+
     /// Returns the error document, without the headers.
     pub(crate) fn into_document(self) -> s3_wire::Error {
         self.document

@@ -48,6 +48,7 @@ use crate::signed::Signer;
 use crate::storage_full::SnapshotVisibility;
 use crate::target::{Target, is_accelerated, name_of_host};
 use crate::trace::RequestTrace;
+use crate::version_id::{self, PublicIds};
 
 /// The maximum total size of the headers and the request target. The connection has a larger limit, so that a client
 /// that exceeds this one gets an S3 error.
@@ -302,13 +303,18 @@ impl Frontend {
     pub(crate) async fn perform(&self, mut request: Request, log: Option<&AccessLog>) -> Result<Response> {
         let operation = request.operation;
         request.context.operation(operation);
-        let Authorization { may_list, charged } = self.authorize(&mut request).await?;
+        let Authorization { may_list, charged } = version_id::authorize(self, &mut request).await?;
         request.may_list = may_list;
         if let Some(access) = request.access.as_mut().filter(|access| access.bucket.has_consumers) {
             access.bucket.cause = log.map(|log| Arc::new(log.cause(operation)));
         }
         let visibility = SnapshotVisibility::of(&request);
-        let mut response = match operation.run(self, request).await {
+        let public_ids = PublicIds::of(self, &request);
+        let mut outcome = operation.run(self, request).await;
+        if let Some(public_ids) = public_ids {
+            public_ids.translate(&mut outcome).await;
+        }
+        let mut response = match outcome {
             Err(error) if error.code() == ErrorCode::StorageFull => return Err(visibility.storage_full(self).await),
             response => response.map_err(|error| hide_missing(error, may_list))?,
         };

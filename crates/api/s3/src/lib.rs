@@ -56,6 +56,7 @@ mod storage_full;
 mod target;
 mod tls;
 mod trace;
+mod version_id;
 mod website;
 
 pub use config::{Config, Limits, Version2};

@@ -17,6 +17,7 @@ use crate::operation::Operation;
 use crate::remote::Remote;
 use crate::settings::Settings;
 use crate::target::Target;
+use crate::version_id::NamedVersion;
 
 /// The transport-level context of a request.
 #[derive(Clone)]
@@ -63,6 +64,8 @@ pub(crate) struct Request {
     pub(crate) may_list: bool,
     /// The addressed bucket, which [`Frontend::authorize`](crate::frontend::Frontend::authorize) sets.
     pub(crate) access: Option<BucketAccess>,
+    /// The version that a well-formed `versionId` specifies. Set before the request is authorized.
+    pub(crate) named_version: Option<NamedVersion>,
 }
 
 impl Request {
@@ -86,6 +89,7 @@ impl Request {
             seen_at,
             may_list,
             access,
+            named_version: None,
         }
     }
 
@@ -137,13 +141,16 @@ impl Request {
         Box::new(self.body)
     }
 
-    /// Parses `versionId`. `None` means the current version.
+    /// Returns the version that `versionId` specifies. `None` means the current version.
     ///
     /// # Errors
     ///
     /// `InvalidArgument` for a malformed version ID.
     pub(crate) fn version(&self) -> Result<Option<VersionName>> {
-        self.query.get("versionId").map(parse_version).transpose()
+        match &self.named_version {
+            Some(named) => Ok(Some(named.name)),
+            None => self.query.get("versionId").map(parse_version).transpose(),
+        }
     }
 
     /// Parses a numeric query parameter. Returns `max` if it is missing or larger than `max`.
@@ -234,7 +241,7 @@ impl Request {
     }
 }
 
-/// Parses a version ID.
+/// Parses a version ID that this store has issued.
 ///
 /// # Errors
 ///

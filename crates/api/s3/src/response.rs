@@ -23,7 +23,10 @@ pub(crate) const VERSION_ID: HeaderName = HeaderName::from_static("x-amz-version
 pub(crate) const DELETE_MARKER: HeaderName = HeaderName::from_static("x-amz-delete-marker");
 
 /// The response header with the ID of the source version that a copy has read.
-const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-source-version-id");
+pub(crate) const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-source-version-id");
+
+/// The header with the ID of the object version that an annotation belongs to.
+pub(crate) const OBJECT_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-object-version-id");
 
 /// A quoted multipart ETag has at most 40 bytes: 32 digits, `-10000` and two quotes.
 const QUOTED_ETAG_BYTES: usize = 40;

@@ -106,6 +106,7 @@ pub struct Retention {
 
 /// The cluster-local attributes of a version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "EncodedLocal", into = "EncodedLocal")]
 pub struct Local {
     /// The kind of server-side encryption.
     pub encryption: Encryption,
@@ -113,6 +114,41 @@ pub struct Local {
     pub acl: Option<String>,
     /// Identifies the stored body. Renamed, copied and forked objects that share their shards have the same id.
     pub body_id: Option<[u8; 16]>,
+    /// The id that the version had in the store that it was imported from. It never changes, and every copy keeps it.
+    pub imported_id: Option<String>,
+}
+
+/// The encoded form of [`Local`].
+#[derive(Serialize, Deserialize)]
+struct EncodedLocal(Encryption, Option<String>, EncodedIds);
+
+/// The first two variants have the encoding of an optional body id, which is all that release 0.6 reads.
+#[derive(Serialize, Deserialize)]
+enum EncodedIds {
+    None,
+    Body([u8; 16]),
+    Imported(Option<[u8; 16]>, String),
+}
+
+impl From<Local> for EncodedLocal {
+    fn from(Local { encryption, acl, body_id, imported_id }: Local) -> Self {
+        let ids = match imported_id {
+            None => body_id.map_or(EncodedIds::None, EncodedIds::Body),
+            Some(imported_id) => EncodedIds::Imported(body_id, imported_id),
+        };
+        Self(encryption, acl, ids)
+    }
+}
+
+impl From<EncodedLocal> for Local {
+    fn from(EncodedLocal(encryption, acl, ids): EncodedLocal) -> Self {
+        let (body_id, imported_id) = match ids {
+            EncodedIds::None => (None, None),
+            EncodedIds::Body(body_id) => (Some(body_id), None),
+            EncodedIds::Imported(body_id, imported_id) => (body_id, Some(imported_id)),
+        };
+        Self { encryption, acl, body_id, imported_id }
+    }
 }
 
 /// The kind of server-side encryption of an object.

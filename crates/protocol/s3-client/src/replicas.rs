@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use env::UnixMillis;
 use http::{HeaderMap, Method};
-use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME};
+use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME, SOURCE_VERSION_ID};
 use s3_wire::timestamp;
 use s3_wire::uri::encode;
 
@@ -70,6 +70,7 @@ impl Object {
             (REPLICATION_REQUEST, Some("true".to_owned())),
             (SOURCE_MTIME, Some(timestamp::iso_8601(self.modified))),
             (SOURCE_ETAG, (!self.is_marker()).then(|| self.etag.clone())),
+            (SOURCE_VERSION_ID, self.version_id().filter(|id| !id.is_empty()).map(|id| encode(id).to_string())),
             ("if-match", below.map(|below| format!("\"{}\"", below.etag))),
             ("if-none-match", (below.is_none() && !self.is_marker()).then(|| "*".to_owned())),
         ])

@@ -4,6 +4,8 @@
 pub const SOURCE_MTIME: &str = "x-minio-source-mtime";
 /// The header with the original ETag of a replicated version.
 pub const SOURCE_ETAG: &str = "x-minio-source-etag";
+/// The header with the original version ID of a replicated version.
+pub const SOURCE_VERSION_ID: &str = "x-stonecrop-source-version-id";
 /// The header that marks a write as a replica, which must be rejected rather than stored as an ordinary new version.
 pub const REPLICATION_REQUEST: &str = "x-minio-source-replication-request";
 /// The metadata that makes a PutObject extract its body as an archive. A copy of an object must not send it.

@@ -104,6 +104,12 @@ impl Query {
         self.get(name).filter(|value| !value.is_empty())
     }
 
+    /// Replaces the values of the query parameter `name`. `None` removes the parameter.
+    pub fn set(&mut self, name: &str, value: Option<&str>) {
+        self.pairs.retain(|(found, _)| found != name);
+        self.pairs.extend(value.map(|value| (name.to_owned(), value.to_owned())));
+    }
+
     /// Returns the names and values of all query parameters.
     pub fn pairs(&self) -> &[(String, String)] {
         &self.pairs

@@ -148,7 +148,7 @@ fn object_of(position: Position, Event { key, object, is_minio, .. }: &Event) ->
         ("key", json!(key.replace("%20", "+"))),
         ("size", json!(object.size)),
         ("eTag", json!(object.etag.as_ref().map(ToString::to_string))),
-        ("versionId", json!(object.version.as_ref().map(ToString::to_string))),
+        ("versionId", json!(object.version_id())),
         ("sequencer", json!(position.to_string())),
         ("annotationName", json!(object.annotation.as_deref().map(without_nul))),
         ("uploadId", json!(object.upload)),

@@ -83,6 +83,9 @@ pub const LISTENERS: FeatureLevel = 7;
 /// The feature level from which a lifecycle rule can limit the number of noncurrent versions regardless of their age.
 pub const COUNTED_VERSIONS: FeatureLevel = 7;
 
+/// The feature level from which a version keeps the id that it had in another store.
+pub const IMPORTED_IDS: FeatureLevel = 7;
+
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

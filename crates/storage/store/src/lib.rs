@@ -49,6 +49,7 @@ pub mod shadow;
 pub mod snapshot;
 pub mod tier;
 pub mod version;
+pub mod version_ids;
 pub mod write;
 
 pub mod checksum;

@@ -1,10 +1,12 @@
 //! Object versions: their ids, their listing, and the result of deleting one.
 
+use std::collections::BTreeMap;
+
 use env::UnixMillis;
-use meta::ObjectDeleted;
 use meta::query::{self, ListedVersion, VersionEntry};
 use meta::record::MarkerRecord;
 pub use meta::record::VersionName;
+use meta::{BucketId, ObjectDeleted, View};
 
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
@@ -76,6 +78,8 @@ pub struct VersionPage {
     pub common_prefixes: Vec<String>,
     /// Key marker and version marker of the next page; `None` when nothing follows.
     pub next: Option<(String, Option<VersionName>)>,
+    /// The ids that clients see, by key and version. Empty if no key with the listed prefix has an imported id.
+    pub public_ids: BTreeMap<String, BTreeMap<VersionName, String>>,
 }
 
 impl DeleteMarker {
@@ -91,6 +95,22 @@ impl Deleted {
 }
 
 impl VersionPage {
+    /// Returns the id that clients see for a listed version.
+    pub fn public_id(&self, key: &str, name: VersionName) -> String {
+        self.public_ids.get(key).and_then(|ids| ids.get(&name)).cloned().unwrap_or_else(|| name.to_string())
+    }
+
+    fn read(view: &dyn View, bucket: BucketId, request: &query::ListVersions<'_>) -> meta::Result<Self> {
+        let (page, mut public_ids) = (query::list_versions(view, bucket, request)?, Self::default().public_ids);
+        if query::has_imported_ids(view, bucket, request.prefix)? {
+            for entry in &page.entries {
+                let VersionEntry::Version { key, name, .. } = entry else { continue };
+                public_ids.entry(key.clone()).or_default().insert(*name, query::public_id(view, bucket, key, *name)?);
+            }
+        }
+        Ok(Self { public_ids, ..Self::of(page) })
+    }
+
     fn of(page: query::VersionPage) -> Self {
         let mut listed = Self { next: page.next, ..Self::default() };
         for entry in page.entries {
@@ -142,9 +162,9 @@ impl Listings<'_> {
                     version_marker: request.version_marker,
                     limit: request.limit,
                 };
-                query::list_versions(view, id, &request).map(Some)
+                VersionPage::read(view, id, &request).map(Some)
             })
             .await?;
-        page.map(VersionPage::of).ok_or(Error::NoSuchBucket)
+        page.ok_or(Error::NoSuchBucket)
     }
 }

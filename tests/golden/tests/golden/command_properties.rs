@@ -96,6 +96,9 @@ Command::PackBundle level=7 segments=1
 Command::RetireMembers level=7 replayable
 Command::BundleBodies level=7 replayable bound=Allowed
 Command::RestoreMember level=7 adds replayable
+Command::Imported level=7 adds replayable quota cause
+Command::Imported.2 level=7 replayable quota bound=Allowed
+Command::Imported.3 level=7 replayable quota
 ObjectDetail::Tags level=1 adds cause
 ObjectDetail::Acl level=1 adds cause
 ObjectDetail::Retention level=1 adds cause

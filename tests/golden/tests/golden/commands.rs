@@ -324,6 +324,11 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
         RetireMembers: [crate::bundle_commands::retire()],
         BundleBodies: [crate::bundle_commands::convert()],
         RestoreMember: [crate::bundle_commands::restore()],
+        Imported: [
+            replica_commands::imported(replica_commands::put()),
+            replica_commands::imported(replica_commands::receive(Received::Marker(TIME))),
+            replica_commands::imported(replica_commands::swap()),
+        ],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {

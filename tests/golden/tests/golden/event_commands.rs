@@ -55,6 +55,8 @@ fn events_are_written_as_ever() {
     }
     assert_eq!(Event::decode(&event().encode()).unwrap(), event());
     samples.add(5, "event", event().encode());
+    let imported = EventObject { imported_id: Some("other-id".into()), ..event().object };
+    samples.add(7, "object-with-imported-id", imported.encode());
     samples.check();
 }
 
@@ -68,6 +70,7 @@ fn event() -> Event {
         annotation: Some("note".into()),
         upload: Some("upload".into()),
         part: Some(2),
+        imported_id: None,
     };
     let (region, requester) = (Some("region".into()), Some(cause(Transfer::Body).requester));
     let source = EventSource { time: TIME, bucket: "bucket".into(), owner: "owner".into(), region, requester };

@@ -22,7 +22,12 @@ fn record() -> Record {
     let annotations = [("note".to_owned(), Annotation { size: 5, etag: "other".to_owned(), checksum })].into();
     let retention = Some(Retention { is_compliance: true, until: 600 });
     let object = Some(Object { content, tags: texts([("tag", "value")]), retention, hold: Some(false), annotations });
-    let local = Local { encryption: Encryption::Server, acl: Some("acl".to_owned()), body_id: Some([9; 16]) };
+    let local = Local {
+        encryption: Encryption::Server,
+        acl: Some("acl".to_owned()),
+        body_id: Some([9; 16]),
+        imported_id: None,
+    };
     Record { name: Name { key: "key".to_owned(), id: Some((400, 1)) }, place: Some(3), modified: 500, object, local }
 }
 
@@ -109,6 +114,8 @@ fn messages_between_clusters_are_as_they_were() {
     samples.add_postcard(6, "Swap", &Write::Swap(Box::new(swap)));
     samples.add_postcard(6, "Pairing", &Pairing { description, is_paired: true, pins: vec![2], receipts: 300 });
     samples.add_postcard(6, "Lookup", &Lookup { record: None, has_receipt: true });
+    let local = Local { imported_id: Some("other-id".to_owned()), ..record().local };
+    samples.add_postcard(7, "imported-Record", &Record { local, ..record() });
     let marker = Record { name: name(), place: None, modified: 5, object: None, local: Local::default() };
     samples.add_postcard(7, "Repair", &Write::Repair(Box::new(marker), vec![(Piece::Body, 6)]));
     let unreadable = Vec::from([Cause::ShardsLost, Cause::KeyMissing, Cause::Unavailable].map(|cause| (name(), cause)));

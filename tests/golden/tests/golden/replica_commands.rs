@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use meta::BucketId;
 use meta::command::*;
-use meta::record::{Body, Etag, FencingToken, HistoryPosition, IntentEpoch, ObjectRecord, VersionName};
+use meta::record::{Body, Etag, FencingToken, HistoryPosition, ImportedId, IntentEpoch, ObjectRecord, VersionName};
 
 use crate::values::{TIME, UPLOAD, WRITE};
 
@@ -11,7 +11,7 @@ const BUCKET: BucketId = BucketId(300);
 
 fn replica(write: ReplicaWrite) -> Command {
     let fill = Some(Fill { shadow: TIME, position: HistoryPosition { millis: 400, rank: 2 }, is_last: true });
-    write.command(Some(Replica { modified_millis: 500, etag: Some(Etag::Md5([2; 16])), fill }))
+    write.command(Some(Replica { modified_millis: 500, etag: Some(Etag::Md5([2; 16])), fill, id: None }))
 }
 
 pub(crate) fn put() -> Command {
@@ -63,4 +63,8 @@ pub(crate) fn pair(versioning: PairVersioning) -> Command {
 pub(crate) fn swap() -> Command {
     let Command::ReceiveVersion(version) = receive(Received::Nothing) else { unreachable!() };
     Command::SwapVersion(Box::new(SwapVersion { expected: Some(9), version: *version }))
+}
+
+pub(crate) fn imported(command: Command) -> Command {
+    command.imported_as(ImportedId::parse("other-id"))
 }

@@ -11,7 +11,7 @@ use serde_json::json;
 use store::bucket::Bucket;
 use store::lifecycle::Facts;
 use store::version::Listed;
-use store::{Object, Store, VersionName};
+use store::{Object, Store};
 
 use crate::access::BucketAccess;
 use crate::error::Result;
@@ -20,7 +20,8 @@ use crate::response;
 
 pub(super) struct Version {
     pub(super) key: String,
-    name: VersionName,
+    /// The version ID as clients see it.
+    id: String,
     is_latest: bool,
     modified: UnixMillis,
     /// The object of this version, or `None` for a delete marker.
@@ -37,11 +38,13 @@ impl Version {
     pub(super) async fn read(store: &Store, snapshot: &Bucket, listed: Listed) -> Result<Self> {
         Ok(match listed {
             Listed::Marker { key, marker, is_latest } => {
-                Self { key, name: marker.version, is_latest, modified: marker.modified, object: None }
+                let id = store.version_ids(snapshot).public_id(&key, marker.version).await?;
+                Self { key, id, is_latest, modified: marker.modified, object: None }
             }
             Listed::Object { object: listed, version, is_latest } => {
                 let object = Some(store.head_object(snapshot, &listed.key, Some(version)).await?);
-                Self { key: listed.key, name: version, is_latest, modified: listed.modified, object }
+                let id = store.version_ids(snapshot).public_id(&listed.key, version).await?;
+                Self { key: listed.key, id, is_latest, modified: listed.modified, object }
             }
         })
     }
@@ -49,7 +52,7 @@ impl Version {
     pub(super) fn values(&self, inventory: &Inventory, source: &BucketAccess) -> Result<Vec<String>> {
         let mut values = Vec::new();
         if inventory.has_all_versions {
-            let name = if self.name == VersionName::Null { String::new() } else { self.name.to_string() };
+            let name = if self.id == "null" { String::new() } else { self.id.clone() };
             values.extend([name, self.is_latest.to_string(), self.object.is_none().to_string()]);
         }
         // If the bucket has ACLs disabled, the report ignores remaining object ACLs, because they have no effect.

@@ -4,7 +4,7 @@
 use ::encryption::Protection;
 use axum::body::Body;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LAST_MODIFIED};
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderValue, StatusCode};
 use s3_wire::timestamp;
 use s3_wire::xml::{Writer, is_writable};
 use store::annotation::{
@@ -22,9 +22,6 @@ use crate::operation::list_objects::{decode_token, encode_token};
 use crate::operation::{object_lock, put_object};
 use crate::request::Request;
 use crate::response::{self, Response};
-
-/// The header with the ID of the object version that an annotation belongs to.
-const OBJECT_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-object-version-id");
 
 /// The prefixes of annotation names that Amazon reserves, compared case-insensitively.
 const RESERVED_PREFIXES: [&str; 2] = ["aws", "s3"];
@@ -202,7 +199,7 @@ fn limit(request: &Request) -> Result<u16> {
 
 fn set_object_version(headers: &mut HeaderMap, version: Option<VersionName>) {
     if let Some(version) = version {
-        response::set(headers, OBJECT_VERSION_ID, &version.to_string());
+        response::set(headers, response::OBJECT_VERSION_ID, &version.to_string());
     }
 }
 

@@ -7,17 +7,18 @@ use s3_wire::timestamp;
 use s3_wire::uri;
 use s3_wire::xml::Writer;
 use store::write::copy::{AnnotationDirective, Copied, CopyRequest, CopySource};
-use store::{Object, VersionName};
+use store::{Object, Store};
 
 use crate::access::CopiedAttribute;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{checksum, condition, encryption, lock, metadata, refusal, single, tagging};
 use crate::operation::{acl, annotation, lifecycle};
-use crate::request::{Request, parse_version};
+use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::{protection, storage_class};
 use crate::target::check_key;
+use crate::version_id::{self, PublicIds};
 
 /// Copies an object.
 pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Result<Response> {
@@ -38,7 +39,7 @@ pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Re
     let (store, access, key) = (frontend.store.clone(), request.access().clone(), request.key().to_owned());
     let copying = async move {
         let copied = store.copy_object(&source, &access.bucket, &key, copy).await.map_err(source_error)?;
-        let mut response = encode("CopyObjectResult", &copied, customer_key.as_ref());
+        let mut response = encode(&store, &source, "CopyObjectResult", &copied, customer_key.as_ref()).await;
         encryption::write_context(response.headers_mut(), copied.result.encryption.as_ref());
         lifecycle::announce_expiry_of(&store, &access, &key, &copied.result, response.headers_mut()).await;
         Ok::<_, Error>(response)
@@ -47,7 +48,13 @@ pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Re
 }
 
 /// Builds the response to CopyObject or UploadPartCopy, with `root` as the XML root element.
-pub(super) fn encode(root: &'static str, copied: &Copied, customer_key: Option<&CustomerKey>) -> Response {
+pub(super) async fn encode(
+    store: &Store,
+    source: &CopySource,
+    root: &'static str,
+    copied: &Copied,
+    customer_key: Option<&CustomerKey>,
+) -> Response {
     let Copied { result, source_version } = copied;
     let mut document = Writer::new(root);
     document.value("LastModified", timestamp::iso_8601(result.modified));
@@ -56,6 +63,8 @@ pub(super) fn encode(root: &'static str, copied: &Copied, customer_key: Option<&
     let mut response = response::xml(document);
     response::set_written(&mut response, result);
     response::set_source_version(response.headers_mut(), *source_version);
+    let public_ids = PublicIds::new(store.version_ids(&source.bucket), &source.key);
+    public_ids.translate_header(&mut response, response::COPY_SOURCE_VERSION_ID).await;
     encryption::write(response.headers_mut(), result.encryption.as_ref(), customer_key);
     response
 }
@@ -151,7 +160,10 @@ fn replaces_metadata(request: &Request) -> Result<bool> {
 pub(super) async fn copy_source(frontend: &Frontend, request: &mut Request) -> Result<CopySource> {
     let Named { bucket, key, version } = decode_source(request)?;
     let conditions = condition::copy_source_conditions(&request.headers)?;
-    let bucket = frontend.authorize_source(request, &bucket, &key, version).await?;
+    let (bucket, version) = match version {
+        Some(text) => version_id::authorize_source(frontend, request, (&bucket, &key), &text).await?,
+        None => (frontend.authorize_source(request, &bucket, &key, None).await?, None),
+    };
     let customer_key = encryption::customer_key_of_source(&request.headers)?;
     Ok(CopySource { bucket, key, version, conditions, customer_key })
 }
@@ -160,7 +172,7 @@ pub(super) async fn copy_source(frontend: &Frontend, request: &mut Request) -> R
 struct Named {
     bucket: String,
     key: String,
-    version: Option<VersionName>,
+    version: Option<String>,
 }
 
 fn decode_source(request: &Request) -> Result<Named> {
@@ -172,7 +184,7 @@ fn decode_source(request: &Request) -> Result<Named> {
         Some((path, version)) => (path, Some(version)),
         None => (text, None),
     };
-    let version = version.map(parse_version).transpose()?;
+    let version = version.map(uri::decode).transpose()?;
     let path = uri::decode(path)?;
     let source = path.strip_prefix('/').unwrap_or(&path).split_once('/');
     match source {

@@ -4,6 +4,7 @@ use http::{HeaderMap, StatusCode};
 use iam::Action;
 use s3_wire::timestamp;
 use s3_wire::xml::{Element, Writer};
+use store::bucket::Bucket;
 use store::{Deleted, Deletion, Precondition, VersionName};
 
 use crate::access_log::RequestContext;
@@ -13,9 +14,10 @@ use crate::frontend::Frontend;
 use crate::header::{condition, refusal, single};
 use crate::operation::extension::replica;
 use crate::operation::object_lock;
-use crate::request::{Request, parse_version};
+use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::check_key;
+use crate::version_id::{self, NamedVersion};
 
 /// The maximum number of keys in one DeleteObjects request.
 const KEYS_MAX: usize = 1000;
@@ -82,11 +84,20 @@ pub(super) async fn delete_objects(frontend: &Frontend, mut request: Request) ->
     digest::check_required(&request.headers, &mut request.body, &body)?;
     let delete = Element::parse(&body, "Delete")?;
     let quiet = delete.child_text("Quiet")?.is_some_and(|text| text.trim().eq_ignore_ascii_case("true"));
-    let entry = |object| read_entry(frontend, &request, object);
-    let entries: Vec<Entry> = delete.children("Object").map(entry).collect::<Result<_>>()?;
+    let mut entries: Vec<Entry> = delete.children("Object").map(read_entry).collect::<Result<_>>()?;
     drop((delete, body));
     if entries.is_empty() || KEYS_MAX < entries.len() {
         return Err(ErrorCode::MalformedXml.into());
+    }
+    let bucket = request.found().clone();
+    for Entry { key, version, deletion } in &mut entries {
+        let version = authorize_entry(frontend, &mut request, &bucket, key, version.as_deref()).await;
+        let governance = object_lock::governance(frontend, &request, key)?;
+        match (version, &mut *deletion) {
+            (Err(error), _) => *deletion = Err(error),
+            (Ok(version), Ok(deletion)) => (deletion.version, deletion.governance) = (version, governance),
+            (Ok(_), Err(_)) => {}
+        }
     }
 
     let deletions = entries.iter().filter_map(|entry| entry.deletion.as_ref().ok().cloned()).collect();
@@ -95,19 +106,32 @@ pub(super) async fn delete_objects(frontend: &Frontend, mut request: Request) ->
     Ok(response::xml(encode(entries, outcomes, quiet, &request.context)))
 }
 
-fn read_entry(frontend: &Frontend, request: &Request, object: &Element) -> Result<Entry> {
+fn read_entry(object: &Element) -> Result<Entry> {
     let key = object.child_text("Key")?.filter(|key| !key.is_empty());
     let key = key.ok_or_else(|| Error::new(ErrorCode::MalformedXml))?.to_owned();
     let version = object.child_text("VersionId")?.filter(|version| !version.is_empty()).map(str::to_owned);
-    let action = if version.is_some() { Action::DeleteObjectVersion } else { Action::DeleteObject };
-    let permitted = frontend.check_object(request, action, &key);
-    let governance = object_lock::governance(frontend, request, &key)?;
-    let deletion = permitted.and_then(|()| read_deletion(object, &key, version.as_deref()));
-    let deletion = deletion.map(|deletion| Deletion { governance, ..deletion });
-    Ok(Entry { key, version, deletion })
+    Ok(Entry { deletion: read_deletion(object, &key), key, version })
 }
 
-pub(super) fn read_deletion(object: &Element, key: &str, version: Option<&str>) -> Result<Deletion> {
+/// Authorizes an entry like the equivalent DeleteObject. Returns the version with the ID `text`.
+async fn authorize_entry(
+    frontend: &Frontend,
+    request: &mut Request,
+    bucket: &Bucket,
+    key: &str,
+    text: Option<&str>,
+) -> Result<Option<VersionName>> {
+    let Some(text) = text else {
+        request.query.set(version_id::PARAMETER, None);
+        return frontend.check_object(request, Action::DeleteObject, key).map(|()| None);
+    };
+    let version = NamedVersion::find(frontend, bucket, key, text).await;
+    request.query.set(version_id::PARAMETER, Some(version.as_ref().map_or(text, |version| &version.public_id)));
+    frontend.check_object(request, Action::DeleteObjectVersion, key)?;
+    version?.fetch(frontend, bucket, key).await.map(Some)
+}
+
+pub(super) fn read_deletion(object: &Element, key: &str) -> Result<Deletion> {
     check_key(key)?;
     let conditions = Precondition {
         if_match: object.child_text("ETag")?.map(condition::parse_etags),
@@ -115,7 +139,7 @@ pub(super) fn read_deletion(object: &Element, key: &str, version: Option<&str>) 
         if_size: object.child_text("Size")?.map(parse_size).transpose()?,
         ..Precondition::default()
     };
-    Ok(Deletion { version: version.map(parse_version).transpose()?, conditions, ..Deletion::of(key) })
+    Ok(Deletion { conditions, ..Deletion::of(key) })
 }
 
 /// Builds the DeleteObjects response, with the result or error of each entry in request order.
@@ -137,7 +161,9 @@ fn encode(entries: Vec<Entry>, outcomes: Vec<store::Result<Deleted>>, quiet: boo
             document.text("VersionId", version);
         }
         match &outcome {
-            Ok(Deleted { version: Some(version), is_marker: true }) => write_marker(&mut document, *version),
+            Ok(Deleted { version: Some(marker), is_marker: true }) => {
+                write_marker(&mut document, &version.unwrap_or_else(|| marker.to_string()));
+            }
             Ok(_) => {}
             Err(error) => {
                 document.text("Code", error.code().as_str());
@@ -150,7 +176,7 @@ fn encode(entries: Vec<Entry>, outcomes: Vec<store::Result<Deleted>>, quiet: boo
 }
 
 /// Writes the elements for a delete marker that was created or removed.
-fn write_marker(document: &mut Writer, version: VersionName) {
+fn write_marker(document: &mut Writer, version: &str) {
     document.value("DeleteMarker", true);
-    document.text("DeleteMarkerVersionId", &version.to_string());
+    document.text("DeleteMarkerVersionId", version);
 }

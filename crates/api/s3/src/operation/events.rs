@@ -54,7 +54,7 @@ fn encode((position, Event { kind, key, object, source, .. }): (Position, Event)
         time: iso_8601(source.time.millis()),
         event: kind.name().to_owned(),
         key,
-        version: object.version.map(|version| version.to_string()),
+        version: object.version_id(),
         size: object.size,
         etag: object.etag.map(|etag| etag.to_string()),
         requester: source.requester.map(|requester| requester.principal),

@@ -26,9 +26,6 @@ pub fn document(body: &[u8]) {
         assert!((1..=complete_upload::PARTS_MAX).contains(&parts.len()));
     }
     if let Ok(delete) = Element::parse(body, "Delete") {
-        let versions = [None, Some("null")];
-        delete.children("Object").for_each(|object| {
-            versions.iter().for_each(|version| drop(delete_object::read_deletion(object, "key", *version)));
-        });
+        delete.children("Object").for_each(|object| drop(delete_object::read_deletion(object, "key")));
     }
 }

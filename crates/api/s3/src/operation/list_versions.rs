@@ -4,7 +4,7 @@ use iam::Account;
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 use store::VersionName;
-use store::version::{ListVersionsRequest, Listed};
+use store::version::{ListVersionsRequest, Listed, VersionPage};
 
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
@@ -12,19 +12,20 @@ use crate::minio::listing::ListedMetadata;
 use crate::operation::acl::write_owner;
 use crate::operation::list_objects::Listing;
 use crate::operation::restore_object::ListedRestores;
-use crate::request::{Request, parse_version};
+use crate::request::Request;
 use crate::response::{self, Response};
+use crate::version_id::NamedVersion;
 
 /// Lists the versions and the delete markers of a bucket.
 pub(super) async fn list_object_versions(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    let version_marker = read_marker(frontend, &mut request).await?;
     let listing = Listing::decode(&request, "max-keys")?;
     let key_marker = request.query.get("key-marker").unwrap_or_default();
-    let version_marker = request.query.get_non_empty("version-id-marker");
     let list = ListVersionsRequest {
         prefix: listing.prefix.to_owned(),
         delimiter: listing.delimiter.map(str::to_owned),
         key_marker: key_marker.to_owned(),
-        version_marker: read_marker(key_marker, version_marker)?,
+        version_marker,
         limit: usize::from(listing.limit),
     };
 
@@ -53,31 +54,36 @@ pub(super) async fn list_object_versions(frontend: &Frontend, mut request: Reque
     if let Some((next_key, next_version)) = &page.next {
         document.text("NextKeyMarker", &listing.name(next_key));
         if let Some(next_version) = next_version {
+            // Unlike an imported ID, the store's own ID still gives the position after its version is deleted.
             document.text("NextVersionIdMarker", &next_version.to_string());
         }
     }
     listing.write_request(&mut document, "MaxKeys");
     document.value("IsTruncated", page.next.is_some());
     for version in &page.versions {
-        write_version(&mut document, &listing, version, (&restores, &metadata), &owner);
+        write_version(&mut document, &listing, (&page, version), (&restores, &metadata), &owner);
     }
     listing.write_common_prefixes(&mut document, &page.common_prefixes);
     Ok(response::xml(document))
 }
 
-fn read_marker(key_marker: &str, version_marker: Option<&str>) -> Result<Option<VersionName>> {
-    let Some(version_marker) = version_marker else { return Ok(None) };
+/// Returns the version after which the listing starts. For an imported ID whose version was deleted, the listing starts
+/// at the key's newest version, so that it skips none.
+async fn read_marker(frontend: &Frontend, request: &mut Request) -> Result<Option<VersionName>> {
+    let (bucket, key_marker) = (request.found(), request.query.get("key-marker").unwrap_or_default());
+    let Some(version_marker) = request.query.get_non_empty("version-id-marker") else { return Ok(None) };
     if key_marker.is_empty() {
         let message = "A version-id marker cannot be specified without a key marker.";
         return Err(Error::invalid_argument(message, "version-id-marker", version_marker));
     }
-    parse_version(version_marker).map(Some)
+    let version = NamedVersion::find(frontend, bucket, key_marker, version_marker).await?;
+    version.fetch(frontend, bucket, key_marker).await.map(Some)
 }
 
 fn write_version<'p>(
     document: &mut Writer,
     listing: &Listing<'_>,
-    version: &'p Listed,
+    (page, version): (&VersionPage, &'p Listed),
     (restores, metadata): (&ListedRestores<'p>, &ListedMetadata),
     owner: &Account,
 ) {
@@ -87,7 +93,7 @@ fn write_version<'p>(
     };
     document.open(element);
     document.text("Key", &listing.name(key));
-    document.text("VersionId", &version_id.to_string());
+    document.text("VersionId", &page.public_id(key, *version_id));
     document.value("IsLatest", is_latest);
     match version {
         Listed::Object { object, .. } => {

@@ -36,7 +36,7 @@ pub(super) async fn upload_part_copy(frontend: &Frontend, mut request: Request) 
     let (store, bucket) = (frontend.store.clone(), request.found().clone());
     let copying = async move {
         let copied = store.uploads().copy_part(&source, range, &bucket, &upload, part).await.map_err(source_error)?;
-        Ok::<_, Error>(copy_object::encode("CopyPartResult", &copied, customer_key.as_ref()))
+        Ok::<_, Error>(copy_object::encode(&store, &source, "CopyPartResult", &copied, customer_key.as_ref()).await)
     };
     frontend.run_detached(request.may_list, copying).await
 }

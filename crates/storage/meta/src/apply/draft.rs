@@ -17,7 +17,7 @@ use crate::query;
 use crate::record::{
     BucketRecord, DueRecord, Event, Hlc, ObjectRecord, Record, RememberedReply, ResultRecord, ResultSlotRecord,
 };
-use crate::record::{StateRecord, UnknownFields, WriteId};
+use crate::record::{ImportedId, StateRecord, UnknownFields, Versioning, WriteId};
 use crate::view::{BucketId, Edit, Edits, TreeId, View, read};
 
 /// Number of put and delete results that are remembered to deduplicate replays. A proposer may retry a command until
@@ -79,6 +79,10 @@ pub(super) struct Draft<'a> {
     pub(super) growth: Option<Growth>,
     /// The attributes that the new version had in another store, if it is a replica.
     pub(super) replica: Option<Replica>,
+    /// The versioning state under which a replica is written to a versioned bucket.
+    pub(super) replica_versioning: Versioning,
+    /// The id that the new version had in another store.
+    pub(super) imported_id: Option<&'a ImportedId>,
     /// The bucket that the command changes and the time at which it started to shadow a migration source, if it is a
     /// shadow bucket.
     pub(super) shadowed: Cell<Option<(BucketId, Hlc)>>,
@@ -107,6 +111,8 @@ impl<'a> Draft<'a> {
             annotations: BTreeMap::new(),
             growth: None,
             replica: None,
+            replica_versioning: Versioning::Enabled,
+            imported_id: None,
             shadowed: Cell::new(None),
             observed: Cell::new(None),
             events: Vec::new(),
@@ -281,7 +287,11 @@ impl<'a> Draft<'a> {
                 self.bound.set(record.is_read_only().then_some(bucket).or(self.bound.get()));
                 self.shadowed.set(record.shadow.map(|shadow| (bucket, shadow)));
                 self.observed.set(record.has_consumers.then_some(bucket));
-                Ok(if self.replica.is_some() { replica::without_defaults(record) } else { record })
+                Ok(if self.replica.is_some() {
+                    replica::without_defaults(record, self.replica_versioning)
+                } else {
+                    record
+                })
             }
             None => Err(Refusal::NoSuchBucket.into()),
         }

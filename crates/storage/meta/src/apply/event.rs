@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::draft::{Decision, Draft};
-use super::queue;
+use super::{imported_id, queue};
 use crate::command::{Command, ObjectDetail, ObjectRead, ReceiveVersion, Received, Transfer};
 use crate::keys;
 use crate::record::{
@@ -125,9 +125,14 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command) -> Decision<()> {
     let (record, consumers) = (draft.require_bucket(bucket)?, queue::consumers(draft, bucket)?);
     let transfer = draft.cause.map_or(Transfer::Body, |cause| cause.transfer);
     for (mut event, number) in std::mem::take(&mut draft.events).into_iter().zip(0..) {
-        event.kind = command.exact_kind(event.kind, transfer);
+        let kind = event.kind;
+        event.kind = command.exact_kind(kind, transfer);
         event.source = source(draft, &record);
         event.object.version.take_if(|_| record.versioning.is_none());
+        imported_id::describe(draft, bucket, &event.key, &mut event.object)?;
+        if let (EventKind::Delete, Current::Uncovered(object)) = (kind, &mut event.current) {
+            imported_id::describe(draft, bucket, &event.key, object)?;
+        }
         enqueue(draft, bucket, &consumers, Position { time: draft.now(), number }, &event);
     }
     Ok(())
@@ -139,6 +144,7 @@ pub(super) fn report_reads(draft: &mut Draft<'_>, bucket: BucketId, reads: &[Obj
     for (read, number) in reads.iter().zip(0..) {
         let mut event = new(read.kind, &read.key, read.object.clone(), Current::Unchanged);
         event.source = EventSource { requester: read.requester.clone(), ..source(draft, &record) };
+        imported_id::describe(draft, bucket, &event.key, &mut event.object)?;
         enqueue(draft, bucket, &consumers, Position { time: draft.now(), number }, &event);
     }
     Ok(())

@@ -13,6 +13,7 @@
 //!   changes the storage class of a version.
 //! * `bundle` makes members of small bodies, and packs and retires them.
 //! * `replica` writes versions from another store. `shadow` tracks which keys are still only in a migration source.
+//!   `imported_id` keeps the ids that these versions had there.
 //! * `event` and `restore_events` add events to the queues that `queue` creates and trims.
 //! * `binding` binds a bucket to a site or a backup, or pairs it with a bucket of another site. `receive` writes the
 //!   replicated versions, and `arrange` inserts them among the existing ones.
@@ -29,6 +30,7 @@ mod draft;
 mod event;
 mod expiration;
 mod fork;
+mod imported_id;
 mod internal;
 mod layout;
 mod lifecycle;
@@ -77,13 +79,7 @@ const KEY_SIZE_MAX: usize = 1024;
 /// [`crate::Error`] when the state cannot be read. The command has then not been applied, and the caller must stop.
 pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Outcome, Edits)> {
     let mut draft = Draft::new(view, stamp)?;
-    let command = match command {
-        Command::Caused(caused) => {
-            draft.cause = Some(&caused.cause);
-            &caused.command
-        }
-        plain => plain,
-    };
+    let command = unwrapped(&mut draft, command);
     let decision = match command {
         Command::CreateBucket(command) => bucket::create(&mut draft, command),
         Command::DeleteBucket(command) => bucket::delete(&mut draft, command),
@@ -127,7 +123,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::SetShadow(command) => shadow::set(&mut draft, command),
         Command::DrainShadow(command) => shadow::drain(&mut draft, command),
         Command::Queue(command) => queue::apply(&mut draft, command),
-        Command::Caused(_) => unreachable!("a command has one cause at most"),
+        Command::Caused(_) | Command::Imported(_) => unreachable!("the command was unwrapped"),
         Command::RaiseLevel(command) => internal::raise_level(&mut draft, command),
         Command::TakeSnapshot(command) => snapshot::take(&mut draft, command),
         Command::DropSnapshot(command) => snapshot::drop(&mut draft, command),
@@ -163,6 +159,21 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Ok(reply) => Ok((Ok(reply), draft.finish())),
         Err(Stop::Refused(refusal)) => Ok((Err(refusal), Edits::new())),
         Err(Stop::Failed(error)) => Err(error),
+    }
+}
+
+/// Returns the command inside any wrappers, and notes their contents in `draft`.
+fn unwrapped<'a>(draft: &mut Draft<'a>, command: &'a Command) -> &'a Command {
+    match command {
+        Command::Caused(caused) => {
+            draft.cause = Some(&caused.cause);
+            unwrapped(draft, &caused.command)
+        }
+        Command::Imported(imported) => {
+            draft.imported_id = Some(&imported.id);
+            &imported.command
+        }
+        plain => plain,
     }
 }
 

@@ -8,7 +8,7 @@ use env::{Bug, UnixMillis};
 use super::draft::{Decision, Draft, ResultKey};
 use super::quota::signed;
 use super::version::{self, Key, Replaced};
-use super::{KEY_SIZE_MAX, annotation, bundle, check_name, event, lifecycle, lock, manifest};
+use super::{KEY_SIZE_MAX, annotation, bundle, check_name, event, imported_id, lifecycle, lock, manifest};
 use crate::command::{
     DeleteObject, DeleteVersion, EtagCondition, NewAnnotation, ObjectDetail, Precondition, PutObject, SetObjectDetail,
 };
@@ -107,6 +107,7 @@ pub(super) fn supersede(
     mut object: ObjectRecord,
 ) -> Decision<(ObjectPut, Option<ObjectRecord>)> {
     object.version = new_id(draft, key);
+    imported_id::enter(draft, key, object.version.into())?;
     // A replicated null version loses its recorded position when it is renamed or appended to.
     object.noncurrent_since.take_if(|_| level::SITES <= draft.view().level());
     draft.grow(key, signed(object.size), i64::from(current.is_none()));
@@ -211,6 +212,7 @@ pub(super) fn hide(
     if existed {
         draft.remove(key.tree(), key.current());
     }
+    imported_id::enter(draft, key, id.into())?;
     version::put_marker(draft, key, (id, modified), is_sole);
     Ok(ObjectDeleted { existed, version: Some(id.into()), is_marker: true })
 }

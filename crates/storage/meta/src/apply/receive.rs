@@ -9,7 +9,7 @@ use super::arrange::{Candidate, arrange};
 use super::draft::{Decision, Draft, ResultKey};
 use super::quota::signed;
 use super::version::{self, Key};
-use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest};
+use super::{KEY_SIZE_MAX, annotation, check_name, event, imported_id, lifecycle, lock, manifest};
 use crate::command::{ANNOTATION_COUNT_MAX, ReceiveVersion, Received, ReceivedObject, SwapVersion};
 use crate::keys;
 use crate::outcome::{InvalidManifest, ObjectDeleted, Refusal, Reply};
@@ -85,6 +85,10 @@ fn write(
     };
     if let Received::Object(new) = &command.received {
         annotate(draft, &key, command, new)?;
+    }
+    match new {
+        Some(_) => imported_id::enter(draft, &key, command.name)?,
+        None => imported_id::leave(draft, &key, command.name)?,
     }
     let comes_or_goes = new.as_ref().map_or(!vacated.is_empty(), |new| new.tree_key.is_none());
     let current = arrange(draft, &key, (command.name, new), vacated, None)?;

@@ -7,7 +7,7 @@
 use super::draft::{Decision, Draft};
 use super::lifecycle::{self, Lifecycle};
 use super::quota::signed;
-use super::{annotation, event, lock, manifest};
+use super::{annotation, event, imported_id, lock, manifest};
 use crate::error::Result;
 use crate::keys;
 use crate::query;
@@ -170,6 +170,7 @@ pub(super) fn remove(
     }
     let was_current = tree_key == key.current();
     lifecycle::leave(draft, key, &tree_key, record);
+    imported_id::leave(draft, key, record.name())?;
     if record.name() == VersionName::Null && !was_current {
         draft.remove(key.tree(), keys::null_version(key.name));
     }
@@ -236,6 +237,7 @@ fn promote(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: Vec<u8>, mut object: 
 pub(super) fn take_current(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<Replaced> {
     lock::check_removal(draft, key, object, Governance::Observed)?;
     lifecycle::leave_current(draft, key, object);
+    imported_id::leave(draft, key, object.version.into())?;
     draft.grow(key, -signed(object.size), -1);
     draft.remove(key.tree(), key.current());
     event::removed(draft, key.name, object.version.into(), || Current::Absent);

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AbortUpload, AppendObject, Command, CompleteUpload, CopyKey, CopyObject, CopyPart, DeleteAnnotation, DeleteObject,
-    DeleteVersion, PutAnnotated, PutAnnotation, PutObject, PutPart, PutReplica, RenameObject, RestoreBucket,
+    DeleteVersion, Imported, PutAnnotated, PutAnnotation, PutObject, PutPart, PutReplica, RenameObject, RestoreBucket,
     RestoreObject, SetObjectDetail,
 };
 use crate::record::{EventKind, EventObject, Hlc, NotificationRule, Position, Queue, Requester};
@@ -164,6 +164,7 @@ object_commands! {
     AbortUpload(AbortUpload),
     RestoreBucket(Box<RestoreBucket>),
     RestoreObject(RestoreObject),
+    Imported(Box<Imported>),
 }
 
 impl Command {

@@ -9,6 +9,7 @@ mod bundle;
 mod class;
 mod copy;
 mod event;
+mod imported;
 mod internal;
 mod object;
 mod properties;
@@ -34,6 +35,7 @@ pub use self::bundle::{BeginBundling, BundleBodies, PackBundle, RestoreMember, R
 pub use self::class::{ClassChange, DropPool, FreeLayouts, SealPool, SetClass, SetPoolTable, SwitchLayout};
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
 pub use self::event::{Cause, Caused, EVENT_STEP_MAX, ObjectRead, QueueCommand, Transfer};
+pub use self::imported::Imported;
 pub use self::internal::{
     AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, RepairDone, RepairedStripe, ReportMissing,
     SetDocument, SetDocuments, SetTable, UnpinWrite,
@@ -205,6 +207,8 @@ pub enum Command {
     BundleBodies(BundleBodies),
     /// Returns [`Reply::Done`](crate::Reply::Done), also if the member waits already or is retired.
     RestoreMember(RestoreMember),
+    /// Wraps a command with the imported id of its version. Returns the reply of the wrapped command.
+    Imported(Box<Imported>),
 }
 
 /// The log position and times with which a command is applied. Identical on every replica.

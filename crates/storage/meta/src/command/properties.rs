@@ -5,7 +5,8 @@
 
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
 use crate::level::{
-    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, LISTENERS, OWN_MANIFESTS, PAIRS, REPLICAS, SHARED_PARTS, SITES,
+    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, IMPORTED_IDS, LISTENERS, OWN_MANIFESTS, PAIRS, REPLICAS,
+    SHARED_PARTS, SITES,
 };
 use crate::record::{EventKind, Queue, WriteId};
 use crate::view::BucketId;
@@ -218,6 +219,7 @@ fn properties(command: &Command) -> Properties<'_> {
             (W::Delete(delete), Some(_)) =>
                 (REPLICAS,      Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Plain,    CopiesDeletion(delete)),
         },
+        C::Imported(it) => return Properties { level: IMPORTED_IDS, ..properties(&it.command) },
         C::SetShadow(_) =>
             (REPLICAS,      Once,  NoAdds, Exempt,  Refused, NoCause, Quiet,   Plain,    Unaffected),
         C::DrainShadow(_) =>

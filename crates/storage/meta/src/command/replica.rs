@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Command, CompleteUpload, DeleteObject, PutObject};
-use crate::record::{Etag, HistoryPosition, Hlc};
+use crate::record::{Etag, HistoryPosition, Hlc, ImportedId};
 use crate::view::BucketId;
 
 /// Writes a version that was first written in another store. It keeps its timestamp and ETag and gets no default
@@ -36,6 +36,9 @@ pub struct Replica {
     pub etag: Option<Etag>,
     /// Set if a shadow copies the version from its migration source; `None` if a client writes it.
     pub fill: Option<Fill>,
+    /// The version's id in the other store, if it is kept. [`Command::Imported`] carries it in the log.
+    #[serde(skip)]
+    pub id: Option<ImportedId>,
 }
 
 /// The copy of one version from a shadow's migration source. Refused with
@@ -55,7 +58,10 @@ impl ReplicaWrite {
     /// Returns the command for this write: a replica if `replica` is given, and otherwise a new version.
     pub fn command(self, replica: Option<Replica>) -> Command {
         match (self, replica) {
-            (write, Some(replica)) => Command::PutReplica(Box::new(PutReplica { write, replica })),
+            (write, Some(mut replica)) => {
+                let id = replica.id.take();
+                Command::PutReplica(Box::new(PutReplica { write, replica })).imported_as(id)
+            }
             (Self::Put(put), None) => Command::PutObject(put),
             (Self::Complete(complete), None) => Command::CompleteUpload(complete),
             (Self::Delete(delete), None) => Command::DeleteObject(delete),

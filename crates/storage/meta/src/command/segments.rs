@@ -16,6 +16,7 @@ impl Command {
             },
             Self::ReceiveVersion(version) => received_segments(&mut version.received),
             Self::SwapVersion(swap) => received_segments(&mut swap.version.received),
+            Self::Imported(imported) => imported.command.segments_mut(),
             Self::PutPart(put) => vec![&mut put.part.segment],
             Self::StripeBody(striped) => vec![&mut striped.body.segment],
             Self::AppendObject(append) => vec![&mut append.part.segment],

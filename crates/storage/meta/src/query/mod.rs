@@ -6,6 +6,7 @@ mod bundle;
 mod changes;
 mod class;
 mod events;
+mod imported_id;
 mod internal;
 mod layout;
 mod lifecycle;
@@ -49,6 +50,7 @@ pub(crate) use events::{entries, horizon};
 pub use events::{
     event_count, events, feeds, listened_kinds, present, queue_head, target_queues, unexpanded_restores, wanted_reads,
 };
+pub use imported_id::{has_imported_ids, imported_id, imported_version, public_id};
 pub use internal::{
     RepairEntry, are_manifests_gathered, document, documents, group_fence, intent_epochs, is_blank, is_referenced,
     last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, retired_segments, segment_of,

@@ -120,9 +120,17 @@ pub struct EventObject {
     pub upload: Option<String>,
     /// The number of the part.
     pub part: Option<u64>,
+    /// The version's imported id, which clients see instead of `version`. Assigned by apply.
+    #[serde(skip)]
+    pub imported_id: Option<String>,
 }
 
 impl EventObject {
+    /// Returns the version id as clients see it.
+    pub fn version_id(&self) -> Option<String> {
+        self.imported_id.clone().or_else(|| self.version.map(|version| version.to_string()))
+    }
+
     /// Describes an existing version for an event.
     pub(crate) fn of(object: &ObjectRecord) -> Self {
         Self {
@@ -223,6 +231,7 @@ impl Record for EventObject {
         fields.option(5, self.annotation.as_ref());
         fields.option(6, self.upload.as_ref());
         fields.option(7, self.part.as_ref());
+        fields.option(8, self.imported_id.as_ref());
         fields.finish(Self::KIND, &UnknownFields::default())
     }
 
@@ -237,6 +246,7 @@ impl Record for EventObject {
             annotation: fields.option(5)?,
             upload: fields.option(6)?,
             part: fields.option(7)?,
+            imported_id: fields.option(8)?,
         };
         fields.finish(encoded).map(|_| object)
     }

@@ -13,6 +13,7 @@ mod encryption;
 mod etag;
 mod event;
 mod hlc;
+mod imported_id;
 mod internal;
 mod lifecycle;
 mod lock;
@@ -48,6 +49,8 @@ pub use encryption::EncryptionRecord;
 pub use etag::{Etag, OpaqueEtag};
 pub use event::{Current, Event, EventKind, EventObject, EventSource, Requester};
 pub use hlc::Hlc;
+pub use imported_id::ImportedId;
+pub(crate) use imported_id::ImportedIdRecord;
 pub use internal::{
     DocumentRecord, GroupFence, IntentEpoch, PinnedWrite, RepairRecord, RetiredId, RetiredRecord, StateRecord,
     WriteRecord,

@@ -50,6 +50,9 @@ impl VersionId {
 }
 
 impl VersionName {
+    /// An id that no version has, because it is above every time that the log clock accepts.
+    pub const UNUSED: Self = Self::Id(VersionId::at(Hlc::from_bits(u64::MAX)));
+
     /// Parses a version id or `null` from the output of `Display`. Returns `None` for any other text.
     pub fn parse(text: &str) -> Option<Self> {
         if text == "null" { Some(Self::Null) } else { VersionId::parse(text).map(Self::Id) }

@@ -30,6 +30,7 @@ pub(super) fn name(key: String, version: VersionName) -> Name {
 /// Returns the canonical record of a version of `key`.
 pub(super) fn record(view: &dyn View, bucket: BucketId, key: &str, version: PlacedVersion) -> Result<Record> {
     let name = name(key.to_owned(), version.record.name());
+    let imported_id = query::imported_id(view, bucket, key, version.record.name())?.map(|id| id.as_str().to_owned());
     let place = version.place.filter(|_| name.id.is_none()).map(|place| place.committed.bits());
     let (modified, local, object) = match version.record {
         VersionRecord::Marker(marker) => (marker.modified, Local::default(), None),
@@ -38,7 +39,7 @@ pub(super) fn record(view: &dyn View, bucket: BucketId, key: &str, version: Plac
             (stored.modified, local(&stored)?, Some(Object { annotations, ..object(stored) }))
         }
     };
-    Ok(Record { name, place, modified: modified.millis().0, object, local })
+    Ok(Record { name, place, modified: modified.millis().0, object, local: Local { imported_id, ..local } })
 }
 
 fn annotations(
@@ -83,7 +84,7 @@ fn local(stored: &ObjectRecord) -> Result<Local> {
     };
     let writes: Vec<u8> = stored.segments().iter().flat_map(|segment| segment.write_id.0.to_be_bytes()).collect();
     let body_id = if writes.is_empty() { None } else { blake3::hash(&writes).as_bytes().first_chunk().copied() };
-    Ok(Local { encryption, acl: stored.acl.clone(), body_id })
+    Ok(Local { encryption, acl: stored.acl.clone(), body_id, imported_id: None })
 }
 
 fn checksum(stored: Checksum) -> replication_wire::Checksum {

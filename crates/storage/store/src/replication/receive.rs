@@ -8,7 +8,7 @@ use meta::Command;
 use meta::command::{
     ANNOTATION_SIZE_MAX, BindBucket, NewAnnotation, ReceiveVersion, Received, ReceivedObject, SwapVersion,
 };
-use meta::record::{Body, Hlc, ObjectRecord, StorageClass, WriteId};
+use meta::record::{Body, Hlc, ImportedId, ObjectRecord, StorageClass, WriteId};
 use replication_wire::protocol::{Acquire, FencingToken, Versioning, Write};
 use replication_wire::{Annotation, Encryption, Object, Piece, Record};
 
@@ -111,6 +111,7 @@ impl Records<'_> {
             Write::Swap(swap) => Some(self.fingerprint(bucket, write.name(), swap.expected).await?),
             Write::Put(..) | Write::Remove(_) => None,
         };
+        let imported_id = self.imported_id(write)?;
         let (store, mut writer) = (self.store, PieceWriter::new(self.store, bucket, protection, payload));
         let (received, place) = match write.record() {
             None => (Received::Nothing, None),
@@ -132,9 +133,16 @@ impl Records<'_> {
             Some(expected) => Command::SwapVersion(Box::new(SwapVersion { expected, version })),
             None => Command::ReceiveVersion(Box::new(version)),
         };
-        store.bodies().commit_all(writer.writes, command, &writer.targets).await?;
+        store.bodies().commit_all(writer.writes, command.imported_as(imported_id), &writer.targets).await?;
         writer.striped.into_iter().for_each(|(class, write_id)| hint_if_tiered(store, class, write_id));
         Ok(())
+    }
+
+    /// Returns the imported id of a received version. Fails if this cluster cannot store it yet.
+    fn imported_id(self, write: &Write) -> Result<Option<ImportedId>> {
+        let Some(text) = write.record().and_then(|record| record.local.imported_id.as_ref()) else { return Ok(None) };
+        self.store.require_level(meta::level::IMPORTED_IDS)?;
+        ImportedId::parse(text).map(Some).ok_or(INVALID)
     }
 }
 

@@ -110,7 +110,8 @@ impl KeyCopy {
         let last = versions.last().map(|(position, _)| *position);
         for (position, version) in versions {
             let fill = Some(Fill { shadow, position, is_last: Some(position) == last });
-            let replica = Replica { modified_millis: version.modified.0, etag: version.etag.clone(), fill };
+            let id = version.id.as_deref().and_then(|id| self.store.importable_id(id));
+            let replica = Replica { modified_millis: version.modified.0, etag: version.etag.clone(), fill, id };
             match self.copy(version, replica).await {
                 Ok(()) | Err(Error::Superseded) => {}
                 Err(error) => return Err(error),

@@ -49,8 +49,8 @@ pub enum EffectKind {
     Put(NewObject),
     /// The change is equivalent to DeleteObject without a version id.
     Delete,
-    /// The change is equivalent to DeleteObject with this version id.
-    DeleteVersion(VersionName),
+    /// The change is equivalent to DeleteObject with this version id, as clients see it.
+    DeleteVersion(String),
 }
 
 /// An object that a restore or a merge would put.
@@ -134,7 +134,7 @@ impl Snapshots<'_> {
                 let is_conversion = is_conversion(view, sides, (&key, name), &found)?;
                 let [before, after] = found.map(|version| version.map(|version| version.record));
                 if is_versioned && before.as_ref().zip(after.as_ref()).is_some_and(|(old, new)| !is_same(old, new)) {
-                    let kind = EffectKind::DeleteVersion(name);
+                    let kind = EffectKind::DeleteVersion(query::public_id(view, sides[0], &key, name)?);
                     effects.push(Effect { key: key.clone(), kind, growth: Growth::default() });
                 }
                 let kind = match after {
@@ -146,7 +146,7 @@ impl Snapshots<'_> {
                             ..new_object(view, sides[1], &key, object, before.as_ref())?
                         })
                     }
-                    None if is_versioned => EffectKind::DeleteVersion(name),
+                    None if is_versioned => EffectKind::DeleteVersion(query::public_id(view, sides[0], &key, name)?),
                     Some(VersionRecord::Marker(_)) | None => EffectKind::Delete,
                 };
                 let list = if is_conversion { &mut conversions } else { &mut effects };

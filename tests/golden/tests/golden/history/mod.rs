@@ -209,3 +209,8 @@ fn a_log_of_level_7_has_the_effects_that_it_had() {
 fn a_log_of_level_7_without_bundles_has_the_effects_that_it_had() {
     replay("level-7-classes");
 }
+
+#[test]
+fn a_log_of_level_7_without_imported_ids_has_the_effects_that_it_had() {
+    replay("level-7-bundles");
+}

@@ -1,8 +1,8 @@
 //! Commands about replicas and shadows.
 
 use meta::command::*;
-use meta::record::HistoryPosition;
-use meta::{View, query};
+use meta::record::{HistoryPosition, ImportedId};
+use meta::{View, level, query};
 
 use super::writer::{Maker, Writer};
 use crate::snapshot_commands::new_bucket;
@@ -26,7 +26,9 @@ impl Writer {
         let shadow = query::bucket_by_id(view, bucket).unwrap()?.shadow;
         let fill = shadow.map(|shadow| Fill { shadow, position, is_last: self.once_in(2) });
         let etag = self.once_in(2).then(|| Self::etag(self.write_id()));
-        Some(write.command(Some(Replica { modified_millis: position.millis, etag, fill })))
+        let ids = if level::IMPORTED_IDS <= view.level() { &["null", "first", "second"][..] } else { &[] };
+        let id = ids.get(usize::try_from(position.millis % 5).unwrap()).and_then(|id| ImportedId::parse(id));
+        Some(write.command(Some(Replica { modified_millis: position.millis, etag, fill, id })))
     }
 
     /// Creates a bucket, gives it a shadow for a while, and deletes it.

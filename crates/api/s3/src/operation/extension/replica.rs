@@ -1,9 +1,9 @@
 //! MinIO's replication headers. With them, another store or a migration tool writes a version with its original
-//! timestamp and ETag.
+//! timestamp, ETag and version ID.
 
 use iam::Action;
-use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME};
-use s3_wire::timestamp;
+use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME, SOURCE_VERSION_ID};
+use s3_wire::{timestamp, uri};
 use store::Etag;
 use store::write::put::Replica;
 
@@ -33,7 +33,9 @@ pub(crate) fn requested(frontend: &Frontend, request: &Request, action: Action) 
     let message = "The modification time of a replica must be in RFC 3339 format and not in the future";
     let modified = modified.ok_or_else(|| Error::invalid_argument(message, SOURCE_MTIME, date))?;
     let etag = single(headers, SOURCE_ETAG)?.map(parse_etag).transpose()?;
-    Ok(Some(Replica { modified_millis: modified.0, etag, fill: None }))
+    let id = single(headers, SOURCE_VERSION_ID)?.map(uri::decode).transpose()?;
+    let id = id.and_then(|id| frontend.store.importable_id(&id));
+    Ok(Some(Replica { modified_millis: modified.0, etag, fill: None, id }))
 }
 
 fn check(frontend: &Frontend, request: &Request, action: Action) -> Result<()> {

@@ -33,7 +33,12 @@ fn write(fixture: &mut Fixture, etag: Option<&Etag>) -> ReplicaWrite {
 
 fn copy_of(shadow: Hlc, rank: u8) -> Replica {
     let position = HistoryPosition { millis: 5, rank: rank.into() };
-    Replica { modified_millis: 5, etag: None, fill: Some(Fill { shadow, position, is_last: rank + 1 == OLD_COUNT }) }
+    Replica {
+        modified_millis: 5,
+        etag: None,
+        id: None,
+        fill: Some(Fill { shadow, position, is_last: rank + 1 == OLD_COUNT }),
+    }
 }
 
 #[test]

@@ -144,6 +144,7 @@ impl Import {
 
     fn report_differences(&self, subject: &str, plan: &Plan<'_>) -> Result<()> {
         self.report.same.fetch_add(plan.same.len() as u64, Relaxed);
+        self.report.changed_ids.fetch_add(plan.changed_id_count(), Relaxed);
         for (kind, versions) in [(Kind::Missing, &plan.missing.iter().collect()), (Kind::Extra, &plan.extra)] {
             let Some(newest) = Vec::as_slice(versions).last() else { continue };
             let text = format!(

@@ -1,7 +1,9 @@
 //! [`Plan`]: the changes that make a key's versions in the target equal to those in the migration source.
 //!
-//! Version IDs differ between stores, so a version is identified by its timestamp, ETag and size. Versions can only be
-//! appended after the newest one.
+//! Version IDs may differ between stores, so a version is identified by its timestamp, ETag and size. Versions can only
+//! be appended after the newest one.
+
+use std::collections::BTreeMap;
 
 use env::UnixMillis;
 use s3_client::Object;
@@ -20,9 +22,13 @@ pub(super) struct Plan<'a> {
 impl<'a> Plan<'a> {
     pub(super) fn new(theirs: &'a [Object], ours: &'a [Object]) -> Self {
         let mut plan = Self { missing: theirs, ..Self::default() };
-        for own in ours {
+        let positions: BTreeMap<_, _> =
+            ours.iter().zip(0..).map(|(own, at)| ((own.version_id(), identity(own)), at)).collect();
+        for (own, at) in ours.iter().zip(0_usize..) {
+            // Among versions that differ only in their IDs, the one with the source's ID is the match.
+            let follows = |next: &'a Object| Some(&at) < positions.get(&(next.version_id(), identity(next)));
             match plan.missing.split_first() {
-                Some((next, rest)) if identity(next) == identity(own) => {
+                Some((next, rest)) if identity(next) == identity(own) && !follows(next) => {
                     plan.same.push((next, own));
                     plan.missing = rest;
                 }
@@ -35,6 +41,11 @@ impl<'a> Plan<'a> {
     /// Returns whether the target lacks versions that can be appended to it without hiding a newer version.
     pub(super) fn can_append(&self) -> bool {
         self.missing.first().is_some_and(|first| self.extra.iter().all(|extra| extra.modified < first.modified))
+    }
+
+    /// Returns the number of matching versions whose IDs differ.
+    pub(super) fn changed_id_count(&self) -> u64 {
+        self.same.iter().filter(|(theirs, own)| theirs.version_id() != own.version_id()).count() as u64
     }
 
     pub(super) fn is_empty(&self) -> bool {

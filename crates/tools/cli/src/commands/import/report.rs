@@ -34,6 +34,8 @@ pub(super) struct Report {
     pub(super) copied: AtomicU64,
     pub(super) deleted: AtomicU64,
     pub(super) same: AtomicU64,
+    /// The number of versions that both stores have, but with different IDs.
+    pub(super) changed_ids: AtomicU64,
     /// The number of identities that the source and the target both have at the end of the import.
     pub(super) identities: AtomicU64,
     /// Whether a key has changed while it was copied.
@@ -54,6 +56,7 @@ struct Summary {
     copied: u64,
     deleted: u64,
     same: u64,
+    changed_ids: u64,
     identities: u64,
     differences: u64,
     failed: u64,
@@ -65,9 +68,9 @@ struct Summary {
 
 impl Report {
     pub(super) fn new(shell: &Shell, progress: Arc<Progress>) -> Self {
-        let (rows, copied, deleted, same, identities, was_overtaken) = Default::default();
+        let (rows, copied, deleted, same, changed_ids, identities, was_overtaken) = Default::default();
         let (shell, begun) = (shell.clone(), shell.env.clock.monotonic());
-        Self { shell, progress, begun, rows, copied, deleted, same, identities, was_overtaken }
+        Self { shell, progress, begun, rows, copied, deleted, same, changed_ids, identities, was_overtaken }
     }
 
     /// Adds a row to the import's table of differences.
@@ -101,8 +104,12 @@ impl Report {
             let (same, identities) = (count(summary.same, "version"), number(summary.identities));
             let is_partial = 0 < summary.same && !options.verifies;
             let scope = if is_partial { " (--verify also compares bytes, metadata and tags)" } else { "" };
+            let ids = match summary.changed_ids {
+                0 => String::new(),
+                changed => format!("; the source's version IDs do not work for {}", count(changed, "version")),
+            };
             format!(
-                "{work}\nboth stores have {same} and {identities} identities: {}{scope}",
+                "{work}\nboth stores have {same} and {identities} identities: {}{scope}{ids}",
                 count(summary.differences, "difference")
             )
         })?;
@@ -121,6 +128,7 @@ impl Report {
             copied,
             deleted,
             same,
+            changed_ids: self.changed_ids.load(Relaxed),
             identities,
             differences,
             failed,
