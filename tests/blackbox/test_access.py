@@ -146,6 +146,16 @@ def test_the_public_access_block_is_stronger_than_lists_and_policies(s3, nobody,
     assert refused(nobody.list_object_versions, Bucket=bucket) == (403, "AccessDenied")
 
 
+def test_an_anonymous_upload_belongs_to_the_owner_of_the_bucket(s3, nobody, bucket):
+    name = {"Bucket": bucket, "Key": "key"}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, "s3:PutObject"))
+    nobody.put_object(**name, Body=b"text")
+    assert s3.get_object(**name)["Body"].read() == b"text"
+    assert refused(nobody.get_object, **name) == (403, "AccessDenied")
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, "s3:GetObject"))
+    assert nobody.get_object(**name)["Body"].read() == b"text"
+
+
 def test_ownership_controls_switch_lists_off(s3, bucket):
     assert refused(s3.get_bucket_ownership_controls, Bucket=bucket) == (404, "OwnershipControlsNotFoundError")
     enforced = {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]}

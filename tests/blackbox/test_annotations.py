@@ -8,6 +8,7 @@ import pathlib
 import subprocess
 import sys
 import threading
+from xml.etree import ElementTree
 
 import pytest
 from botocore import UNSIGNED
@@ -467,3 +468,13 @@ def test_the_aws_cli_knows_them(server, bucket, key, tmp_path):
     assert (tmp_path / "read").read_text() == "a text of several words\n"
     run("delete-object-annotation", "--annotation-name", "note")
     assert run("list-object-annotations").get("Annotations", []) == []
+
+
+def test_a_listing_has_the_elements_that_minio_go_reads(server, bucket):
+    s3, bodies = server.client(), []
+    s3.put_object(Bucket=bucket, Key="key")
+    put(s3, bucket, "key", "note")
+    s3.meta.events.register("after-call", lambda http_response, **_: bodies.append(http_response.content))
+    assert len(s3.list_object_annotations(Bucket=bucket, Key="key")["Annotations"]) == 1
+    root = ElementTree.fromstring(bodies[0])
+    assert root.tag.endswith("}ListObjectAnnotationsOutput") and root.findtext("{*}Annotation/{*}AnnotationName") == "note"

@@ -140,6 +140,7 @@ def test_clients_of_any_region_are_served_unless_one_is_set(make_server):
     s3.create_bucket(Bucket="there", CreateBucketConfiguration={"LocationConstraint": "eu-west-3"})
     s3.create_bucket(Bucket="here")
     assert s3.get_bucket_location(Bucket="there")["LocationConstraint"] == "eu-west-3"
+    assert [ask(server, "PUT", path)[0] for path in ("/here", "/there")] == [200, 409]
     assert s3.head_bucket(Bucket="there")["BucketRegion"] == "eu-west-3"
     assert [bucket["Name"] for bucket in s3.list_buckets(BucketRegion="eu-west-3")["Buckets"]] == ["there"]
     strict = make_server(flags=["--region", REGION]).start()

@@ -84,6 +84,7 @@ WRONG = [
     ("a key nobody has", {"x-amz-credential": "NOBODY/20260101/us-east-1/s3/aws4_request", "x-amz-date": "20260101T000000Z"}, [], "InvalidAccessKeyId"),
     ("a wrong checksum", {"x-amz-checksum-crc32": "AAAAAA=="}, [], "BadDigest"),
     ("what is not stored", {"x-amz-meta-a": "x" * 2048}, [["starts-with", "$x-amz-meta-a", ""]], "MetadataTooLarge"),
+    ("a field without a name", {"": "x"}, [], "MalformedPOSTRequest"),
     ("too much before the file", {"x-ignore-this": "x" * 20480}, [], "MaxPostPreDataLengthExceeded"),
 ]
 
@@ -108,6 +109,7 @@ def test_forms_that_are_none_are_refused(server, bucket):
     assert (cut_off.status, code(cut_off)) == (400, "MalformedPOSTRequest")
     without_key = send(form["url"], {name: value for name, value in form["fields"].items() if name != "key"})
     assert (without_key.status, code(without_key)) == (400, "InvalidArgument")
+    assert b'["eq", "$key", "refused"]' in send(form["url"], form["fields"] | {"key": "other"}).data
     late = send(expired["url"], expired["fields"])
     assert (late.status, code(late)) == (403, "AccessDenied") and b"Policy expired" in late.data
     anonymous = send(form["url"], {"key": "refused"})

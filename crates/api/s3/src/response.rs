@@ -174,7 +174,7 @@ pub(crate) fn error(error: &Error, context: &ErrorContext<'_>) -> Response {
 fn error_document(error: &Error, context: &ErrorContext<'_>) -> Writer {
     let mut document = Writer::without_namespace("Error");
     document.text("Code", error.code().as_str());
-    document.text("Message", error.message());
+    document.message("Message", error.message());
     for (name, value) in error.details() {
         document.text(name, value);
     }

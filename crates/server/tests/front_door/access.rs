@@ -91,7 +91,7 @@ async fn a_denial_holds_for_the_owner_too_but_for_the_policy_itself() {
     set_policy(&door, policy("Deny", r#""*""#, r#""s3:*""#, "")).await;
     let denied = door.get("/bucket/key").send().await;
     assert_eq!(denied.error(), (403, "AccessDenied"));
-    let why = "is not authorized to perform: s3:GetObject on resource: &quot;arn:aws:s3:::bucket/key&quot; with an \
+    let why = "is not authorized to perform: s3:GetObject on resource: \"arn:aws:s3:::bucket/key\" with an \
                explicit deny in a resource-based policy";
     assert!(denied.element("Message").unwrap().ends_with(why), "{}", denied.text());
     assert_eq!(door.get("/bucket?policy").send().await.status, StatusCode::OK);

@@ -61,7 +61,8 @@ impl Fields {
         let mut fields = BTreeMap::from([("bucket".to_owned(), bucket.to_owned())]);
         let mut size = 0;
         while let Some(mut field) = parts.next_field().await.map_err(failed)? {
-            let name = field.name().unwrap_or_default().to_lowercase();
+            let name = field.name().filter(|name| !name.is_empty());
+            let name = name.ok_or_else(|| malformed("a field has no name"))?.to_lowercase();
             refusal::check_name(&name)?;
             if name == FILE {
                 file_started.set();

@@ -9,7 +9,7 @@ use iam::{Account, ObjectOwnership};
 use s3_wire::xml::Writer;
 use store::Object;
 
-use crate::access::{BucketAccess, minio};
+use crate::access::BucketAccess;
 use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
@@ -112,8 +112,8 @@ fn requested_for_object(request: &Request) -> Result<Option<Acl>> {
         }
         ObjectOwnership::BucketOwnerEnforced => return Ok(None),
         ObjectOwnership::BucketOwnerPreferred if gives_away => bucket_owner,
-        // MinIO has no object owners: the bucket's users can read an anonymous upload.
-        _ if request.caller.principal.is_anonymous() && minio::governs(request) => bucket_owner,
+        // No caller could read an object of the anonymous account, because the bucket policy would not apply to it.
+        _ if request.caller.principal.is_anonymous() => bucket_owner,
         ObjectOwnership::BucketOwnerPreferred | ObjectOwnership::ObjectWriter => request.caller.account.canonical_id(),
     };
     let requested = header::acl::requested(headers, owner, bucket_owner)?;

@@ -88,7 +88,7 @@ pub(super) async fn list_object_annotations(frontend: &Frontend, request: Reques
     let page = frontend.store.annotations().list(request.found(), (key, version), list).await?;
 
     let AnnotationPage { annotations, truncated, object_version } = page;
-    let mut document = Writer::new("ListObjectAnnotationsResult");
+    let mut document = Writer::new("ListObjectAnnotationsOutput");
     document.text("Bucket", request.bucket());
     document.text("Key", key);
     if !prefix.is_empty() {
@@ -103,15 +103,17 @@ pub(super) async fn list_object_annotations(frontend: &Frontend, request: Reques
         document.text("NextContinuationToken", &encode_token(&last.name));
     }
     document.open("Annotations");
-    annotations.iter().for_each(|annotation| write_entry(&mut document, annotation));
+    annotations.iter().for_each(|annotation| write_entry(&mut document, "AnnotationEntry", annotation));
     document.close();
+    // minio-go reads only these elements, and would report an empty list without them. Amazon's SDKs skip them.
+    annotations.iter().for_each(|annotation| write_entry(&mut document, "Annotation", annotation));
     let mut listed = response::xml(document);
     set_object_version(listed.headers_mut(), object_version);
     Ok(listed)
 }
 
-fn write_entry(document: &mut Writer, annotation: &Annotation) {
-    document.open("AnnotationEntry");
+fn write_entry(document: &mut Writer, element: &'static str, annotation: &Annotation) {
+    document.open(element);
     document.text("AnnotationName", &annotation.name);
     document.value("LastModified", timestamp::iso_8601(annotation.modified));
     document.text("ETag", &response::quoted(&annotation.etag));

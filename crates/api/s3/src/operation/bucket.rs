@@ -84,7 +84,7 @@ async fn recreate(frontend: &Frontend, name: &str, owner: &str, wanted: &Wanted)
     // them.
     let lacks_lock = wanted.has_lock && access.bucket.lock.is_none();
     let lacks_tags = !wanted.tags.is_empty() && access.settings.tags.as_ref() != Some(&Tags(wanted.tags.clone()));
-    if frontend.config.region != REGION_CLASSIC || lacks_lock || lacks_tags {
+    if region_of(frontend, &access.bucket) != REGION_CLASSIC || lacks_lock || lacks_tags {
         return Err(ErrorCode::BucketAlreadyOwnedByYou.into());
     }
     if wanted.ownership.is_some() {

@@ -54,8 +54,8 @@ use crate::request::Request;
 use crate::response::Response;
 
 pub(crate) use choice::Call;
-pub(crate) use preflight::{allow_cors, preflight};
 pub use preflight::with_cors;
+pub(crate) use preflight::{allow_cors, preflight};
 pub(crate) use properties::LogName;
 pub(crate) use upload::upload_id;
 

@@ -70,6 +70,16 @@ impl Writer {
         self.tag("</", name);
     }
 
+    /// Like [`Writer::text`], but does not escape quotation marks, as AWS does in error messages.
+    pub fn message(&mut self, name: &'static str, text: &str) {
+        self.tag("<", name);
+        for (index, between_quotes) in text.split('"').enumerate() {
+            self.text.extend((0 < index).then_some('"'));
+            self.escaped(between_quotes);
+        }
+        self.tag("</", name);
+    }
+
     /// Writes an element whose name comes from a client, and starts with a letter. A character that is not safe in a
     /// name is written as `_xHHHH_`, as in SQL/XML.
     pub fn text_named_by_client(&mut self, name: &str, text: &str) {
