@@ -130,7 +130,7 @@ def test_composite_of_parts(s3, bucket, algorithm):
     composite = value_of(algorithm, b"".join(ALGORITHMS[algorithm](data) for data in parts)) + "-2"
     assert completed[member] == composite and completed["ChecksumType"] == "COMPOSITE"
     attributes = s3.get_object_attributes(Bucket=bucket, Key="key", ObjectAttributes=["Checksum", "ObjectParts"])
-    assert attributes["Checksum"][member] == composite
+    assert attributes["Checksum"][member] == composite.removesuffix("-2")
     assert [part[member] for part in attributes["ObjectParts"]["Parts"]] == [value_of(algorithm, data) for data in parts]
     second = s3.head_object(Bucket=bucket, Key="key", PartNumber=2, ChecksumMode="ENABLED")
     assert second[member] == value_of(algorithm, parts[1])

@@ -78,7 +78,7 @@ fn encode(attributes: &Attributes, wanted: &[&str], page: Page) -> Writer {
     }
     if let Some(checksum) = object.checksum.as_ref().filter(|_| wanted.contains(&"Checksum")) {
         document.open("Checksum");
-        write_value(&mut document, checksum, object.part_count);
+        write_value(&mut document, checksum);
         document.text("ChecksumType", checksum::kind_name(checksum.kind()));
         document.close();
     }
@@ -107,15 +107,16 @@ fn write_parts(document: &mut Writer, attributes: &Attributes, part_count: u16, 
         document.value("PartNumber", part.number);
         document.value("Size", part.size);
         if let Some(checksum) = &part.checksum {
-            write_value(document, checksum, None);
+            write_value(document, checksum);
         }
         document.close();
     }
     document.close();
 }
 
-fn write_value(document: &mut Writer, checksum: &Checksum, part_count: Option<u16>) {
-    document.text(checksum::element_name(checksum.algorithm()), &checksum::encode_value(checksum, part_count));
+/// Writes a checksum. Unlike other responses, this one omits the part count after a composite checksum.
+fn write_value(document: &mut Writer, checksum: &Checksum) {
+    document.text(checksum::element_name(checksum.algorithm()), &checksum::encode_value(checksum, None));
 }
 
 #[cfg(test)]
