@@ -26,6 +26,7 @@ mod service;
 mod sign;
 mod skew;
 mod streamed;
+mod subresources;
 mod text;
 mod upload_listing;
 mod uploads;

@@ -11,6 +11,7 @@
 //! | `admin` | `stonecrop admin`, a client of the admin API |
 //! | `commands` | all other commands; most are methods of `shell::Shell` |
 //! | `services` | resolves `s3://`, aliases and paths to endpoints and credentials |
+//! | `settings` | reads and edits the settings of buckets and objects |
 //! | `bulk` | lists and compares two trees, and runs the resulting jobs |
 //! | `transfer` | copies one file or object |
 //! | [`terminal`] | text and JSON output, tables, progress and prompts |
@@ -33,6 +34,7 @@ mod shell;
 
 mod bulk;
 mod services;
+mod settings;
 mod transfer;
 
 mod error;

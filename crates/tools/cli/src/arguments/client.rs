@@ -3,6 +3,7 @@
 use clap::{ArgMatches, FromArgMatches, Subcommand};
 
 use super::admin::ReclaimArguments;
+use super::settings::SettingsCommand;
 use super::{BackupCommand, BenchArguments, DigestArguments, ReplicateArguments, ShellCommand, SiteCommand, With};
 
 /// A client command, which the binary flattens into its top-level command. The wrapper keeps the flags private.
@@ -18,6 +19,8 @@ pub(crate) enum Command {
     Bench(Box<BenchArguments>),
     #[command(flatten)]
     Shell(Box<ShellCommand>),
+    #[command(flatten)]
+    Settings(Box<SettingsCommand>),
     /// Manage sites: the other Stonecrop clusters or S3 services to which buckets are replicated.
     #[command(subcommand)]
     Site(Box<SiteCommand>),

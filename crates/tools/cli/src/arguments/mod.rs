@@ -9,6 +9,7 @@ mod disks;
 mod examples;
 mod identities;
 mod login;
+pub(crate) mod settings;
 mod shadow;
 mod shell;
 mod signing;

@@ -20,6 +20,7 @@ mod minio_export;
 pub(crate) mod public;
 pub(crate) mod ready;
 pub(crate) mod remove;
+pub(crate) mod settings;
 pub(crate) mod share;
 pub(crate) mod show;
 pub(crate) mod sites;

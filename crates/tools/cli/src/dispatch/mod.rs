@@ -2,6 +2,7 @@
 
 mod backup;
 mod replicate;
+mod settings;
 pub(crate) mod shell;
 mod writes;
 
@@ -24,6 +25,7 @@ pub fn client(hooks: &'static ServerHooks, command: ClientCommand) -> anyhow::Re
     match command.0 {
         Command::Bench(arguments) => bench::run(&arguments),
         Command::Shell(command) => shell::run(hooks, *command),
+        Command::Settings(command) => settings::run(hooks, *command),
         Command::Site(command) => replicate::site(hooks, *command),
         Command::Replicate(arguments) => replicate::run(hooks, *arguments),
         Command::Digest(arguments) => replicate::digest(hooks, *arguments),

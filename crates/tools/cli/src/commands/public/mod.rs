@@ -1,6 +1,7 @@
 //! The `public` command, which manages anonymous access to a bucket or prefix through bucket policy statements.
 
 pub(crate) mod closing;
+pub(crate) mod levels;
 
 use bytes::Bytes;
 use s3_client::{hex_md5, printable};
@@ -52,10 +53,21 @@ impl Shell {
     /// Fails if the name is invalid or a request fails.
     pub(crate) async fn set_public(&self, target: &str, openness: Openness) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
-        let mut policy = policy_of(&target).await?;
+        self.report_public(&target, &self.change_public(&target, openness).await?).await
+    }
+
+    /// Sets the anonymous access like [`Shell::set_public`], but returns the new policy instead of printing it.
+    pub(crate) async fn change_public(&self, target: &Remote, openness: Openness) -> Result<Value> {
+        let mut policy = policy_of(target).await?;
+        if matches!(openness, Openness::ReadOnly | Openness::WriteOnly | Openness::ReadWrite) {
+            levels::withdraw(&mut policy, target);
+        }
         change(&mut policy, &target.bucket, &target.key, openness);
         let is_closed = openness == Openness::Private;
-        let removed = if is_closed { closing::remove_grants(&target, &mut policy) } else { Vec::new() };
+        let removed = if is_closed { closing::remove_grants(target, &mut policy) } else { Vec::new() };
+        if is_closed {
+            levels::withdraw(&mut policy, target);
+        }
         let is_empty = statements(&policy).next().is_none();
         let document = (!is_empty).then(|| Bytes::from(policy.to_string()));
         target.service.set_bucket_document(&target.bucket, "policy", document).await.map_err(target.error())?;
@@ -63,12 +75,12 @@ impl Shell {
             self.output.notice(&format!("removed from the bucket policy: {}", printable(&statement.to_string())));
         }
         if is_closed && target.key.is_empty() {
-            closing::ignore_public_acls(&self.output, &target).await?;
+            closing::ignore_public_acls(&self.output, target).await?;
         }
         if is_closed {
-            closing::check_closed(&target, &policy).await?;
+            closing::check_closed(target, &policy).await?;
         }
-        self.report_public(&target, &policy).await
+        Ok(policy)
     }
 
     /// Prints the anonymous access to a bucket.
@@ -120,7 +132,8 @@ impl Shell {
     }
 }
 
-async fn policy_of(target: &Remote) -> Result<Value> {
+/// Returns the bucket policy with an array of statements, which is empty if the bucket has no policy.
+pub(crate) async fn policy_of(target: &Remote) -> Result<Value> {
     let document = target.service.bucket_document(&target.bucket, "policy").await.map_err(target.error())?;
     let Some(document) = document else { return Ok(json!({ "Version": "2012-10-17", "Statement": [] })) };
     let unreadable = |_| Error::Policy { name: target.shown() };
@@ -163,6 +176,9 @@ fn change(policy: &mut Value, bucket: &str, prefix: &str, openness: Openness) {
     allow("Objects", actions, format!("arn:aws:s3:::{bucket}/{prefix}*"), None);
     if matches!(openness, Openness::ReadOnly | Openness::WriteOnly | Openness::ReadWrite) {
         allow("Location", &["s3:GetBucketLocation"], format!("arn:aws:s3:::{bucket}"), None);
+    }
+    if matches!(openness, Openness::WriteOnly | Openness::ReadWrite) && prefix.is_empty() {
+        allow("Uploads", &["s3:ListBucketMultipartUploads"], format!("arn:aws:s3:::{bucket}"), None);
     }
     if matches!(openness, Openness::Public | Openness::ReadOnly | Openness::ReadWrite) {
         let condition = (!prefix.is_empty()).then(|| json!({ "StringLike": { "s3:prefix": [format!("{prefix}*")] } }));
