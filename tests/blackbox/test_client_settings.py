@@ -8,6 +8,7 @@ import threading
 import pytest
 import urllib3
 
+from stonecrop import admin
 from support.commands import Commands
 
 EXPIRE = '"ID": "a", "Status": "Enabled", "Expiration": {"Days": 1}'
@@ -57,7 +58,9 @@ def tags(s3, bucket, key, **version):
     return {tag["Key"]: tag["Value"] for tag in s3.get_object_tagging(Bucket=bucket, Key=key, **version)["TagSet"]}
 
 
-def test_a_lifecycle_edit_changes_only_what_its_flags_name(run, s3, bucket):
+def test_a_lifecycle_edit_changes_only_what_its_flags_name(run, new, s3, bucket):
+    for name in ("STANDARD_IA", "GLACIER"):
+        assert admin(new.admin_port, "class", "set", name, "--yes").returncode == 0
     transitions = [{"Days": 30, "StorageClass": "STANDARD_IA"}, {"Days": 90, "StorageClass": "GLACIER"}]
     old = {"ID": "old", "Status": "Enabled", "Filter": {"Tag": TAG}, "Transitions": transitions}
     minimum = {"TransitionDefaultMinimumObjectSize": "varies_by_storage_class"}
@@ -156,7 +159,7 @@ def test_tags_are_set_on_exactly_the_selected_versions(run, s3, bucket):
     assert (tags(s3, bucket, "d/19"), tags(s3, bucket, "d2")) == ({"a": "b=c"}, {})
     assert [line["versionId"] for line in run.json("tag", "set", "--versions", name, "new=2")] == [second, first]
     for time, version in [(then, first), ("2200-01-01", second)]:
-        assert [line["versionId"] for line in run.json("tag", "list", "--at", time, name)] == [version]
+        assert [line["versionId"] for line in run.json("tag", "list", "--rewind", time, name)] == [version]
     assert tags(s3, bucket, "d/ü ?", VersionId=first) == {"old": "1", "new": "2"}
     run("tag", "delete", name, "--version-id", first, "old")
     assert tags(s3, bucket, "d/ü ?", VersionId=first) == {"new": "2"}
@@ -199,6 +202,15 @@ def test_cors_rules_are_added_deleted_and_imported(run, s3, bucket):
     assert s3.get_bucket_cors(Bucket=bucket)["CORSRules"] == [
         {"ID": "app", "AllowedOrigins": ["https://a.example"], "AllowedMethods": ["PUT"], "ExposeHeaders": ["ETag"], "MaxAgeSeconds": 60},
     ]
+
+
+def test_default_encryption_is_set_and_deleted(make_server, tmp_path):
+    server = make_server(environment={"MINIO_KMS_SECRET_KEY": f"key:{'A' * 42}E="}).start()
+    run = Commands(tmp_path, server.endpoint)
+    run("mb", "s3://records")
+    assert run.json("encryption", "set", "records", "--key", "key") == run.json("encryption", "status", "records")
+    assert server.client().put_object(Bucket="records", Key="a")["ServerSideEncryption"] == "aws:kms"
+    assert "no default encryption" in run("encryption", "delete", "records")
 
 
 def test_an_imported_policy_opens_the_listed_links(run, s3, bucket):

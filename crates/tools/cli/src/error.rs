@@ -34,6 +34,16 @@ pub(crate) enum Error {
         /// The given name.
         name: String,
     },
+    /// The bucket does not have the requested configuration. Set one first.
+    #[error("{}: {message}", printable(.place))]
+    Unset {
+        /// The bucket.
+        place: String,
+        /// The S3 error code for the missing configuration.
+        code: &'static str,
+        /// The message that belongs to the code.
+        message: &'static str,
+    },
     /// The bucket policy cannot be parsed. Edit it with another tool.
     #[error("the bucket policy of {} cannot be parsed", printable(.name))]
     Policy {

@@ -91,20 +91,6 @@ impl Shell {
         self.output.report_as(Topic::NewBucket, &event, || format!("created {}", place.shown()))
     }
 
-    /// Enables versioning on buckets.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a name is invalid or a request fails.
-    pub(crate) async fn enable_versioning(&self, targets: &[String]) -> Result<()> {
-        for target in self.whole_buckets(targets)? {
-            enable_versions(&target).await?;
-            let event = Event { status: "success", action: "enable", bucket: &target.bucket, path: target.shown() };
-            self.output.report(&event, || format!("versioning is enabled for {}", target.shown()))?;
-        }
-        Ok(())
-    }
-
     /// Removes buckets.
     ///
     /// # Errors

@@ -69,6 +69,7 @@ fn refusal(error: &Error) -> Option<(&str, Refusal)> {
             "BucketAlreadyOwnedByYou",
             "Your previous request to create the named bucket succeeded and you already own it.",
         ),
+        Error::Unset { place, code, message } => (place, *code, *message),
         _ => return None,
     };
     Some((place, Refusal { code: code.to_owned(), message: message.to_owned() }))

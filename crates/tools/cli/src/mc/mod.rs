@@ -14,8 +14,7 @@ mod results;
 mod text;
 mod words;
 
-mod anonymous;
-mod version;
+mod settings;
 
 mod alias;
 mod buckets;
@@ -95,12 +94,8 @@ enum Family {
     Share(share::Share),
 
     // Settings of buckets and objects.
-    /// Show or set anonymous access to a bucket.
-    #[command(subcommand, alias = "policy")]
-    Anonymous(anonymous::Anonymous),
-    /// Enable versioning for a bucket.
-    #[command(subcommand)]
-    Version(version::Version),
+    #[command(flatten)]
+    Settings(settings::Settings),
 
     // Administration.
     #[command(external_subcommand)]
@@ -135,8 +130,7 @@ impl Family {
             }
 
             // Settings of buckets and objects.
-            Self::Anonymous(command) => command.run(shell).await,
-            Self::Version(command) => command.run(shell).await,
+            Self::Settings(command) => command.run(shell).await,
 
             // Administration.
             Self::Other(words) => Err(Error::Refused {

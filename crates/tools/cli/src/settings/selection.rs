@@ -3,7 +3,7 @@
 use env::UnixMillis;
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{FuturesOrdered, StreamExt};
-use s3_client::{Histories, History, KeyRange, Object, Version};
+use s3_client::{Histories, History, KeyRange, Object};
 
 use crate::services::place::Remote;
 use crate::{Error, Result, Shell};
@@ -59,9 +59,8 @@ impl Selection {
             Box::pin(async move { work(&object).await.map(|result| (object, result)) })
         };
         if !self.is_listed() {
-            let version = self.version_id.clone().map(|id| Version { id, ..Version::default() });
-            let object = Object { key: self.target.key.clone(), version, ..Object::default() };
-            let (object, result) = start(self.target.at_version(&object)).await?;
+            let version = self.version_id.as_ref().map(|id| self.target.pinned_to(id));
+            let (object, result) = start(version.unwrap_or_else(|| self.target.clone())).await?;
             return report(&object, result);
         }
         self.run_listed(&start, &mut |outcome| match outcome {

@@ -6,6 +6,8 @@ use env::UnixMillis;
 
 use super::values::{Hold, Period, RetentionMode, read_date, read_tag};
 use crate::arguments::With;
+use crate::arguments::values::read_moment;
+use crate::bulk::age::Moment;
 
 #[derive(Debug, Args)]
 pub(crate) struct Objects {
@@ -22,13 +24,13 @@ pub(crate) struct Objects {
     pub(crate) versions: bool,
 
     /// Select this version of the object.
-    #[arg(long, value_name = "ID", conflicts_with_all = ["recursive", "versions", "at"])]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["recursive", "versions", "rewind"])]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) version_id: Option<String>,
 
-    /// Disregard the versions that were written after this time, such as 2026-12-18T09:00:00Z.
-    #[arg(long, value_name = "TIME", value_parser = read_date)]
-    pub(crate) at: Option<UnixMillis>,
+    /// Disregard the versions that were written after this time, given as a date or as an age such as 7d.
+    #[arg(long, value_name = "TIME", value_parser = read_moment)]
+    pub(crate) rewind: Option<Moment>,
 }
 
 #[derive(Debug, Subcommand)]

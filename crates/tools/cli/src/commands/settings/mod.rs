@@ -24,7 +24,8 @@ fn bucket(shell: &Shell, name: &str) -> Result<Remote> {
 }
 
 fn select(shell: &Shell, objects: Objects) -> Result<Selection> {
-    let Objects { place, recursive: is_recursive, versions: with_versions, version_id, at } = objects;
+    let Objects { place, recursive: is_recursive, versions: with_versions, version_id, rewind } = objects;
+    let at = rewind.map(|moment| moment.time(shell.env.clock.now()));
     let target = shell.snapshots().keys_named(&place)?;
     let target = if is_recursive { target.as_folder() } else { target };
     Ok(Selection { target, is_recursive, with_versions, version_id, at })
