@@ -147,6 +147,7 @@ def test_rules_select_and_bad_ones_change_nothing(own):
         [rule("arn:stonecrop:sqs::hook:kafka")], [rule(own.hook.url)], [rule(events=["s3:ObjectCreated"])], [rule(infix="a")],
         [rule(prefix="a", Prefix="b")], [rule(prefix="a" * 1025)], [rule() | {"Id": "twice"}] * 2, [rule()] * 101,
         [rule("arn:minio:sqs::hook:webhook", prefix="a*b")],
+        [rule("arn:minio:sqs::hook:webhook")] * 2,
     ]:  # fmt: skip
         assert code(configure, s3, bucket, *bad) == "InvalidArgument", bad
     assert code(configure, s3, bucket, rule(events=[])) == "MalformedXML"

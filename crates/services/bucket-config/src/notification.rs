@@ -95,6 +95,7 @@ impl Document for Notifications {
             let count = |id: &str| rules.iter().filter(|rule| rule.id == id).count();
             let id = &rules[position].id;
             if id.is_empty() {
+                rules[position].refuse_repetition(&rules[..position])?;
                 let mut ids = (1..=RULE_COUNT_MAX).map(|number| format!("rule-{number}"));
                 rules[position].id = ids.find(|id| count(id) == 0).unwrap_or_default();
             } else if 1 < count(id) || ID_SIZE_MAX < id.len() {
@@ -131,6 +132,18 @@ impl Rule {
         } else {
             Ok(Self { elements, id, arn, events, filters })
         }
+    }
+
+    /// Rejects a rule with a MinIO ARN that repeats an earlier one. Only rules without an ID are checked, so stored
+    /// rules stay valid.
+    fn refuse_repetition(&self, earlier: &[Self]) -> Result<()> {
+        // `mc event add --ignore-existing` looks for this text.
+        const MESSAGE: &str = "An object key name filtering rule defined with overlapping prefixes, overlapping \
+                               suffixes, or overlapping combinations of prefixes and suffixes for the same event \
+                               types.";
+        let is_same = |it: &Self| (&it.arn, &it.events, &it.filters) == (&self.arn, &self.events, &self.filters);
+        let is_repeated = self.is_minio() && earlier.iter().any(is_same);
+        if is_repeated { Err(Error::with_message(ErrorCode::InvalidArgument, MESSAGE)) } else { Ok(()) }
     }
 
     fn write(&self, document: &mut Writer) {
