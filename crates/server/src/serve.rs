@@ -185,11 +185,17 @@ async fn run_node(
     let observers =
         observers::start(&env, flushing, &config.observers, &stack.cluster, &directories, &authorities).await?;
     let logins = browser::logins(&env, &config.login, &authorities)?;
-    let migration_sources =
-        MigrationSources::install(&env, &stack.store, directory.clone(), &authorities, config.shadow_etags);
+    let migration_sources = MigrationSources::install(
+        &env,
+        &stack.store,
+        directory.clone(),
+        &authorities,
+        crate::config::forward_proxies(),
+        config.shadow_etags,
+    );
     let sites =
         Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, s3::check_replicated_record);
-    let sites = Arc::new(sites);
+    let sites = Arc::new(sites.through(crate::config::forward_proxies()));
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
@@ -328,7 +334,7 @@ async fn open<'a>(
     keyring.check_named_keys(&stack.store, &master, &config.keys).await?;
     let may_lack_keys = keyring.may_lack_keys(&config.keys).await?;
     stack.store.keys().unlock(keys::envelopes(&env, master, &config.keys, authorities)?);
-    tier::S3Connector::install(&env, &stack.store, authorities);
+    tier::S3Connector::install(&env, &stack.store, authorities, crate::config::forward_proxies());
     let (pair, origin, directory) = keyring.root(config).await?;
     let directories = keyring.directories();
     let token = match &config.cluster.node {

@@ -15,17 +15,23 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use env::Env;
-use http::header::HOST;
-use http::{HeaderValue, Request, Response, Uri};
+use futures_util::TryFutureExt;
+use futures_util::future::BoxFuture;
+use http::header::{self, HOST};
+use http::{HeaderMap, HeaderValue, Request, Response, Uri};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Body;
 use hyper::client::conn::http1::{Connection, SendRequest, handshake};
 use hyper_rustls::{DefaultServerNameResolver, HttpsConnector, MaybeHttpsStream};
+use hyper_util::client::legacy::connect::proxy::Tunnel;
 use rustls::ClientConfig;
 use tower::{ServiceExt, service_fn};
 
-use crate::dial::{self, Socket};
-use crate::{Reach, Roots};
+use crate::dial::{self, Socket, within};
+use crate::{Proxies, Proxy, Reach, Roots};
+
+/// The `User-Agent` of outgoing requests.
+pub const USER_AGENT: HeaderValue = HeaderValue::from_static(concat!("stonecrop/", env!("CARGO_PKG_VERSION")));
 
 /// Connection timeout, from name resolution to the end of the TLS handshake.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(30);
@@ -45,12 +51,26 @@ pub struct Client {
     env: Env,
     reach: Reach,
     tls: Arc<ClientConfig>,
+    proxies: Proxies,
 }
 
 impl Client {
     /// Creates a client that connects only to servers within `reach`, and validates their certificates against `roots`.
     pub fn new(env: &Env, reach: Reach, roots: &Roots) -> Self {
-        Self { env: env.clone(), reach, tls: Arc::new(roots.config(env.clock.clone())) }
+        Self { env: env.clone(), reach, tls: Arc::new(roots.config(env.clock.clone())), proxies: Proxies::default() }
+    }
+
+    /// Makes the client connect through `proxies`. Callers of [`Client::connect`] must apply [`Client::forwarder`].
+    #[must_use]
+    pub fn through(self, proxies: Proxies) -> Self {
+        Self { proxies, ..self }
+    }
+
+    /// Returns the proxy that receives the requests to `server` themselves, which then need [`Proxy::forward`].
+    /// Returns `None` for a direct connection and for a tunnel.
+    pub fn forwarder(&self, server: &Uri) -> Option<Proxy> {
+        let is_forwarded = self.reach == Reach::Everywhere && server.scheme_str() == Some("http");
+        self.proxies.select(server).ok().flatten().filter(|_| is_forwarded)
     }
 
     /// Connects to `server`, a URL with a scheme and a host. Each request must set its own path and `Host` header, and
@@ -73,7 +93,7 @@ impl Client {
     where
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static,
     {
-        let (sender, connection) = self.within(CONNECT_TIME_MAX, self.open(server)).await?;
+        let (sender, connection) = within(&self.env, CONNECT_TIME_MAX, self.open(server)).await?;
         // The connection's result is dropped, because its errors are reported through the request in progress.
         self.env.spawn.task("https-connection", Box::pin(async move { drop(connection.await) }));
         Ok(sender)
@@ -86,9 +106,10 @@ impl Client {
     ///
     /// As [`Client::connect`], and if the response exceeds `limits`.
     pub async fn fetch(&self, request: Request<Bytes>, limits: Limits) -> io::Result<Response<Bytes>> {
-        self.within(limits.time, async {
+        within(&self.env, limits.time, async {
             let (sender, connection) = self.open(request.uri()).await?;
-            let mut pending = pin!(exchange(sender, request, limits.size));
+            let forwarder = self.forwarder(request.uri());
+            let mut pending = pin!(exchange(sender, request, forwarder, limits.size));
             // Polling the connection here instead of in a task closes it with the request, even if the peer hangs.
             tokio::select! {
                 biased;
@@ -104,24 +125,53 @@ impl Client {
     where
         B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + 'static,
     {
-        let dial = service_fn(|server: Uri| dial::connect(self.env.net.clone(), self.reach, server));
-        let names = Arc::new(DefaultServerNameResolver::default());
-        let connector = HttpsConnector::new(dial, self.tls.clone(), false, names);
-        let stream = connector.oneshot(server.clone()).await.map_err(|error| match error.downcast() {
-            Ok(error) => *error,
-            Err(error) => io::Error::other(error),
-        })?;
-        handshake(stream).await.map_err(io::Error::other)
+        handshake(self.open_wire(server).await?).await.map_err(io::Error::other)
     }
 
-    async fn within<T>(&self, time: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-        tokio::select! {
-            biased;
-            done = work => done,
-            () = self.env.clock.sleep(time) => {
-                Err(io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the server"))
-            }
+    /// Connects to `server`, directly or through its proxy, and starts TLS for `https`.
+    fn open_wire(&self, server: &Uri) -> BoxFuture<'static, io::Result<Wire>> {
+        let client = self.clone();
+        let dial = service_fn(move |server: Uri| client.clone().open_socket(server));
+        let names = Arc::new(DefaultServerNameResolver::default());
+        let opening = HttpsConnector::new(dial, self.tls.clone(), false, names).oneshot(server.clone());
+        Box::pin(opening.map_err(|error| match error.downcast() {
+            Ok(error) => *error,
+            Err(error) => io::Error::other(error),
+        }))
+    }
+
+    async fn open_socket(self, server: Uri) -> io::Result<Socket> {
+        if self.reach == Reach::Public && server.scheme_str() != Some("https") {
+            return Err(dial::refused("only https is allowed"));
         }
+        let Some(proxy) = self.proxies.select(&server)? else {
+            return dial::connect(self.env, self.reach, server).await;
+        };
+        let (host, port) = dial::address_of(&server)?;
+        if self.reach != Reach::Everywhere {
+            // The proxy gets a checked address, because it could resolve the name to a forbidden one.
+            let addresses = self.reach.resolve(self.env.net.as_ref(), &host, port).await?;
+            return dial::first_success(&self.env, addresses, |address| self.tunnel(&proxy, address.to_string())).await;
+        }
+        if self.forwarder(&server).is_none() {
+            return self.tunnel(&proxy, format!("{}:{port}", server.host().unwrap_or_default())).await;
+        }
+        self.for_proxy().open_wire(&proxy.url).await.map(Socket::over).map_err(|error| proxy.failure(&error))
+    }
+
+    /// Opens a tunnel to `target`, `HOST:PORT`, with the method CONNECT.
+    async fn tunnel(&self, proxy: &Proxy, target: String) -> io::Result<Socket> {
+        let mut headers = HeaderMap::from_iter([(header::USER_AGENT, USER_AGENT)]);
+        headers.extend(proxy.authorization.clone().map(|value| (header::PROXY_AUTHORIZATION, value)));
+        let (client, target) = (self.for_proxy(), Uri::try_from(target).map_err(io::Error::other)?);
+        let tunnel = Tunnel::new(proxy.url.clone(), service_fn(move |url: Uri| client.open_wire(&url)));
+        let opening: BoxFuture<'static, _> = Box::pin(tunnel.with_headers(headers).oneshot(target));
+        opening.await.map(Socket::over).map_err(|error| proxy.failure(&error))
+    }
+
+    /// Returns the client for the connection to a proxy, whose address comes from the process's own environment.
+    fn for_proxy(&self) -> Self {
+        Self { reach: Reach::Everywhere, proxies: Proxies::default(), ..self.clone() }
     }
 }
 
@@ -146,6 +196,7 @@ type Wire = MaybeHttpsStream<Socket>;
 async fn exchange(
     mut sender: SendRequest<Full<Bytes>>,
     request: Request<Bytes>,
+    forwarder: Option<Proxy>,
     size_max: usize,
 ) -> io::Result<Response<Bytes>> {
     let (mut head, body) = request.into_parts();
@@ -153,8 +204,13 @@ async fn exchange(
     // Credentials in the URL must not appear in the `Host` header.
     let host = host.rsplit('@').next().unwrap_or_default();
     head.headers.insert(HOST, HeaderValue::try_from(host).map_err(io::Error::other)?);
+    head.headers.entry(header::USER_AGENT).or_insert(USER_AGENT);
+    let server = head.uri.clone();
     head.uri = head.uri.path_and_query().map_or(Uri::from_static("/"), |path| path.clone().into());
-    let request = Request::from_parts(head, Full::new(body));
+    let mut request = Request::from_parts(head, Full::new(body));
+    if let Some(proxy) = forwarder {
+        proxy.forward(&server, &mut request).map_err(io::Error::other)?;
+    }
     let (head, body) = sender.send_request(request).await.map_err(io::Error::other)?.into_parts();
     let body = Limited::new(body, size_max).collect().await.map_err(io::Error::other)?;
     Ok(Response::from_parts(head, body.to_bytes()))

@@ -3,10 +3,12 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
-use env::{Net, Stream};
+use env::{Env, Net, Stream};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use http::Uri;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection};
@@ -14,15 +16,62 @@ use hyper_util::rt::TokioIo;
 
 use crate::Reach;
 
+/// The connection timeout of one address.
+const ADDRESS_TIME_MAX: Duration = Duration::from_secs(20);
+
+/// The time after which the next address is tried in parallel (Happy Eyeballs, RFC 8305 §5).
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
+
 /// Connects to the first address of `server` that `reach` allows and that accepts the connection.
-pub(crate) async fn connect(net: Arc<dyn Net>, reach: Reach, server: Uri) -> io::Result<Socket> {
-    let is_encrypted = server.scheme_str() == Some("https");
-    if reach == Reach::Public && !is_encrypted {
-        return Err(refused("only https is allowed"));
+pub(crate) async fn connect(env: Env, reach: Reach, server: Uri) -> io::Result<Socket> {
+    let (host, port) = address_of(&server)?;
+    Ok(Socket(TokioIo::new(reach.connect(&env, &host, port).await?)))
+}
+
+/// Returns the host of `server`, and its port or the default port of its scheme.
+pub(crate) fn address_of(server: &Uri) -> io::Result<(String, u16)> {
+    host_and_port(server, if server.scheme_str() == Some("https") { 443 } else { 80 })
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no host or has an invalid port"))
+}
+
+/// Returns the name to resolve for `host`. Subdomains of `localhost` are loopback names (RFC 6761 §6.3), but not every
+/// resolver knows that.
+pub(crate) fn lookup_name(host: &str) -> &str {
+    if host.ends_with(".localhost") { "localhost" } else { host }
+}
+
+/// Runs `attempt` for each address, with staggered starts and a timeout each. Returns the first success, or else the
+/// last error.
+pub(crate) async fn first_success<T, F: Future<Output = io::Result<T>>>(
+    env: &Env,
+    addresses: Vec<SocketAddr>,
+    attempt: impl Fn(SocketAddr) -> F,
+) -> io::Result<T> {
+    let (mut waiting, mut running) = (addresses.into_iter(), FuturesUnordered::new());
+    let mut failure = io::ErrorKind::NotConnected.into();
+    loop {
+        if let Some(address) = waiting.next() {
+            running.push(within(env, ADDRESS_TIME_MAX, attempt(address)));
+        }
+        tokio::select! {
+            biased;
+            outcome = running.next() => match outcome {
+                Some(Ok(connection)) => return Ok(connection),
+                Some(Err(error)) => failure = error,
+                None => return Err(failure),
+            },
+            () = env.clock.sleep(ATTEMPT_DELAY), if 0 < waiting.len() => {}
+        }
     }
-    let (host, port) = host_and_port(&server, if is_encrypted { 443 } else { 80 })
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the address has no host or has an invalid port"))?;
-    Ok(Socket(TokioIo::new(reach.connect(net.as_ref(), &host, port).await?)))
+}
+
+/// Awaits `work` with a timeout.
+pub(crate) async fn within<T>(env: &Env, time: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    tokio::select! {
+        biased;
+        done = work => done,
+        () = env.clock.sleep(time) => Err(io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the server")),
+    }
 }
 
 impl Reach {
@@ -32,7 +81,7 @@ impl Reach {
     ///
     /// [`io::ErrorKind::PermissionDenied`] if no address is allowed, and any resolver error.
     pub async fn resolve(self, net: &dyn Net, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-        let mut addresses = net.resolve(host.to_owned(), port).await?;
+        let mut addresses = net.resolve(lookup_name(host).to_owned(), port).await?;
         addresses.retain(|address| self.includes(address.ip()));
         match self {
             _ if !addresses.is_empty() => Ok(addresses),
@@ -47,19 +96,13 @@ impl Reach {
     /// # Errors
     ///
     /// As [`Reach::resolve`], and any network error.
-    pub async fn connect(self, net: &dyn Net, host: &str, port: u16) -> io::Result<Box<dyn Stream>> {
-        let mut outcome = Err(io::ErrorKind::NotConnected.into());
-        for address in self.resolve(net, host, port).await? {
-            outcome = net.connect(address.to_string()).await;
-            if outcome.is_ok() {
-                break;
-            }
-        }
-        outcome
+    pub async fn connect(self, env: &Env, host: &str, port: u16) -> io::Result<Box<dyn Stream>> {
+        let addresses = self.resolve(env.net.as_ref(), host, port).await?;
+        first_success(env, addresses, |address| env.net.connect(address.to_string())).await
     }
 }
 
-fn refused(reason: &str) -> io::Error {
+pub(crate) fn refused(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, reason)
 }
 
@@ -74,6 +117,13 @@ fn host_and_port(server: &Uri, default: u16) -> Option<(String, u16)> {
 
 /// Adapts an `env` stream to hyper-util's `Connection` trait, with default connection metadata.
 pub(crate) struct Socket(TokioIo<Box<dyn Stream>>);
+
+impl Socket {
+    /// Wraps a connection to a proxy, which may have its own TLS layer.
+    pub(crate) fn over(transport: impl Read + Write + Send + Unpin + 'static) -> Self {
+        Self(TokioIo::new(Box::new(TokioIo::new(transport))))
+    }
+}
 
 impl Connection for Socket {
     fn connected(&self) -> Connected {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::{Env, Listener, ManualClock, Net, NetFuture, Stream, UnixMillis};
 use http::{Request, Response, StatusCode};
-use https::{Client, Limits, Reach, Roots};
+use https::{Client, Limits, Proxies, Reach, Roots};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const LIMITS: Limits = Limits { time: Duration::from_secs(60), size: 16 };
@@ -46,7 +46,8 @@ async fn a_redirection_is_an_answer() {
     let (request, response) = tokio::join!(respond_once(listener, &response), fetch(&env, Reach::Everywhere, &url));
     let response = response.unwrap();
     assert_eq!((response.status(), response.body().as_ref()), (StatusCode::FOUND, b"body".as_slice()));
-    assert_eq!(request, format!("GET /a?b=c HTTP/1.1\r\nhost: {address}\r\n\r\n"));
+    let agent = concat!("user-agent: stonecrop/", env!("CARGO_PKG_VERSION"));
+    assert_eq!(request, format!("GET /a?b=c HTTP/1.1\r\nhost: {address}\r\n{agent}\r\n\r\n"));
 }
 
 #[tokio::test]
@@ -102,4 +103,46 @@ async fn only_addresses_within_reach_are_connected_to() {
         assert!(fetch(&env, reach, url).await.is_err());
         assert_eq!(*notes.connected.lock().unwrap(), expected, "{reach:?} {url}");
     }
+}
+
+/// A mock network in which every name has two addresses. The first never responds.
+#[derive(Default)]
+struct HalfDead {
+    dialled: Mutex<Vec<String>>,
+}
+
+impl Net for HalfDead {
+    fn resolve(&self, _: String, port: u16) -> NetFuture<'static, Vec<SocketAddr>> {
+        Box::pin(async move { Ok(vec![([127, 0, 0, 2], port).into(), ([127, 0, 0, 3], port).into()]) })
+    }
+
+    fn connect(&self, address: String) -> NetFuture<'static, Box<dyn Stream>> {
+        self.dialled.lock().unwrap().push(address.clone());
+        if address.starts_with("127.0.0.2") {
+            return Box::pin(std::future::pending());
+        }
+        Box::pin(async { Ok(Box::new(tokio::io::empty()) as Box<dyn Stream>) })
+    }
+
+    fn listen(&self, _: String) -> NetFuture<'static, Box<dyn Listener>> {
+        unreachable!("clients do not listen")
+    }
+}
+
+#[tokio::test]
+async fn a_silent_address_does_not_hide_the_next() {
+    let net = Arc::new(HalfDead::default());
+    let client = Client::new(&Env { net: net.clone(), ..Env::real() }, Reach::Private, &Roots::none());
+    client.connect(&"http://store.test".parse().unwrap()).await.unwrap();
+    assert_eq!(*net.dialled.lock().unwrap(), ["127.0.0.2:80", "127.0.0.3:80"]);
+}
+
+#[tokio::test]
+async fn a_proxy_is_never_asked_for_a_forbidden_address() {
+    let net = Arc::new(HalfDead::default());
+    let proxies = Proxies::from_variables(&[("HTTPS_PROXY".to_owned(), "proxy.test:3128".to_owned())].into());
+    let client = Client::new(&Env { net: net.clone(), ..Env::real() }, Reach::Public, &Roots::none()).through(proxies);
+    let error = client.connect(&"https://store.test".parse().unwrap()).await.unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::PermissionDenied);
+    assert!(net.dialled.lock().unwrap().is_empty());
 }

@@ -1,19 +1,24 @@
 //! One keep-alive connection to an S3 endpoint.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use env::Env;
-use http::{HeaderMap, HeaderValue, Method, Request};
+use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
 use http_body_util::BodyExt;
-use https::Client;
-use hyper::body::Incoming;
+use https::{Client, Proxy};
+use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::SendRequest;
 use tokio::sync::Notify;
 
 use crate::paced_body::{PacedBody, while_progressing};
+use crate::route::Route;
 use crate::sign::{Call, Cover};
 use crate::{Endpoint, Error, Result};
+
+/// How long a delayed body waits for a refusal of its request.
+const BODY_DELAY: Duration = Duration::from_secs(1);
 
 /// A successful response.
 pub struct Response {
@@ -38,9 +43,36 @@ pub enum Keep {
 pub struct Connection {
     env: Env,
     endpoint: Endpoint,
-    sender: SendRequest<PacedBody>,
+    pub(crate) transport: Transport<PacedBody>,
     /// Notified whenever the connection takes a piece of a request body.
     progress: Arc<Notify>,
+}
+
+/// An HTTP connection to one host of an endpoint, possibly through a proxy.
+pub(crate) struct Transport<B> {
+    pub(crate) server: Uri,
+    sender: SendRequest<B>,
+    forwarder: Option<Proxy>,
+}
+
+impl<B: Body<Data = Bytes, Error: std::error::Error + Send + Sync> + Send + 'static> Transport<B> {
+    pub(crate) async fn open(env: &Env, endpoint: &Endpoint, server: &Uri) -> Result<Self> {
+        let client = Client::new(env, endpoint.reach, &endpoint.roots).through(endpoint.proxies.clone());
+        let authority = server.authority().map(ToString::to_string).unwrap_or_default();
+        let sender = client.connect_for(server).await.map_err(|source| Error::Connect { authority, source })?;
+        Ok(Self { server: server.clone(), sender, forwarder: client.forwarder(server) })
+    }
+
+    /// Sends a signed request. The headers that are added here are not signed, because proxies change them.
+    pub(crate) async fn send(&mut self, mut request: Request<B>) -> Result<http::Response<Incoming>> {
+        request.headers_mut().entry(header::USER_AGENT).or_insert(https::USER_AGENT);
+        request.headers_mut().entry(header::ACCEPT_ENCODING).or_insert(HeaderValue::from_static("identity"));
+        if let Some(proxy) = &self.forwarder {
+            proxy.forward(&self.server, &mut request)?;
+        }
+        self.sender.ready().await?;
+        Ok(self.sender.send_request(request).await?)
+    }
 }
 
 impl Connection {
@@ -50,10 +82,14 @@ impl Connection {
     ///
     /// [`Error::Connect`] if the connection fails or the server's certificate is not trusted.
     pub async fn open(env: &Env, endpoint: &Endpoint) -> Result<Self> {
-        let client = Client::new(env, endpoint.reach, &endpoint.roots);
-        let connect_error = |source| Error::Connect { authority: endpoint.authority().to_owned(), source };
-        let sender = client.connect_for(&endpoint.server).await.map_err(connect_error)?;
-        Ok(Self { env: env.clone(), endpoint: endpoint.clone(), sender, progress: Arc::default() })
+        endpoint.refresh_credentials(env).await?;
+        Self::open_to(env, endpoint, &endpoint.server).await
+    }
+
+    /// Connects to `server`, which is one of the hosts of `endpoint`.
+    pub(crate) async fn open_to(env: &Env, endpoint: &Endpoint, server: &Uri) -> Result<Self> {
+        let transport = Transport::open(env, endpoint, server).await?;
+        Ok(Self { env: env.clone(), endpoint: endpoint.clone(), transport, progress: Arc::default() })
     }
 
     /// Sends a signed request with an unsigned payload and waits for the complete response.
@@ -99,20 +135,22 @@ impl Connection {
 
     /// Sends `call` and waits for the response head, whatever its status. The caller must read the body to its end
     /// before the next request. The timeout restarts whenever the server accepts more of the request body.
-    pub(crate) async fn begin(&mut self, call: &Call) -> Result<http::Response<Incoming>> {
-        let (request, clock, progress) =
-            (self.signed(call, call.cover)?, self.env.clock.clone(), self.progress.clone());
-        while_progressing(clock.as_ref(), &progress, self.begin_signed(request)).await
-    }
-
-    async fn begin_signed(&mut self, request: Request<PacedBody>) -> Result<http::Response<Incoming>> {
-        self.sender.ready().await?;
-        Ok(self.sender.send_request(request).await?)
+    pub(crate) async fn begin(&mut self, call: &Call, route: &Route) -> Result<http::Response<Incoming>> {
+        let request = self.endpoint.signed_for(call, route, self.env.clock.now())?;
+        let mut request = request.map(|_| PacedBody::new(call.body.clone(), self.progress.clone()));
+        if call.accepts_gzip {
+            request.headers_mut().insert(header::ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
+        }
+        if call.delays_body {
+            request.headers_mut().insert(header::EXPECT, HeaderValue::from_static("100-continue"));
+            request.body_mut().delay = Some(self.env.clock.sleep(BODY_DELAY));
+        }
+        while_progressing(self.env.clock.as_ref(), &self.progress, self.transport.send(request)).await
     }
 
     async fn exchange(&mut self, request: Request<PacedBody>, keep: Keep) -> Result<Response> {
         let (method, path) = (request.method().clone(), request.uri().to_string());
-        let (parts, mut incoming) = self.begin_signed(request).await?.into_parts();
+        let (parts, mut incoming) = self.transport.send(request).await?.into_parts();
         let refused = !parts.status.is_success();
         let mut kept = Vec::new();
         let mut body_size = 0;

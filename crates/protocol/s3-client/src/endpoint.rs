@@ -1,15 +1,27 @@
 //! [`Endpoint`]: the address of an S3 service and the credentials for it.
 
 use std::fmt;
+use std::num::NonZeroU32;
+use std::sync::Arc;
 
 use aws_credential_types::Credentials;
+use env::Env;
+use futures_util::future::BoxFuture;
 use http::{HeaderMap, Uri};
-use https::{Reach, Roots};
+use https::{Proxies, Reach, Roots};
+use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use crate::amazon::AmazonHost;
+use crate::credential_cache::CredentialCache;
+use crate::fallback::Feature;
+use crate::learned::Learned;
 use crate::object_access::ObjectAccess;
 use crate::skew::Skew;
-use crate::{Error, Result};
+use crate::{Addressing, Error, Issued, Keys, Result};
+
+/// The default number of attempts per request.
+const ATTEMPTS_MAX: u32 = 6;
 
 /// The characters that AWS escapes in a path: all except unreserved characters and the slash.
 const PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
@@ -33,6 +45,12 @@ pub struct Endpoint {
     /// The clock skew, if requests are signed with the server's time.
     pub(crate) skew: Option<Skew>,
     pub(crate) access: ObjectAccess,
+    /// Temporary credentials, which replace `credentials`.
+    pub(crate) provided: Option<Arc<CredentialCache>>,
+    pub(crate) addressing: Addressing,
+    pub(crate) proxies: Proxies,
+    pub(crate) attempts_max: u32,
+    pub(crate) learned: Arc<Mutex<Learned>>,
 }
 
 /// The kind of ETags that a service returns.
@@ -65,16 +83,24 @@ impl Endpoint {
         let server = url.trim_end_matches('/').parse().ok().filter(is_server);
         let server: Uri = server.ok_or_else(|| Error::Endpoint { endpoint: url.to_owned() })?;
         let (reach, headers) = (Reach::Everywhere, HeaderMap::new());
+        let amazon = server.authority().and_then(|authority| AmazonHost::parse(authority.as_str()));
+        let region =
+            amazon.and_then(|amazon| amazon.region).filter(|_| region == "us-east-1").unwrap_or(region).to_owned();
         let endpoint = Self {
             server,
             reach,
             headers,
             roots: Roots::none(),
             etags: ETags::Digests,
-            region: region.to_owned(),
+            region,
             credentials: None,
             skew: None,
             access: ObjectAccess::default(),
+            provided: None,
+            addressing: Addressing::Auto,
+            proxies: Proxies::default(),
+            attempts_max: ATTEMPTS_MAX,
+            learned: Arc::default(),
         };
         Ok(if endpoint.is_encrypted() { Self { roots: Roots::of_system(), ..endpoint } } else { endpoint })
     }
@@ -86,6 +112,53 @@ impl Endpoint {
             Credentials::new(own.access_key_id(), own.secret_access_key(), token, None, "stonecrop")
         };
         Self { credentials: self.credentials.map(with_token), ..self }
+    }
+
+    /// Signs with fixed credentials.
+    pub fn with_keys(self, Keys { access_key, secret_key, session_token }: Keys) -> Self {
+        let credentials = Credentials::new(access_key, secret_key, session_token, None, "stonecrop");
+        Self { credentials: Some(credentials), provided: None, ..self }
+    }
+
+    /// Signs with credentials from `provider`, which is called before the first request and before they expire.
+    pub fn with_provider(self, provider: impl Fn() -> BoxFuture<'static, Issued> + Send + Sync + 'static) -> Self {
+        Self { provided: Some(Arc::new(CredentialCache::new(Box::new(provider)))), ..self }
+    }
+
+    /// Returns the credentials that sign the next request.
+    pub(crate) fn current_credentials(&self) -> Option<Credentials> {
+        self.provided.as_ref().map_or_else(|| self.credentials.clone(), |cache| cache.current())
+    }
+
+    /// Obtains new credentials if there is a provider and a refresh is due.
+    pub(crate) async fn refresh_credentials(&self, env: &Env) -> Result<()> {
+        let Some(cache) = &self.provided else { return Ok(()) };
+        cache.refresh(env.clock.as_ref()).await
+    }
+
+    /// Sets where requests name their bucket.
+    pub fn with_addressing(self, addressing: Addressing) -> Self {
+        Self { addressing, ..self }
+    }
+
+    /// Sets the maximum number of attempts per request, including the first.
+    pub fn with_attempts(self, attempts_max: NonZeroU32) -> Self {
+        Self { attempts_max: attempts_max.get(), ..self }
+    }
+
+    /// Makes uploads carry `Content-MD5` instead of a CRC64NVME checksum, in this endpoint and its clones.
+    pub fn omit_request_checksums(&self) {
+        self.learned.lock().omitted.extend([Feature::ObjectChecksum, Feature::PartChecksum]);
+    }
+
+    /// Stops downloads from asking for the object's checksum, in this endpoint and its clones.
+    pub fn omit_response_checksums(&self) {
+        self.learned.lock().omitted.insert(Feature::ChecksumMode);
+    }
+
+    /// Connects through `proxies`.
+    pub fn through(self, proxies: &Proxies) -> Self {
+        Self { proxies: proxies.clone(), ..self }
     }
 
     /// Restricts connections to addresses within `reach`.

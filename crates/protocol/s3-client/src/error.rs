@@ -40,6 +40,18 @@ pub enum Error {
         /// The signer's error message.
         reason: String,
     },
+    /// A credential provider failed.
+    #[error("cannot obtain credentials: {reason}")]
+    Credentials {
+        /// The provider's error message.
+        reason: String,
+    },
+    /// The object was stored, but the service did not accept its tags.
+    #[error("the object was stored without its tags: {reason}")]
+    Untagged {
+        /// The failure of the tagging request.
+        reason: String,
+    },
     /// The request timed out because the server made no progress. It may be retried.
     #[error("timed out waiting for the server")]
     Silent,
@@ -80,8 +92,10 @@ impl Error {
     /// response.
     pub fn refusal(&self) -> Option<Refusal> {
         let Self::Refused { status, body, .. } = self else { return None };
-        let document = Element::parse(body.as_bytes(), "Error").ok();
-        let text = |name| document.as_ref().and_then(|document| document.child_text(name).ok()?).map(str::to_owned);
+        // IAM and STS wrap the error in another element.
+        let root = ["Error", "ErrorResponse"].iter().find_map(|root| Element::parse(body.as_bytes(), root).ok());
+        let document = root.as_ref().map(|root| root.children("Error").next().unwrap_or(root));
+        let text = |name| document.and_then(|document| document.child_text(name).ok()?).map(str::to_owned);
         Some(Refusal {
             // Responses to HEAD have no body.
             code: text("Code").unwrap_or_else(|| status.canonical_reason().unwrap_or_default().replace(' ', "")),

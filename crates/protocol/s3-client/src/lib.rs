@@ -5,14 +5,21 @@
 //! connections (`pool`) and retries transient failures. [`Histories`] lists keys with all their versions, and
 //! `replicas` supports writing those versions to another store.
 //!
+//! A request adapts to the service on its way: `fallback` omits features that the service refuses, `route` and `region`
+//! choose the host and the signing region, `transcoding` avoids decompression, and `retry` classifies failures.
+//!
 //! Invariant: this crate uses only the HTTP APIs and does not depend on server internals.
 
+mod amazon;
 mod checksum;
 mod connection;
+mod credential_cache;
 mod endpoint;
 mod error;
+mod fallback;
 mod histories;
 mod keys;
+mod learned;
 mod listing;
 pub mod load;
 mod load_bodies;
@@ -21,13 +28,19 @@ mod objects;
 mod paced_body;
 mod pool;
 mod post_form;
+mod region;
 mod replicas;
+mod retry;
+mod route;
 mod service;
 mod sign;
 mod skew;
 mod streamed;
+mod sts;
 mod subresources;
+mod tagging;
 mod text;
+mod transcoding;
 mod upload_listing;
 mod uploads;
 mod users;
@@ -35,6 +48,7 @@ mod verifier;
 
 pub use checksum::{Checksum, ChecksumKind, Summing};
 pub use connection::{Connection, Keep, Response};
+pub use credential_cache::Issued;
 pub use endpoint::{ETags, Endpoint};
 pub use error::{Error, Refusal, Result};
 pub use histories::{Histories, History, KeyRange};
@@ -43,6 +57,7 @@ pub use listing::{Next, Object, Page, Scope, Version};
 pub use objects::{Description, ObjectName, Undeleted, hex_md5, is_md5};
 pub use pool::Download;
 pub use replicas::Details;
+pub use route::Addressing;
 pub use service::{BucketEntry, Service};
 pub use sign::Cover;
 pub use text::{count, number, printable, printable_json, size};

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::UnixMillis;
-use http::{HeaderMap, Method, StatusCode};
+use http::{HeaderMap, Method, Response, StatusCode};
 use md5::{Digest, Md5};
 use s3_wire::replica::SNOWBALL_EXTRACT;
 use s3_wire::timestamp;
@@ -14,10 +14,11 @@ use s3_wire::uri::encode_path;
 use s3_wire::xml::Writer;
 
 use crate::checksum::Checksum;
+use crate::fallback::{Feature, TAGGING};
 use crate::pool::Download;
 use crate::service::{bucket_path, document, header, object_path, text};
 use crate::sign::Call;
-use crate::{Error, Result, Service};
+use crate::{ETags, Error, Result, Service};
 
 /// The standard headers that are stored with an object and carried over to its copies.
 const ATTRIBUTES: [&str; 6] =
@@ -97,8 +98,9 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn head(&self, name: ObjectName<'_>) -> Result<Description> {
         let path = object_path(name.bucket, name.key, name.version);
-        let call = Call::new(Method::HEAD, path).with_header("x-amz-checksum-mode", "ENABLED")?;
-        Ok(Description::of(std::mem::take(self.pool.request(&call).await?.headers_mut())))
+        let mut call = Call::new(Method::HEAD, path).with_header("x-amz-checksum-mode", "ENABLED")?;
+        let mut response = self.pool.request_adapting(&mut call, &[Feature::ChecksumMode]).await?;
+        Ok(Description::of(std::mem::take(response.headers_mut())))
     }
 
     /// Calls [`Service::head`] for an object that a user has specified. A response to HEAD has no body, so a rejected
@@ -150,7 +152,7 @@ impl Service {
         if let Some(etag) = etag {
             call = call.with_header("if-match", &format!("\"{etag}\""))?;
         }
-        let download = self.pool.download(&call).await?;
+        let download = self.pool.download_adapting(&mut call).await?;
         Ok((Description::of(download.headers.clone()), download))
     }
 
@@ -171,10 +173,16 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// Same as [`Service::buckets`]; [`Error::Damaged`] if the server ignores the checksum and its ETag does not match.
+    /// Same as [`Service::buckets`]; [`Error::Damaged`] if the server ignores the checksum and its ETag does not match;
+    /// [`Error::Untagged`] if it stores the object but not its tags.
     pub async fn put(&self, name: ObjectName<'_>, body: Bytes, headers: HeaderMap, sum: Checksum) -> Result<String> {
         let call = Call { headers, ..Call::new(Method::PUT, object_path(name.bucket, name.key, None)) };
-        self.send_checked(call.with_body(body), sum).await
+        let (tags, mut call) = (call.headers.get(TAGGING).cloned(), call.with_body(body));
+        let response = self.send_checked(&mut call, sum, &[Feature::ObjectChecksum, Feature::TaggingHeader]).await?;
+        if let Some(tags) = tags.filter(|_| !call.headers.contains_key(TAGGING)) {
+            self.tag_upload(name, &response, &tags).await?;
+        }
+        Ok(etag_of(&response))
     }
 
     /// Uploads an object in one request, with `md5` as its `Content-MD5`. Servers that ignore the newer checksums
@@ -196,17 +204,25 @@ impl Service {
 
     /// Sends a body with its checksum. A server that does not echo the checksum has not verified it. In that case an
     /// ETag in MD5 form must match the body, unless the server encrypts the object.
-    pub(crate) async fn send_checked(&self, call: Call, sum: Checksum) -> Result<String> {
-        let call = call.with_header(sum.kind.header(), &sum.encode())?;
-        let response = self.pool.request(&call).await?;
-        let etag = header(&response, "etag").trim_matches('"').to_owned();
-        let is_compared = response.headers().contains_key(sum.kind.header());
+    ///
+    /// Those `features` that the server refuses are removed from `call`.
+    pub(crate) async fn send_checked(
+        &self,
+        call: &mut Call,
+        sum: Checksum,
+        features: &[Feature],
+    ) -> Result<Response<Bytes>> {
+        call.headers.insert(sum.kind.header(), sum.encode().parse().map_err(http::Error::from)?);
+        let response = self.pool.request_adapting(call, features).await?;
+        let etag = etag_of(&response);
+        let is_compared = response.headers().contains_key(sum.kind.header())
+            || self.endpoint().etags == ETags::Opaque && call.headers.contains_key("content-md5");
         let is_encrypted =
             response.headers().keys().any(|name| name.as_str().starts_with("x-amz-server-side-encryption"));
-        if !is_compared && !is_encrypted && is_md5(&etag) && etag != hex_md5(&call.body) {
-            return Err(Error::Damaged { path: call.path });
+        if !is_compared && !is_encrypted && is_md5(&etag) && !etag.eq_ignore_ascii_case(&hex_md5(&call.body)) {
+            return Err(Error::Damaged { path: call.path.clone() });
         }
-        Ok(etag)
+        Ok(response)
     }
 
     /// Copies an object of up to 5 GiB within the service, with its metadata.
@@ -284,6 +300,11 @@ impl Service {
         let errors = result.children("Error");
         Ok(errors.map(|error| Undeleted { key: text(error, "Key"), message: text(error, "Message") }).collect())
     }
+}
+
+/// Returns the ETag of a response, without quotes.
+pub(crate) fn etag_of(response: &Response<Bytes>) -> String {
+    header(response, "etag").trim_matches('"').to_owned()
 }
 
 /// Formats the value of the `x-amz-copy-source` header.

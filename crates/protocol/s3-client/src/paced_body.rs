@@ -3,10 +3,11 @@
 use std::convert::Infallible;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use env::Clock;
+use futures_util::future::BoxFuture;
 use hyper::body::{Body, Frame, SizeHint};
 use tokio::sync::Notify;
 
@@ -21,11 +22,13 @@ const PIECE_SIZE: usize = 128 << 10;
 pub(crate) struct PacedBody {
     rest: Bytes,
     progress: Arc<Notify>,
+    /// A delay before the first piece.
+    pub(crate) delay: Option<BoxFuture<'static, ()>>,
 }
 
 impl PacedBody {
     pub(crate) fn new(rest: Bytes, progress: Arc<Notify>) -> Self {
-        Self { rest, progress }
+        Self { rest, progress, delay: None }
     }
 }
 
@@ -35,8 +38,12 @@ impl Body for PacedBody {
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
+        context: &mut Context<'_>,
     ) -> Poll<Option<std::result::Result<Frame<Bytes>, Infallible>>> {
+        if let Some(delay) = &mut self.delay {
+            ready!(delay.as_mut().poll(context));
+            self.delay = None;
+        }
         let size = self.rest.len().min(PIECE_SIZE);
         let piece = self.rest.split_to(size);
         // The inactivity timeout starts with the request, so a body of one piece need not report progress.

@@ -1,6 +1,7 @@
 //! [`Pool`]: a connection pool for one endpoint, with timeouts and retries. It grows to the number of concurrent
 //! requests.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -14,12 +15,22 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 
+use crate::route::Route;
 use crate::sign::Call;
 use crate::skew::Skew;
-use crate::{Connection, Endpoint, Error, Result};
+use crate::{Connection, Endpoint, Error, Result, retry};
 
-/// Maximum number of attempts per request.
-const ATTEMPTS_MAX: u32 = 6;
+/// How often one attempt is repeated at once with another region, addressing style or credentials.
+const CORRECTIONS_MAX: u32 = 2;
+
+/// The number of idle connections to other hosts at which a new connection replaces the oldest.
+const OTHER_HOSTS_IDLE_MAX: usize = 64;
+
+/// A body above this size may still be in transit when the server refuses its request.
+const SMALL_BODY_SIZE_MAX: usize = 64 << 10;
+
+/// The error codes for expired credentials. MinIO forgets them, and then reports an unknown key.
+const EXPIRED_CODES: [&str; 4] = ["ExpiredToken", "ExpiredTokenException", "InvalidAccessKeyId", "InvalidTokenId"];
 
 /// The backoff between the attempts of a request. Its maximum is reached before the last attempt.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(150), max: Duration::from_millis(2400) };
@@ -48,7 +59,7 @@ struct Shared {
 
 /// A response whose body is streamed.
 pub struct Download {
-    status: StatusCode,
+    pub(crate) status: StatusCode,
     /// The response headers.
     pub headers: HeaderMap,
     body: Incoming,
@@ -82,11 +93,21 @@ impl Pool {
         // Boxing the future makes this crate compile the request code, instead of each crate that calls it (decision
         // 0034).
         Box::pin(async move {
-            let mut attempt = 1;
+            let (mut call, mut attempt) = (Cow::Borrowed(call), 1);
             loop {
-                let result = async { self.begin(call).await?.finish().await }.await;
-                match result {
-                    Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
+                let result = async {
+                    let response = self.begin(&call).await?.finish().await?;
+                    retry::check_body(&call, &response).map(|()| response)
+                };
+                match result.await {
+                    Err(error) if self.is_worth_another(&call, &error, attempt) => {
+                        // A server that refuses a request may close the connection during the upload, which discards
+                        // its response.
+                        if matches!(error, Error::Http(_)) && SMALL_BODY_SIZE_MAX < call.body.len() {
+                            call.to_mut().delays_body = true;
+                        }
+                        attempt = self.pause(attempt).await;
+                    }
                     result => return result,
                 }
             }
@@ -103,39 +124,75 @@ impl Pool {
             let mut attempt = 1;
             loop {
                 match self.begin(call).await {
-                    Err(error) if self.is_worth_another(&error, attempt) => attempt = self.pause(attempt).await,
+                    Err(error) if self.is_worth_another(call, &error, attempt) => attempt = self.pause(attempt).await,
                     begun => return begun,
                 }
             }
         })
     }
 
+    /// Makes one attempt. A request that was refused for its route or for expired credentials is corrected at once.
     async fn begin(&self, call: &Call) -> Result<Download> {
-        let idle = self.0.idle.lock().pop();
-        let was_idle = idle.is_some();
-        let mut connection = match idle {
-            Some(connection) => connection,
-            None => Connection::open(&self.0.env, &self.0.endpoint).await?,
-        };
-        let begun = match connection.begin(call).await {
-            // Retry, because the server may have closed the reused connection while it was idle.
-            Err(Error::Http(_)) if was_idle => {
-                connection = Connection::open(&self.0.env, &self.0.endpoint).await?;
-                connection.begin(call).await?
+        let (Shared { env, endpoint, .. }, mut corrections) = (&*self.0, 0);
+        loop {
+            endpoint.refresh_credentials(env).await?;
+            let (route, credentials) = (endpoint.route(call)?, endpoint.current_credentials());
+            let mut download = self.exchange_stored(call, &route).await?;
+            let status = download.status;
+            if status.is_success() {
+                return Ok(download);
             }
-            begun => begun?,
-        };
-        self.0.has_responded.store(true, Ordering::Relaxed);
-        let (Parts { status, headers, .. }, body) = begun.into_parts();
-        let download = Download { status, headers, body, connection: Some(connection), pool: self.clone() };
-        if status.is_success() {
-            return Ok(download);
+            // The connection is not reused if the server may have left a part of the body unread.
+            let _unusable = download.connection.take_if(|_| SMALL_BODY_SIZE_MAX < call.body.len());
+            let refusal = download.finish().await?;
+            let error = Error::refused(call.method.clone(), call.path.clone(), status, refusal.body());
+            if let Some(skew) = endpoint.skew.as_ref().filter(|_| status == StatusCode::FORBIDDEN) {
+                skew.learn(refusal.headers(), env.clock.now());
+            }
+            if let Some(cache) =
+                endpoint.provided.as_ref().filter(|_| corrections == 0 && error.has_code(&EXPIRED_CODES))
+            {
+                cache.invalidate(credentials.as_ref());
+                cache.refresh(env.clock.as_ref()).await?;
+            }
+            self.learn_route(call, &refusal, &error).await;
+            let is_corrected = endpoint.route(call)? != route || endpoint.current_credentials() != credentials;
+            if !is_corrected || corrections == CORRECTIONS_MAX {
+                return Err(error);
+            }
+            corrections += 1;
         }
-        let refusal = download.finish().await?;
-        if let Some(skew) = self.0.endpoint.skew.as_ref().filter(|_| status == StatusCode::FORBIDDEN) {
-            skew.learn(refusal.headers(), self.0.env.clock.now());
+    }
+
+    /// Sends `call` on a pooled connection, and returns the response head, whatever its status.
+    pub(crate) fn exchange<'a>(&'a self, call: &'a Call, route: &'a Route) -> BoxFuture<'a, Result<Download>> {
+        Box::pin(async move {
+            let open = || Connection::open_to(&self.0.env, &self.0.endpoint, &route.server);
+            let (mut connection, was_idle) = match self.take_idle(route) {
+                Some(connection) => (connection, true),
+                None => (open().await?, false),
+            };
+            let begun = match connection.begin(call, route).await {
+                // Retry, because the server may have closed the reused connection while it was idle.
+                Err(Error::Http(_)) if was_idle => {
+                    connection = open().await?;
+                    connection.begin(call, route).await?
+                }
+                begun => begun?,
+            };
+            self.0.has_responded.store(true, Ordering::Relaxed);
+            let (Parts { status, headers, .. }, body) = begun.into_parts();
+            Ok(Download { status, headers, body, connection: Some(connection), pool: self.clone() })
+        })
+    }
+
+    fn take_idle(&self, route: &Route) -> Option<Connection> {
+        let mut idle = self.0.idle.lock();
+        let found = idle.iter().rposition(|connection| connection.transport.server == route.server);
+        if found.is_none() && OTHER_HOSTS_IDLE_MAX <= idle.len() {
+            idle.remove(0);
         }
-        Err(Error::refused(call.method.clone(), call.path.clone(), status, refusal.body()))
+        found.map(|index| idle.remove(index))
     }
 
     async fn within_silence<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
@@ -146,23 +203,14 @@ impl Pool {
         }
     }
 
-    fn is_worth_another(&self, error: &Error, attempt: u32) -> bool {
+    fn is_worth_another(&self, call: &Call, error: &Error, attempt: u32) -> bool {
         let may_pass = match error {
             // A certificate error is not transient, so it is not retried.
-            Error::Connect { .. } => self.0.has_responded.load(Ordering::Relaxed) && !error.is_untrusted(),
-            Error::Http(_) | Error::Silent => true,
+            Error::Connect { .. } if self.0.has_responded.load(Ordering::Relaxed) => !error.is_untrusted(),
             _ if self.0.endpoint.skew.is_some() && error.has_code(&[Skew::CODE]) => true,
-            Error::Refused { status, .. } => matches!(
-                *status,
-                StatusCode::INTERNAL_SERVER_ERROR
-                    | StatusCode::BAD_GATEWAY
-                    | StatusCode::SERVICE_UNAVAILABLE
-                    | StatusCode::GATEWAY_TIMEOUT
-                    | StatusCode::TOO_MANY_REQUESTS
-            ),
-            _ => false,
+            _ => retry::is_transient(call, error),
         };
-        may_pass && attempt < ATTEMPTS_MAX
+        may_pass && attempt < self.0.endpoint.attempts_max
     }
 
     async fn pause(&self, attempt: u32) -> u32 {

@@ -16,12 +16,16 @@ impl Service {
     /// # Errors
     ///
     /// [`Error::Sign`] without credentials.
-    pub fn sign_form(&self, policy: impl FnOnce(&[(&str, String)]) -> String) -> Result<Vec<(&'static str, String)>> {
+    pub fn sign_form(
+        &self,
+        bucket: &str,
+        policy: impl FnOnce(&[(&str, String)]) -> String,
+    ) -> Result<Vec<(&'static str, String)>> {
         let (endpoint, now) = (self.endpoint(), self.pool.env().clock.now());
-        let Some(credentials) = &endpoint.credentials else {
+        let Some(credentials) = endpoint.current_credentials() else {
             return Err(Error::Sign { reason: "no credentials are configured".to_owned() });
         };
-        let (date, region) = (iso_8601_basic(now), &endpoint.region);
+        let (date, region) = (iso_8601_basic(now), &endpoint.region_of(bucket));
         let mut fields = vec![
             ("x-amz-algorithm", "AWS4-HMAC-SHA256".to_owned()),
             ("x-amz-credential", format!("{}/{}/{region}/s3/aws4_request", credentials.access_key_id(), &date[..8])),

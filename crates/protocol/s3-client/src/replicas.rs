@@ -87,10 +87,7 @@ impl Service {
         let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
         let mut tags = BTreeMap::new();
         if header("x-amz-tagging-count").is_some_and(|count| count != "0") {
-            let response = self.pool.request(&Call::new(Method::GET, detail_path(name, "tagging"))).await?;
-            let tagging = document(response.body(), "Tagging", "GetObjectTagging")?;
-            let all = tagging.children("TagSet").flat_map(|set| set.children("Tag"));
-            tags.extend(all.map(|tag| (text(tag, "Key"), text(tag, "Value"))));
+            tags = self.read_tags(name).await?;
         }
         let until = header("x-amz-object-lock-retain-until-date").and_then(timestamp::parse_rfc_3339);
         let until = until.filter(|until| self.pool.env().clock.now() < *until);
@@ -195,7 +192,7 @@ impl Service {
     }
 }
 
-fn detail_path(name: ObjectName<'_>, detail: &str) -> String {
+pub(crate) fn detail_path(name: ObjectName<'_>, detail: &str) -> String {
     let separator = if name.version.is_some() { '&' } else { '?' };
     format!("{}{separator}{detail}", object_path(name.bucket, name.key, name.version))
 }

@@ -1,5 +1,6 @@
 //! [`Service`]: the high-level S3 client, and its bucket operations.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -43,7 +44,8 @@ impl Service {
     pub fn is_same(&self, other: &Self) -> bool {
         let caller = |service: &Self| {
             let credentials = service.endpoint().credentials.as_ref();
-            credentials.map(|credentials| credentials.access_key_id().to_owned())
+            let provider = service.endpoint().provided.as_ref().map(Arc::as_ptr);
+            (credentials.map(|credentials| credentials.access_key_id().to_owned()), provider)
         };
         self.endpoint().server == other.endpoint().server && caller(self) == caller(other)
     }
@@ -105,7 +107,22 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn create_bucket(&self, bucket: &str, headers: HeaderMap) -> Result<()> {
-        let region = &self.endpoint().region;
+        // A region other than the default was chosen by the user, and the bucket is created there or not at all.
+        if self.endpoint().region != "us-east-1" {
+            return self.create_bucket_in(&self.endpoint().region, bucket, headers).await;
+        }
+        let region = self.endpoint().region_of(bucket);
+        let created = self.create_bucket_in(&region, bucket, headers.clone()).await;
+        // The request body names the region too, so it is rebuilt if the service has asked for another one.
+        let learned = self.endpoint().region_of(bucket);
+        if created.is_err() && learned != region {
+            self.create_bucket_in(&learned, bucket, headers).await
+        } else {
+            created
+        }
+    }
+
+    async fn create_bucket_in(&self, region: &str, bucket: &str, headers: HeaderMap) -> Result<()> {
         // Amazon S3 requires a location constraint for every region except `us-east-1`.
         let body = if region == "us-east-1" {
             String::new()
@@ -188,6 +205,18 @@ impl Service {
     pub async fn administer(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Bytes> {
         let call = Call { cover: Cover::Body, ..Call::new(method, path).with_body(body) };
         self.pool.request(&call).await.map(Response::into_body)
+    }
+
+    /// Obtains the credentials and the region for [`Service::presign`]. The configured region applies if the service
+    /// is unreachable or names none.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Credentials`] if the credential provider fails.
+    pub async fn prepare_presigning(&self, bucket: &str) -> Result<()> {
+        self.endpoint().refresh_credentials(self.pool.env()).await?;
+        self.pool.locate(&encode(bucket).to_string()).await;
+        Ok(())
     }
 
     /// Returns a presigned URL for `method` on an object, which expires after `valid`.

@@ -15,6 +15,7 @@ use http::{HeaderMap, Method, Request};
 use http_body_util::Full;
 use md5::{Digest, Md5};
 
+use crate::route::Route;
 use crate::{Endpoint, Error, Result};
 
 /// How much of a request its signature covers.
@@ -27,6 +28,8 @@ pub enum Cover {
     Body,
     /// The signature covers the request head and the body, and is for the service `iam`.
     IamCall,
+    /// The signature covers the request head and the body, and is for the service `sts`.
+    StsCall,
 }
 
 /// A request before it is signed.
@@ -42,12 +45,39 @@ pub(crate) struct Call {
     pub(crate) body: Bytes,
     /// How much of the request is signed when a connection pool sends it.
     pub(crate) cover: Cover,
+    /// Whether the response may be encoded with gzip.
+    pub(crate) accepts_gzip: bool,
+    /// Whether the body is delayed, so that the server can refuse the request first (`Expect: 100-continue`).
+    pub(crate) delays_body: bool,
 }
 
 impl Call {
     /// Creates a request without extra headers or a body.
     pub(crate) fn new(method: Method, path: impl Into<String>) -> Self {
-        Self { method, path: path.into(), headers: HeaderMap::new(), body: Bytes::new(), cover: Cover::Head }
+        Self {
+            method,
+            path: path.into(),
+            headers: HeaderMap::new(),
+            body: Bytes::new(),
+            cover: Cover::Head,
+            accepts_gzip: false,
+            delays_body: false,
+        }
+    }
+
+    /// Returns the bucket of an S3 request. It is empty for ListBuckets, and for the admin, IAM and STS APIs.
+    pub(crate) fn bucket(&self) -> &str {
+        let path = self.path.strip_prefix('/').filter(|_| self.cover == Cover::Head);
+        path.and_then(|path| path.split(['/', '?']).next()).unwrap_or_default()
+    }
+
+    /// Returns whether this is GetObject or HeadObject.
+    pub(crate) fn reads_object(&self) -> bool {
+        let (path, query) = self.path.split_once('?').unwrap_or((&self.path, ""));
+        let has_key = !self.bucket().is_empty() && self.bucket().len() + "//".len() < path.len();
+        let selects_data =
+            |parameter: &str| parameter.starts_with("versionId=") || parameter.starts_with("partNumber=");
+        matches!(self.method, Method::GET | Method::HEAD) && has_key && query.split_terminator('&').all(selects_data)
     }
 
     /// Creates an IAM API request with the URL-encoded parameters in `form`.
@@ -92,11 +122,16 @@ impl Endpoint {
 
     /// Builds the HTTP request for `call`, signed at time `now`.
     pub(crate) fn signed(&self, call: &Call, cover: Cover, now: UnixMillis) -> Result<Request<Full<Bytes>>> {
+        self.signed_for(&Call { cover, ..call.clone() }, &self.direct_route(call), now)
+    }
+
+    /// Builds the HTTP request for `call` on `route`, signed at time `now`.
+    pub(crate) fn signed_for(&self, call: &Call, route: &Route, now: UnixMillis) -> Result<Request<Full<Bytes>>> {
         let call = &*self.access.applied_to(call);
-        let mut request = Request::builder().method(call.method.clone()).uri(&call.path);
+        let mut request = Request::builder().method(call.method.clone()).uri(&route.path);
         let headers = request.headers_mut();
         if let Some(headers) = headers {
-            headers.insert("host", self.authority().parse().map_err(http::Error::from)?);
+            headers.insert("host", route.host().parse().map_err(http::Error::from)?);
             headers.extend(self.headers.clone());
             headers.extend(call.headers.clone());
             // Servers require `Content-Length` even for an empty body.
@@ -107,7 +142,7 @@ impl Endpoint {
         let mut request = request.body(Full::new(call.body.clone()))?;
         let mut settings = SigningSettings::default();
         settings.payload_checksum_kind = PayloadChecksumKind::XAmzSha256;
-        self.apply(call, cover, now, settings, &mut request)?;
+        self.apply(call, route, now, settings, &mut request)?;
         Ok(request)
     }
 
@@ -117,51 +152,62 @@ impl Endpoint {
     ///
     /// [`Error::Sign`] without credentials.
     pub(crate) fn presign(&self, call: &Call, valid: Duration, now: UnixMillis) -> Result<String> {
-        if self.credentials.is_none() {
+        if self.current_credentials().is_none() {
             return Err(Error::Sign { reason: "no credentials are configured".to_owned() });
         }
-        let mut request = Request::builder().method(call.method.clone()).uri(&call.path).body(Full::default())?;
+        let route = self.route(call)?;
+        let mut request = Request::builder().method(call.method.clone()).uri(&route.path).body(Full::default())?;
         let mut settings = SigningSettings::default();
         settings.signature_location = SignatureLocation::QueryParams;
         settings.expires_in = Some(valid);
-        self.apply(call, Cover::Head, now, settings, &mut request)?;
-        Ok(format!("{self}{}", request.uri()))
+        self.apply(call, &route, now, settings, &mut request)?;
+        Ok(format!("{}://{}{}", route.server.scheme_str().unwrap_or_default(), route.host(), request.uri()))
     }
 
     fn apply(
         &self,
         call: &Call,
-        cover: Cover,
+        route: &Route,
         now: UnixMillis,
         mut settings: SigningSettings,
         request: &mut Request<Full<Bytes>>,
     ) -> Result<()> {
-        let Some(credentials) = &self.credentials else { return Ok(()) };
+        let Some(credentials) = self.current_credentials() else { return Ok(()) };
+        // The signer panics if it cannot put these values into a header.
+        let sent = [credentials.access_key_id(), credentials.session_token().unwrap_or_default(), &route.region];
+        if sent.iter().any(|text| text.contains(char::is_control)) {
+            let reason = "the access key, the session token or the region contains a control character".to_owned();
+            return Err(Error::Sign { reason });
+        }
         let now = self.skew.as_ref().map_or(now, |skew| skew.applied_to(now));
         let sign_error = |error: &dyn std::fmt::Display| Error::Sign { reason: error.to_string() };
         settings.percent_encoding_mode = PercentEncodingMode::Single;
         settings.uri_path_normalization_mode = UriPathNormalizationMode::Disabled;
-        let identity = credentials.clone().into();
+        let identity = credentials.into();
         let parameters = v4::SigningParams::builder()
             .identity(&identity)
-            .region(&self.region)
-            .name(if cover == Cover::IamCall { "iam" } else { "s3" })
+            .region(&route.region)
+            .name(match call.cover {
+                Cover::Head | Cover::Body => "s3",
+                Cover::IamCall => "iam",
+                Cover::StsCall => "sts",
+            })
             .time(UNIX_EPOCH + Duration::from_millis(now.0))
             .settings(settings)
             .build()
             .map_err(|error| sign_error(&error))?
             .into();
-        let authority = self.authority();
+        let authority = route.host();
         // The scheme is not signed. It is only needed to form a valid URL.
-        let url = format!("http://{authority}{}", call.path);
+        let url = format!("http://{authority}{}", route.path);
         let own = call
             .headers
             .iter()
             .filter_map(|(name, value)| Some((name.as_str(), str::from_utf8(value.as_bytes()).ok()?)));
         let headers = std::iter::once(("host", authority)).chain(own);
-        let body = match cover {
+        let body = match call.cover {
             Cover::Head => SignableBody::UnsignedPayload,
-            Cover::Body | Cover::IamCall => SignableBody::Bytes(&call.body),
+            Cover::Body | Cover::IamCall | Cover::StsCall => SignableBody::Bytes(&call.body),
         };
         let signable =
             SignableRequest::new(call.method.as_str(), &url, headers, body).map_err(|error| sign_error(&error))?;

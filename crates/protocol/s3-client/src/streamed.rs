@@ -8,10 +8,10 @@ use futures_util::TryStreamExt;
 use futures_util::stream::BoxStream;
 use http::Method;
 use http_body_util::{BodyExt, Limited, StreamBody};
-use https::Client;
 use hyper::body::Frame;
 use tokio::sync::Notify;
 
+use crate::connection::Transport;
 use crate::paced_body::while_progressing;
 use crate::sign::{Call, Cover};
 use crate::{Error, Result, Service};
@@ -27,17 +27,15 @@ impl Service {
     /// Same as [`Service::buckets`]; [`Error::Http`] also when `body` fails.
     pub async fn post_stream(&self, path: &str, size: u64, body: BoxStream<'static, io::Result<Bytes>>) -> Result<()> {
         let (env, endpoint, progress) = (self.pool.env(), self.endpoint(), Arc::new(Notify::new()));
-        let connect_error = |source| Error::Connect { authority: endpoint.authority().to_owned(), source };
-        let client = Client::new(env, endpoint.reach, &endpoint.roots);
-        let mut sender = client.connect_for(&endpoint.server).await.map_err(connect_error)?;
+        endpoint.refresh_credentials(env).await?;
+        let mut transport = Transport::open(env, endpoint, &endpoint.server).await?;
         let noted = progress.clone();
         let frames = StreamBody::new(body.inspect_ok(move |_| noted.notify_one()).map_ok(Frame::data)).boxed_unsync();
         let mut request =
             endpoint.signed(&Call::new(Method::POST, path), Cover::Head, env.clock.now())?.map(|_| frames);
         request.headers_mut().insert("content-length", size.into());
         let pending = async {
-            sender.ready().await?;
-            let (head, body) = sender.send_request(request).await?.into_parts();
+            let (head, body) = transport.send(request).await?.into_parts();
             if head.status.is_success() {
                 return Ok(());
             }

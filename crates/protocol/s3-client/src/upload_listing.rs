@@ -26,7 +26,8 @@ impl Service {
         let page = document(response.body(), "ListMultipartUploadsResult", "ListMultipartUploads")?;
         let uploads = page.children("Upload").map(|entry| {
             let (key, id) = (text(entry, "Key"), text(entry, "UploadId"));
-            let upload = Upload { bucket: bucket.to_owned(), key, id, completion: HeaderMap::new() };
+            let upload =
+                Upload { bucket: bucket.to_owned(), key, id, completion: HeaderMap::new(), deferred_tags: None };
             (upload, child_time(entry, "Initiated"))
         });
         let next = (text(&page, "IsTruncated") == "true").then(|| {

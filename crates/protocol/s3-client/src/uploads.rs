@@ -4,11 +4,12 @@ use std::fmt::Write;
 use std::ops::Range;
 
 use bytes::Bytes;
-use http::{HeaderMap, Method};
+use http::{HeaderMap, HeaderValue, Method};
 use s3_wire::uri::encode;
 
 use crate::checksum::Checksum;
-use crate::objects::copy_source;
+use crate::fallback::{Feature, TAGGING};
+use crate::objects::{copy_source, etag_of};
 use crate::service::{document, object_path, text};
 use crate::sign::Call;
 use crate::{ChecksumKind, Error, ObjectName, Result, Service};
@@ -24,6 +25,8 @@ pub struct Upload {
     pub id: String,
     /// Extra headers for CompleteMultipartUpload, such as preconditions.
     pub completion: HeaderMap,
+    /// The `x-amz-tagging` header, if the server has refused it. These tags are set after the completion.
+    pub deferred_tags: Option<HeaderValue>,
 }
 
 /// An uploaded part.
@@ -47,10 +50,31 @@ impl Upload {
     fn part_path(&self, number: u32) -> String {
         format!("{}&partNumber={number}", self.path())
     }
+
+    /// Builds the CompleteMultipartUpload request.
+    fn completing(&self, parts: &[Part], whole: Option<Checksum>) -> Result<Call> {
+        let mut body = String::from("<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+        for Part { number, etag, checksum, .. } in parts {
+            let sum = checksum.as_ref().map(|sum| format!("<ChecksumCRC64NVME>{sum}</ChecksumCRC64NVME>"));
+            let sum = sum.unwrap_or_default();
+            write!(body, "<Part><PartNumber>{number}</PartNumber><ETag>&quot;{etag}&quot;</ETag>{sum}</Part>")
+                .expect("writing to a string cannot fail");
+        }
+        body.push_str("</CompleteMultipartUpload>");
+        let mut call = Call::new(Method::POST, self.path()).with_body(body);
+        call.headers.clone_from(&self.completion);
+        if let Some(whole) = whole {
+            assert_eq!(whole.kind, ChecksumKind::Crc64Nvme, "multipart uploads are created with CRC64NVME");
+            call = call.with_header(whole.kind.header(), &whole.encode())?;
+            call = call.with_header("x-amz-checksum-type", "FULL_OBJECT")?;
+        }
+        Ok(call)
+    }
 }
 
 impl Service {
-    /// Starts a multipart upload whose parts each carry a [`ChecksumKind::Crc64Nvme`] checksum.
+    /// Starts a multipart upload whose parts each carry a [`ChecksumKind::Crc64Nvme`] checksum, or `Content-MD5` if
+    /// the server refuses that.
     ///
     /// # Errors
     ///
@@ -59,13 +83,22 @@ impl Service {
         let path = format!("{}?uploads", object_path(name.bucket, name.key, None));
         let call = Call { headers, ..Call::new(Method::POST, path) };
         let call = call.with_header("x-amz-checksum-algorithm", "CRC64NVME")?;
-        let response = self.pool.request(&call.with_header("x-amz-checksum-type", "FULL_OBJECT")?).await?;
+        let mut call = call.with_header("x-amz-checksum-type", "FULL_OBJECT")?;
+        let tags = call.headers.get(TAGGING).cloned();
+        let response = self.pool.request_adapting(&mut call, &[Feature::PartChecksum, Feature::TaggingHeader]).await?;
+        let deferred_tags = tags.filter(|_| !call.headers.contains_key(TAGGING));
         let begun = document(response.body(), "InitiateMultipartUploadResult", "CreateMultipartUpload")?;
         let id = text(&begun, "UploadId");
         if id.is_empty() {
             return Err(Error::InvalidResponse { operation: "CreateMultipartUpload", what: "UploadId" });
         }
-        Ok(Upload { bucket: name.bucket.to_owned(), key: name.key.to_owned(), id, completion: HeaderMap::new() })
+        Ok(Upload {
+            bucket: name.bucket.to_owned(),
+            key: name.key.to_owned(),
+            id,
+            completion: HeaderMap::new(),
+            deferred_tags,
+        })
     }
 
     /// Uploads one part of a multipart upload.
@@ -75,8 +108,9 @@ impl Service {
     /// Same as [`Service::put`].
     pub async fn put_part(&self, upload: &Upload, number: u32, body: Bytes, sum: Checksum) -> Result<Part> {
         let size = body.len() as u64;
-        let etag = self.send_checked(Call::new(Method::PUT, upload.part_path(number)).with_body(body), sum).await?;
-        Ok(Part { number, size, etag, checksum: Some(sum.encode()) })
+        let mut call = Call::new(Method::PUT, upload.part_path(number)).with_body(body);
+        let etag = etag_of(&self.send_checked(&mut call, sum, &[Feature::PartChecksum]).await?);
+        Ok(Part { number, size, etag, checksum: call.headers.contains_key(sum.kind.header()).then(|| sum.encode()) })
     }
 
     /// Creates a part by a server-side copy of a range of `source`.
@@ -132,23 +166,18 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn complete_upload(&self, upload: &Upload, parts: &[Part], whole: Option<Checksum>) -> Result<()> {
-        let mut body = String::from("<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
-        for Part { number, etag, checksum, .. } in parts {
-            let sum = checksum.as_ref().map(|sum| format!("<ChecksumCRC64NVME>{sum}</ChecksumCRC64NVME>"));
-            let sum = sum.unwrap_or_default();
-            write!(body, "<Part><PartNumber>{number}</PartNumber><ETag>&quot;{etag}&quot;</ETag>{sum}</Part>")
-                .expect("writing to a string cannot fail");
-        }
-        body.push_str("</CompleteMultipartUpload>");
-        let mut call = Call::new(Method::POST, upload.path()).with_body(body);
-        call.headers.clone_from(&upload.completion);
-        if let Some(whole) = whole {
-            assert_eq!(whole.kind, ChecksumKind::Crc64Nvme, "multipart uploads are created with CRC64NVME");
-            call = call.with_header(whole.kind.header(), &whole.encode())?;
-            call = call.with_header("x-amz-checksum-type", "FULL_OBJECT")?;
-        }
-        let response = self.pool.request(&call).await?;
-        document(response.body(), "CompleteMultipartUploadResult", "CompleteMultipartUpload").map(drop)
+        let has_checksums = parts.iter().any(|part| part.checksum.is_some());
+        let response = match self.pool.request(&upload.completing(parts, whole.filter(|_| has_checksums))?).await {
+            // Each part was verified during its upload, and its ETag identifies it.
+            Err(error) if has_checksums && Feature::PartChecksum.may_cause(&error) => {
+                let parts = Vec::from_iter(parts.iter().map(|part| Part { checksum: None, ..part.clone() }));
+                self.pool.request(&upload.completing(&parts, None)?).await.map_err(|_| error)?
+            }
+            response => response?,
+        };
+        document(response.body(), "CompleteMultipartUploadResult", "CompleteMultipartUpload")?;
+        let Some(tags) = &upload.deferred_tags else { return Ok(()) };
+        self.tag_upload(ObjectName { bucket: &upload.bucket, key: &upload.key, version: None }, &response, tags).await
     }
 
     /// Aborts an upload.

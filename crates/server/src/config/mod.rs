@@ -227,6 +227,11 @@ fn environment() -> BTreeMap<String, String> {
     std::env::vars_os().filter_map(text).collect()
 }
 
+/// Returns the proxies for connections to other stores.
+pub(crate) fn forward_proxies() -> https::Proxies {
+    https::Proxies::from_variables(&environment())
+}
+
 /// Returns the secret `given`, or else the trimmed content of the file at `path`.
 fn secret(files: &dyn Files, given: Option<String>, path: Option<PathBuf>) -> Result<Option<String>, Error> {
     let Some(path) = path.filter(|_| given.is_none()) else { return Ok(given) };

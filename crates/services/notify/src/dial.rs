@@ -46,12 +46,12 @@ impl Dialer {
 
     /// Connects like [`Dialer::connect`], to any server of the target's cluster.
     pub(crate) async fn connect_to(&self, target: &Target, host: &str, port: u16) -> io::Result<Box<dyn Stream>> {
-        let stream = Reach::Private.connect(self.env.net.as_ref(), host, port).await?;
+        let stream = Reach::Private.connect(&self.env, host, port).await?;
         if target.has_tls() { self.start_tls(host, stream).await } else { Ok(stream) }
     }
 
     pub(crate) async fn connect_plain(&self, target: &Target) -> io::Result<Box<dyn Stream>> {
-        Reach::Private.connect(self.env.net.as_ref(), target.host(), target.port()).await
+        Reach::Private.connect(&self.env, target.host(), target.port()).await
     }
 
     pub(crate) async fn start_tls(&self, host: &str, stream: Box<dyn Stream>) -> io::Result<Box<dyn Stream>> {

@@ -153,6 +153,12 @@ impl<'a> PlainCopy<'a> {
         let new_mark = format!("{own}{}", &hash.to_hex()[..32]);
         let is_skipped = store.keys().check_customer_key(&wanted, None).await.is_err();
         match (&had, mark) {
+            // The upload may have stored the object without its tags. The key fails until the target accepts them.
+            (Some(had), Some(mark))
+                if mark == new_mark && !tags.is_empty() && !had.headers.contains_key("x-amz-tagging-count") =>
+            {
+                Ok(self.target.service.ensure_tags(name, tags).await?)
+            }
             _ if is_skipped || mark == Some(&new_mark) => Ok(()),
             (Some(had), None) if (had.size, &had.etag) == (*size, &etag) => Ok(()),
             (Some(_), None) => {

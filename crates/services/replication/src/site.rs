@@ -42,6 +42,7 @@ pub struct Sites {
     pub(crate) pair_failures_max: usize,
     pub(crate) directory: Arc<Directory>,
     authorities: Arc<[u8]>,
+    proxies: https::Proxies,
     connections: Mutex<BTreeMap<String, Arc<Connection>>>,
     /// For each site, the failure from this node's last attempt to send or compare the identities.
     pub(crate) identity_failures: Mutex<BTreeMap<String, String>>,
@@ -98,6 +99,7 @@ impl Sites {
             pair_failures_max: Self::PAIR_FAILURES_MAX,
             directory,
             authorities,
+            proxies: https::Proxies::default(),
             connections,
             identity_failures: Mutex::default(),
         }
@@ -213,6 +215,12 @@ impl Sites {
         using.map_or(Ok(()), |bucket| Err(Error::InUse { bucket }))
     }
 
+    /// Makes connections to sites use `proxies`.
+    #[must_use]
+    pub fn through(self, proxies: https::Proxies) -> Self {
+        Self { proxies, ..self }
+    }
+
     async fn open(&self, site: &Site) -> Result<Connection> {
         let Site { options: SiteOptions { url, region, limits, .. }, access_key, .. } = site.clone();
         let secret = self.directory.open_foreign(&site.sealed_secret, &url).await?;
@@ -221,7 +229,10 @@ impl Sites {
             let endpoint = Endpoint::new(&url, &region, &access_key, &secret)?;
             if authorities.is_empty() { Ok(endpoint) } else { endpoint.trust(&authorities) }
         });
-        let service = Service::new(&self.env, endpoint.await?.within(Reach::Private).following_its_clock());
+        let service = Service::new(
+            &self.env,
+            endpoint.await?.through(&self.proxies).within(Reach::Private).following_its_clock(),
+        );
         let limiter = Arc::new(Limiter::new(&self.env.clock, &limits));
         Ok(Connection { site: site.clone(), service, limiter, has_sent_identities: AtomicBool::new(false) })
     }

@@ -7,7 +7,7 @@ use bucket_config::{BucketEncryption, Document};
 use encryption::Protection;
 use env::Env;
 use futures_util::future::BoxFuture;
-use https::Reach;
+use https::{Proxies, Reach};
 use iam::Account;
 use identity::Directory;
 use parking_lot::Mutex;
@@ -28,6 +28,7 @@ pub struct MigrationSources {
     env: Env,
     directory: Arc<Directory>,
     authorities: Arc<[u8]>,
+    proxies: Proxies,
     etags: ETags,
     kept: Mutex<BTreeMap<BucketId, (Source, Service)>>,
 }
@@ -35,9 +36,16 @@ pub struct MigrationSources {
 impl MigrationSources {
     /// Registers an S3 connector for the shadows of `store`. `directory` seals their secret keys. `authorities`
     /// contains CA certificates (PEM) that are trusted in addition to those of the system.
-    pub fn install(env: &Env, store: &Store, directory: Arc<Directory>, authorities: &[u8], etags: ETags) -> Arc<Self> {
+    pub fn install(
+        env: &Env,
+        store: &Store,
+        directory: Arc<Directory>,
+        authorities: &[u8],
+        proxies: Proxies,
+        etags: ETags,
+    ) -> Arc<Self> {
         let (env, authorities) = (env.clone(), authorities.into());
-        let own = Arc::new(Self { env, directory, authorities, etags, kept: Mutex::default() });
+        let own = Arc::new(Self { env, directory, authorities, proxies, etags, kept: Mutex::default() });
         store.shadows().connect_by(own.clone());
         own
     }
@@ -109,7 +117,7 @@ impl MigrationSources {
             let endpoint = if authorities.is_empty() { endpoint } else { endpoint.trust(&authorities)? };
             guarded(endpoint, &fingerprint)
         });
-        Ok(Service::new(&self.env, endpoint.await.map_err(failure)?))
+        Ok(Service::new(&self.env, endpoint.await.map_err(failure)?.through(&self.proxies)))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use env::Env;
-use https::Reach;
+use https::{Proxies, Reach};
 use s3_client::{Endpoint, Service};
 use store::Store;
 use store::tier::{TierAddress, TierBucket, TierConnector, TierFuture, TierRequest};
@@ -17,13 +17,14 @@ const DEFAULT_REGION: &str = "us-east-1";
 pub struct S3Connector {
     pub(crate) env: Env,
     pub(crate) authorities: Arc<[u8]>,
+    pub(crate) proxies: Proxies,
 }
 
 impl S3Connector {
     /// Registers a connector for the tiers of `store`. `authorities` contains CA certificates (PEM) that are trusted in
     /// addition to those of the system.
-    pub fn install(env: &Env, store: &Store, authorities: &[u8]) {
-        store.tiers().set_connector(Arc::new(Self { env: env.clone(), authorities: authorities.into() }));
+    pub fn install(env: &Env, store: &Store, authorities: &[u8], proxies: Proxies) {
+        store.tiers().set_connector(Arc::new(Self { env: env.clone(), authorities: authorities.into(), proxies }));
     }
 }
 
@@ -41,7 +42,8 @@ impl TierConnector for S3Connector {
                 let endpoint = Endpoint::new(&url, region, &request.access_key, &request.secret_key)?;
                 if authorities.is_empty() { Ok(endpoint) } else { endpoint.trust(&authorities) }
             });
-            let endpoint = endpoint.await.map_err(failure)?.within(Reach::Private).following_its_clock();
+            let endpoint =
+                endpoint.await.map_err(failure)?.through(&self.proxies).within(Reach::Private).following_its_clock();
             let (service, clock) = (Service::new(&self.env, endpoint), self.env.clock.clone());
             Ok(Arc::new(RemoteBucket { service, clock, name: address.bucket.clone() }) as Arc<dyn TierBucket>)
         })

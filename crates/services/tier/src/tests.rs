@@ -48,7 +48,11 @@ impl Net for Script {
 async fn connect_to(address: &str, responses: &[String]) -> (Arc<Script>, Arc<dyn TierBucket>) {
     let responses = Mutex::new(responses.iter().cloned().collect());
     let net = Arc::new(Script { address: address.parse().unwrap(), responses, requests: Arc::default() });
-    let connector = S3Connector { env: Env { net: net.clone(), ..Env::real() }, authorities: Arc::default() };
+    let connector = S3Connector {
+        env: Env { net: net.clone(), ..Env::real() },
+        authorities: Arc::default(),
+        proxies: https::Proxies::default(),
+    };
     let address = TierAddress { endpoint: "http://tier.invalid".into(), bucket: "cold".into(), prefix: String::new() };
     let request =
         TierRequest { url: address.to_string(), region: None, access_key: "a".into(), secret_key: "s".into() };
@@ -58,6 +62,9 @@ async fn connect_to(address: &str, responses: &[String]) -> (Arc<Script>, Arc<dy
 async fn connect(responses: &[String]) -> (Arc<Script>, Arc<dyn TierBucket>) {
     connect_to("127.0.0.1:80", responses).await
 }
+
+/// The number of attempts after which the client reports a transient error.
+const ATTEMPTS: usize = 6;
 
 fn response(status: u16, body: &str) -> String {
     format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len())
@@ -107,7 +114,7 @@ async fn only_an_etag_without_a_body_confirms_an_upload() {
         (refusal(200, "InternalError"), false),
         (with_etag(response(200, "<html>Down for maintenance</html>")), false),
     ] {
-        let (_, bucket) = connect(std::slice::from_ref(&sent)).await;
+        let (_, bucket) = connect(&vec![sent.clone(); ATTEMPTS]).await;
         assert_eq!(bucket.put("key", "".into(), [0; 16]).await.is_ok(), is_confirmed, "{sent}");
     }
 }
@@ -126,7 +133,7 @@ async fn only_an_s3_response_of_an_existing_bucket_confirms_a_deletion() {
         (response(200, ""), false),
         (with_id(response(202, "")), false),
     ] {
-        let (_, bucket) = connect(std::slice::from_ref(&sent)).await;
+        let (_, bucket) = connect(&vec![sent.clone(); ATTEMPTS]).await;
         assert_eq!(bucket.delete("key").await.is_ok(), is_confirmed, "{sent}");
     }
 }
@@ -134,7 +141,7 @@ async fn only_an_s3_response_of_an_existing_bucket_confirms_a_deletion() {
 #[tokio::test]
 async fn a_response_that_is_no_listing_does_not_show_an_empty_bucket() {
     for sent in [response(200, ""), response(200, "<html></html>"), refusal(200, "InternalError")] {
-        let (_, bucket) = connect(std::slice::from_ref(&sent)).await;
+        let (_, bucket) = connect(&vec![sent.clone(); ATTEMPTS]).await;
         assert!(bucket.list("p/", "p/a").await.is_err(), "{sent}");
     }
 }

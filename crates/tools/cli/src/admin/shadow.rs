@@ -72,11 +72,14 @@ fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow:
 }
 
 fn new_shadow(hooks: &ServerHooks, name: &str, from: &str, pace: ShadowPace) -> anyhow::Result<NewShadow> {
-    let MigrationSource { url, bucket, keys, region } =
+    let MigrationSource { url, bucket, keys, region, profile, .. } =
         match open(hooks, &ServiceArguments::default()).migration_source(from) {
             Err(Error::Usage(reason)) => return Err(UsageError(reason).into()),
             found => found?,
         };
+    if keys.is_none() && profile.is_some() {
+        return Err(UsageError("a shadow requires an access key, because the server cannot use a profile").into());
+    }
     if keys.as_ref().is_some_and(|keys| keys.session_token.is_some()) {
         return Err(UsageError("a shadow requires credentials that do not expire").into());
     }

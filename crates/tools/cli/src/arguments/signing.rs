@@ -58,7 +58,8 @@ impl Signing {
 
     /// Creates an endpoint like [`Signing::endpoint`], but with other credentials than those from the flags.
     pub(crate) fn endpoint_as(&self, url: &str, access_key: &str, secret_key: &str) -> anyhow::Result<Endpoint> {
-        let mut endpoint = Endpoint::new(url, &self.region, access_key, secret_key)?;
+        let mut endpoint =
+            Endpoint::new(url, &self.region, access_key, secret_key)?.through(&crate::services::process_proxies());
         if let Some(token) = session_token(access_key) {
             ensure!(
                 token.bytes().all(|byte| byte.is_ascii_graphic()),

@@ -55,7 +55,7 @@ impl Shell {
             let (access_key, secret_key) = (prompt("Access key", access_key)?, prompt("Secret key", secret_key)?);
             Some(Keys { access_key, secret_key, session_token: None })
         };
-        let alias = Alias { url, keys, region };
+        let alias = Alias { url, keys, region, ..Alias::default() };
         self.check_alias(&alias).await?;
         self.keep_alias(&name, &alias)
     }
@@ -80,7 +80,7 @@ impl Shell {
     /// Fails like [`Shell::check_login_alias`], or if the alias file cannot be written.
     pub(crate) fn keep_login(&self, name: &str, url: String, region: String, keys: Keys) -> Result<()> {
         self.check_login_alias(name)?;
-        self.keep_alias(name, &Alias { url, keys: Some(keys), region: Some(region) })
+        self.keep_alias(name, &Alias { url, keys: Some(keys), region: Some(region), ..Alias::default() })
     }
 
     /// Checks that a login can be saved as the alias `name`.

@@ -60,7 +60,7 @@ async fn wait_for_grant(arguments: &LoginArguments) -> anyhow::Result<Grant> {
         Some(path) => Roots::of_system().with(read_text(env.files.as_ref(), Path::new(path))?.as_bytes())?,
         None => Roots::of_system(),
     };
-    let client = Client::new(&env, Reach::Everywhere, &roots);
+    let client = Client::new(&env, Reach::Everywhere, &roots).through(crate::services::process_proxies());
     let login = TerminalLogin { secret: format!("{:032x}{:032x}", env.random_u128(), env.random_u128()) };
     // Check that the address serves a console before directing the user to it.
     poll_grant(&client, url, &login).await?;

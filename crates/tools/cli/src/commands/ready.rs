@@ -22,7 +22,7 @@ impl Shell {
         let url = self.services.aliases()?.remove(name).map(|(alias, _)| alias.url);
         let url = url.or_else(|| (name == LOCAL.0).then(|| LOCAL.1.to_owned()));
         let url = url.ok_or_else(|| Error::NoAlias { name: name.to_owned(), path: self.services.alias_file().path })?;
-        self.services.endpoint(&Alias { url, keys: None, region: None })
+        self.services.endpoint(&Alias { url, ..Alias::default() })
     }
 
     /// Requests the health check at `path` once, and returns its error.

@@ -54,7 +54,7 @@ impl Shell {
         let expiration = iso_8601(UnixMillis(self.env.clock.now().0 + options.valid.as_secs() * 1000));
         let mut fields = vec![("bucket", target.bucket.clone())];
         fields.extend(options.content_type.clone().map(|kind| ("Content-Type", kind)));
-        let signed = target.service.sign_form(|signed| {
+        let signed = target.service.sign_form(&target.bucket, |signed| {
             let mut conditions =
                 vec![json!([if options.is_prefix { "starts-with" } else { "eq" }, "$key", target.key])];
             conditions
@@ -83,6 +83,7 @@ impl Shell {
                     Method::GET
                 }
             };
+            target.service.prepare_presigning(&target.bucket).await.map_err(target.error())?;
             let presigned_url =
                 target.service.presign(method, &target.bucket, &target.key, None, valid).map_err(target.error())?;
             let event = PresignedUrl {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use env::{Env, OpenMode};
-use s3_client::Keys;
+use s3_client::{Addressing, Keys};
 use serde::{Deserialize, Serialize};
 
 use super::{Alias, line_at, read_text, settings_error};
@@ -27,6 +27,10 @@ struct Entry {
     session_token: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     region: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    addressing_style: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    profile: Option<String>,
 }
 
 impl AliasFile {
@@ -45,20 +49,23 @@ impl AliasFile {
         };
         let entries: BTreeMap<String, Entry> = toml::from_str(&text).map_err(wrong)?;
         let alias = |(name, entry): (String, Entry)| {
-            let Entry { url, access_key, secret_key, session_token, region } = entry;
+            let Entry { url, access_key, secret_key, session_token, region, addressing_style, profile } = entry;
             let keys = Keys::pair(access_key, secret_key, session_token);
             let keys = keys.map_err(|reason| settings_error(&self.path, &format!("{name} {reason}")))?;
-            Ok((name, Alias { url, keys, region }))
+            let addressing = addressing_style.unwrap_or_default().parse::<Addressing>();
+            let addressing = addressing.map_err(|reason| settings_error(&self.path, &format!("{name}: {reason}")))?;
+            Ok((name, Alias { url, keys, region, addressing, profile }))
         };
         entries.into_iter().map(alias).collect()
     }
 
     /// Replaces the file atomically with `aliases`. Only the owner can read it.
     pub(crate) fn write(&self, env: &Env, aliases: BTreeMap<String, Alias>) -> Result<()> {
-        let entry = |(name, Alias { url, keys, region }): (String, Alias)| {
+        let entry = |(name, Alias { url, keys, region, addressing, profile }): (String, Alias)| {
             let (access_key, secret_key, session_token) = keys
                 .map_or((None, None, None), |keys| (Some(keys.access_key), Some(keys.secret_key), keys.session_token));
-            (name, Entry { url, access_key, secret_key, session_token, region })
+            let addressing_style = (addressing != Addressing::Auto).then(|| addressing.name().to_owned());
+            (name, Entry { url, access_key, secret_key, session_token, region, addressing_style, profile })
         };
         let entries: BTreeMap<String, Entry> = aliases.into_iter().map(entry).collect();
         let text = toml::to_string(&entries).expect("tables of strings always serialize as TOML");

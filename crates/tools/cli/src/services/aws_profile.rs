@@ -3,17 +3,19 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use s3_client::Keys;
+use s3_client::{Addressing, Endpoint, Keys};
 
+use super::ini::{Section, sections};
 use super::{ClientConfig, read_text, settings_error};
-use crate::Result;
+use crate::{Error, Result};
 
-/// The settings of a profile in `~/.aws`.
-#[derive(Debug, Default, PartialEq, Eq)]
+/// The settings of a profile in `~/.aws`. The default has none.
+#[derive(Default)]
 pub(super) struct Profile {
-    pub(super) keys: Option<Keys>,
-    pub(super) region: Option<String>,
-    pub(super) endpoint: Option<String>,
+    pub(super) name: String,
+    /// The first file that defines the profile.
+    path: PathBuf,
+    settings: Section,
 }
 
 /// Returns the AWS profile called `name`, or the default profile.
@@ -26,76 +28,90 @@ pub(super) fn read(client_config: &ClientConfig, name: Option<&str>) -> Result<P
         client_config.variable(variable).map_or_else(|| client_config.home().join(".aws").join(file), PathBuf::from)
     };
     let (credentials, config) = (path("AWS_SHARED_CREDENTIALS_FILE", "credentials"), path("AWS_CONFIG_FILE", "config"));
-    let wanted = name.unwrap_or("default");
-    // In `config`, the section of every profile except the default is called `profile NAME`.
-    let titles = [wanted.to_owned(), format!("profile {wanted}")];
-    let mut found: Option<BTreeMap<String, String>> = None;
+    let mut all: BTreeMap<String, Profile> = BTreeMap::new();
     for path in [&config, &credentials] {
-        let text = read_text(path)?.unwrap_or_default();
-        for (title, settings) in sections(&text) {
-            if titles.contains(&title) {
-                found.get_or_insert_default().extend(settings);
-            }
+        for (title, settings) in sections(&read_text(path)?.unwrap_or_default()) {
+            // In `config`, the section of every profile except the default is called `profile NAME`.
+            let name = title.strip_prefix("profile ").unwrap_or(&title).to_owned();
+            let empty = Profile { name: name.clone(), path: path.clone(), settings: Section::new() };
+            all.entry(name).or_insert(empty).settings.extend(settings);
         }
     }
-    if found.is_none() && name.is_some() {
+    let wanted = name.unwrap_or("default");
+    let Some(mut profile) = all.remove(wanted).or_else(|| name.is_none().then(Profile::default)) else {
         return Err(settings_error(
             &credentials,
             &format!("there is no profile {wanted:?} in this file or in {config:?}"),
         ));
+    };
+    if let Some(title) = profile.get("services").map(|name| format!("services {name}")) {
+        let services = all.remove(&title).ok_or_else(|| profile.error(&format!("there is no section [{title}]")))?;
+        profile.settings.extend(services.settings.into_iter().map(|(name, value)| (format!("services.{name}"), value)));
     }
-    let mut settings = found.unwrap_or_default();
-    let mut take = |name: &str| settings.remove(name).filter(|value| !value.is_empty());
-    let keys = take("aws_access_key_id").zip(take("aws_secret_access_key"));
-    let session_token = take("aws_session_token");
-    Ok(Profile {
-        keys: keys.map(|(access_key, secret_key)| Keys { access_key, secret_key, session_token }),
-        region: take("region"),
-        endpoint: take("endpoint_url"),
-    })
+    Ok(profile)
 }
 
-/// Parses the sections of an INI file like Python's `configparser`. A line that is indented further than the preceding
-/// setting continues it, and is ignored.
-fn sections(text: &str) -> Vec<(String, BTreeMap<String, String>)> {
-    let mut sections: Vec<(String, BTreeMap<String, String>)> = Vec::new();
-    let mut setting_indent = usize::MAX;
-    for line in text.lines() {
-        let indent = line.len() - line.trim_start().len();
-        let line = line.trim();
-        if line.starts_with(['#', ';']) {
-            continue;
-        }
-        if let Some(title) = line.strip_prefix('[').and_then(|rest| rest.split(']').next()) {
-            let title = title.split_whitespace().collect::<Vec<_>>().join(" ").replace('"', "");
-            sections.push((title, BTreeMap::new()));
-            setting_indent = usize::MAX;
-        } else if let Some((name, value)) = line.split_once('=')
-            && let Some((_, settings)) = sections.last_mut()
-            && indent <= setting_indent
-        {
-            setting_indent = indent;
-            // No valid value contains quotes, so surrounding quotes are removed.
-            let value = value.trim().trim_matches(['"', '\'']);
-            settings.insert(name.trim().to_lowercase(), value.to_owned());
-        }
+impl Profile {
+    /// Returns a setting, unless it is empty.
+    pub(super) fn get(&self, name: &str) -> Option<String> {
+        self.settings.get(name).filter(|value| !value.is_empty()).cloned()
     }
-    sections
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+    /// Returns the credentials that are written in the profile.
+    pub(super) fn keys(&self) -> Option<Keys> {
+        let session_token = self.get("aws_session_token").or_else(|| self.get("aws_security_token"));
+        Some(Keys {
+            access_key: self.get("aws_access_key_id")?,
+            secret_key: self.get("aws_secret_access_key")?,
+            session_token,
+        })
+    }
 
-    #[test]
-    fn profiles_are_read_as_people_write_them() {
-        let text = "# mine\r\n[default]\r\naws_access_key_id=KEY\r\nAWS_SECRET_ACCESS_KEY = \"a/b+c=\"\r\n\r\n\
-                    [profile  other]\n s3 =\n   region = nested\n region = eu-west-1\n; note = none\n";
-        let found = sections(text);
-        assert_eq!(found[0].0, "default");
-        assert_eq!(found[0].1["aws_secret_access_key"], "a/b+c=");
-        assert_eq!(found[1].0, "profile other");
-        assert_eq!(found[1].1["region"], "eu-west-1");
-        assert_eq!(found[1].1.len(), 2);
+    /// Returns whether the credentials come from a role or a program.
+    pub(super) fn has_provider(&self) -> bool {
+        let has = |name| self.get(name).is_some();
+        has("role_arn") || self.keys().is_none() && (has("credential_process") || has("sso_account_id"))
+    }
+
+    /// Returns the URL of the S3 service.
+    pub(super) fn endpoint(&self) -> Option<String> {
+        self.get("services.s3.endpoint_url").or_else(|| self.get("endpoint_url"))
+    }
+
+    /// Returns the addressing style. `AWS_S3_ADDRESSING_STYLE` takes precedence.
+    pub(super) fn addressing(&self, client_config: &ClientConfig) -> Result<Addressing> {
+        let style = client_config.variable("AWS_S3_ADDRESSING_STYLE").map(str::to_owned);
+        let style = style.or_else(|| self.get("s3.addressing_style")).or_else(|| self.get("addressing_style"));
+        style.unwrap_or_default().parse().map_err(Error::Usage)
+    }
+
+    /// Applies the settings for checksums and retries. The variable `AWS_NAME` takes precedence over the setting `name`.
+    pub(super) fn tune(&self, client_config: &ClientConfig, endpoint: Endpoint) -> Result<Endpoint> {
+        let setting = |name: &str| {
+            let variable = client_config.variable(&format!("AWS_{}", name.to_uppercase()));
+            variable.map(str::to_owned).or_else(|| self.get(name)).map(|value| value.trim().to_lowercase())
+        };
+        let is_omitted = |name| match setting(name).as_deref() {
+            None | Some("when_supported") => Ok(false),
+            Some("when_required") => Ok(true),
+            Some(_) => Err(Error::Usage(
+                "request_checksum_calculation and response_checksum_validation must be when_supported or when_required",
+            )),
+        };
+        if is_omitted("request_checksum_calculation")? {
+            endpoint.omit_request_checksums();
+        }
+        if is_omitted("response_checksum_validation")? {
+            endpoint.omit_response_checksums();
+        }
+        let Some(attempts) = setting("max_attempts") else { return Ok(endpoint) };
+        let attempts =
+            attempts.parse().map_err(|_| Error::Usage("max_attempts (AWS_MAX_ATTEMPTS) must be a positive integer"))?;
+        Ok(endpoint.with_attempts(attempts))
+    }
+
+    /// Returns an error that names this profile and its file.
+    pub(super) fn error(&self, reason: &str) -> Error {
+        settings_error(&self.path, &format!("profile {:?}: {reason}", self.name))
     }
 }

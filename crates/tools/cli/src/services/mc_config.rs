@@ -27,14 +27,19 @@ struct Host {
     secret_key: String,
     #[serde(default)]
     session_token: Option<String>,
-    #[serde(default)]
     region: Option<String>,
+    /// The addressing style. Older versions of `mc` write `lookup` instead.
+    path: Option<String>,
+    lookup: Option<String>,
 }
 
 impl Host {
     fn into_alias(self) -> std::result::Result<Alias, &'static str> {
         let keys = Keys::pair(Some(self.access_key), Some(self.secret_key), self.session_token)?;
-        Ok(Alias { url: self.url, keys, region: self.region })
+        // `mc` treats an unknown addressing style as `auto`.
+        let addressing = self.path.or(self.lookup).and_then(|style| style.parse().ok()).unwrap_or_default();
+        let region = self.region.filter(|region| !region.is_empty());
+        Ok(Alias { url: self.url, keys, region, addressing, profile: None })
     }
 }
 
@@ -79,10 +84,10 @@ pub(super) fn read(client_config: &ClientConfig) -> Result<(PathBuf, BTreeMap<St
 pub(super) fn read_host(value: &str) -> Option<Alias> {
     let (scheme, rest) = value.split_once("://")?;
     let Some((keys, authority)) = rest.rsplit_once('@') else {
-        return Some(Alias { url: value.to_owned(), keys: None, region: None });
+        return Some(Alias { url: value.to_owned(), ..Alias::default() });
     };
     let mut parts = keys.splitn(3, ':').map(str::to_owned);
     let (access_key, secret_key, session_token) = (parts.next()?, parts.next()?, parts.next());
     let keys = Some(Keys { access_key, secret_key, session_token });
-    Some(Alias { url: format!("{scheme}://{authority}"), keys, region: None })
+    Some(Alias { url: format!("{scheme}://{authority}"), keys, ..Alias::default() })
 }

@@ -6,9 +6,13 @@
 
 mod alias_file;
 mod aws_profile;
+mod credential_process;
+mod endpoint;
+mod ini;
 mod mc_aliases;
 mod mc_config;
 pub(crate) mod place;
+mod role;
 mod source;
 mod tier_credentials;
 
@@ -18,10 +22,11 @@ use std::path::{Path, PathBuf};
 
 use env::{Env, UserFiles};
 use parking_lot::Mutex;
-use s3_client::{Endpoint, Keys, Service};
+use s3_client::{Addressing, Endpoint, Keys, Service};
 
 use crate::{Error, Result};
 use alias_file::AliasFile;
+pub(crate) use endpoint::process_proxies;
 pub(crate) use mc_config::read_mc_alias;
 pub(crate) use source::MigrationSource;
 pub(crate) use tier_credentials::read_tier;
@@ -63,13 +68,16 @@ pub(crate) struct ClientConfig {
 }
 
 /// An alias: a short name for a service.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Alias {
     pub(crate) url: String,
-    /// The credentials, or `None` for anonymous requests.
+    /// The credentials. Without them and without `profile`, requests are anonymous.
     pub(crate) keys: Option<Keys>,
     /// The signing region. The default is `us-east-1`.
     pub(crate) region: Option<String>,
+    pub(crate) addressing: Addressing,
+    /// The profile in `~/.aws` that supplies the credentials and settings that the alias lacks.
+    pub(crate) profile: Option<String>,
 }
 
 /// Resolves `s3://` and aliases to S3 services, and caches their clients.
@@ -84,6 +92,18 @@ impl ClientConfig {
     /// Returns an environment variable, unless it is empty.
     fn variable(&self, name: &str) -> Option<&str> {
         self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// Returns the credentials in the variables `AWS_…`.
+    fn keys(&self) -> Option<Keys> {
+        Some(Keys {
+            access_key: self.variable("AWS_ACCESS_KEY_ID")?.to_owned(),
+            secret_key: self.variable("AWS_SECRET_ACCESS_KEY")?.to_owned(),
+            session_token: self
+                .variable("AWS_SESSION_TOKEN")
+                .or(self.variable("AWS_SECURITY_TOKEN"))
+                .map(str::to_owned),
+        })
     }
 
     /// Returns the home directory. The default is `/`, because system services may have no `HOME`.
@@ -135,7 +155,11 @@ impl Services {
         }
         self.open(name, || {
             let Some((alias, _)) = self.aliases()?.remove(name) else { return Ok(None) };
-            Ok(Some(if self.client_config.has_anonymous_aliases { Alias { keys: None, ..alias } } else { alias }))
+            Ok(Some(if self.client_config.has_anonymous_aliases {
+                Alias { keys: None, profile: None, ..alias }
+            } else {
+                alias
+            }))
         })
     }
 
@@ -173,33 +197,6 @@ impl Services {
         Ok(Some(service))
     }
 
-    /// Builds the endpoint of an alias, with its credentials and TLS settings.
-    pub(crate) fn endpoint(&self, alias: &Alias) -> Result<Endpoint> {
-        let Alias { url, keys, region } = alias;
-        let region = region.as_deref().unwrap_or(REGION);
-        let wrong = |source| Error::Service { place: url.clone(), source };
-        let endpoint = match keys {
-            Some(Keys { access_key, secret_key, session_token }) => {
-                let endpoint = Endpoint::new(url, region, access_key, secret_key).map_err(wrong)?;
-                session_token.iter().fold(endpoint, |endpoint, token| endpoint.with_session_token(token))
-            }
-            None => Endpoint::anonymous(url, region).map_err(wrong)?,
-        };
-        let endpoint = if self.client_config.has_opaque_etags { endpoint.with_opaque_etags() } else { endpoint };
-        let client_config = &self.client_config;
-        if client_config.is_insecure || client_config.is_mc && mc_config::is_insecure(client_config) {
-            return Ok(endpoint.insecure());
-        }
-        if !endpoint.is_encrypted() {
-            return Ok(endpoint);
-        }
-        let endpoint = if client_config.is_mc { mc_config::trust(client_config, endpoint) } else { endpoint };
-        let Some(path) = client_config.ca_bundle.as_deref().filter(|path| !path.as_os_str().is_empty()) else {
-            return Ok(endpoint);
-        };
-        endpoint.trust(&read(path)?.unwrap_or_default()).map_err(|source| settings_error(path, &source))
-    }
-
     /// Resolves `s3://` from options, environment variables and `~/.aws`.
     fn main_alias(&self) -> Result<Alias> {
         let client_config = &self.client_config;
@@ -207,32 +204,29 @@ impl Services {
         let profile_name = client_config.profile.clone().or_else(|| variable(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]));
         let profile = aws_profile::read(client_config, profile_name.as_deref())?;
         let url = client_config.endpoint.clone().or_else(|| variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]));
-        let url = url.or(profile.endpoint);
+        let url = url.or(profile.endpoint());
         let region = client_config.region.clone().or_else(|| variable(&["AWS_REGION", "AWS_DEFAULT_REGION"]));
-        let region = region.or(profile.region);
-        let from_variables = || {
-            Some(Keys {
-                access_key: variable(&["AWS_ACCESS_KEY_ID"])?,
-                secret_key: variable(&["AWS_SECRET_ACCESS_KEY"])?,
-                session_token: variable(&["AWS_SESSION_TOKEN"]),
-            })
-        };
+        let region = region.or(profile.get("region"));
         let is_own_server = url.as_deref().is_none_or(is_on_this_machine);
         let kept = client_config.kept.clone().filter(|_| is_own_server);
-        let keys = match (client_config.is_anonymous, client_config.profile.is_some()) {
-            (true, _) => None,
-            // An explicit profile takes precedence over other credentials.
-            (false, true) => profile.keys,
-            // Prefer the local server's credentials here: a profile without an endpoint has credentials for Amazon S3,
-            // not for that server.
-            (false, false) if url.is_none() => from_variables().or(kept).or(profile.keys),
-            (false, false) => from_variables().or(profile.keys).or(kept),
+        // The credentials that take precedence over the profile.
+        let preferred = match client_config.profile {
+            Some(_) => None,
+            // A profile without an endpoint has credentials for Amazon S3, not for the local server.
+            None if url.is_none() => client_config.keys().or(kept.clone()),
+            None => client_config.keys(),
         };
-        let url = url.unwrap_or_else(|| OWN_SERVER.to_owned());
-        if keys.is_none() && !client_config.is_anonymous {
-            return Err(Error::NoCredentials { endpoint: url });
+        let (url, addressing) = (url.unwrap_or_else(|| OWN_SERVER.to_owned()), profile.addressing(client_config)?);
+        if client_config.is_anonymous {
+            return Ok(Alias { url, region, addressing, ..Alias::default() });
         }
-        Ok(Alias { url, keys, region })
+        let keys = if profile.has_provider() {
+            preferred
+        } else {
+            let keys = preferred.or(profile.keys()).or(kept.filter(|_| client_config.profile.is_none()));
+            Some(keys.ok_or_else(|| Error::NoCredentials { endpoint: url.clone() })?)
+        };
+        Ok(Alias { url, keys, region, addressing, profile: Some(profile.name).filter(|name| !name.is_empty()) })
     }
 }
 

@@ -1,6 +1,6 @@
 //! [`MigrationSource`]: the endpoint and credentials of a migration source.
 
-use s3_client::Keys;
+use s3_client::{Addressing, Keys};
 
 use super::{Alias, Services};
 use crate::{Error, Result, Shell};
@@ -15,6 +15,9 @@ pub(crate) struct MigrationSource {
     pub(crate) keys: Option<Keys>,
     /// The signing region, if it is known.
     pub(crate) region: Option<String>,
+    pub(crate) addressing: Addressing,
+    /// The profile in `~/.aws` that supplies the credentials if `keys` is `None`.
+    pub(crate) profile: Option<String>,
 }
 
 impl Shell {
@@ -43,19 +46,26 @@ impl Shell {
         let usage = Error::Usage(
             "the migration source must be http(s)://HOST:PORT or an alias, optionally followed by /BUCKET",
         );
-        let Alias { url, keys, region } = alias.ok_or(usage)?;
-        Ok(MigrationSource { url: url.trim_end_matches('/').to_owned(), bucket, keys, region })
+        let Alias { url, keys, region, addressing, profile } = alias.ok_or(usage)?;
+        Ok(MigrationSource { url: url.trim_end_matches('/').to_owned(), bucket, keys, region, addressing, profile })
     }
 }
 
 impl Services {
     fn at_address(&self, url: &str) -> Result<Alias> {
         let variable = |name| self.client_config.variable(&format!("STONECROP_SOURCE_{name}")).map(str::to_owned);
-        let keys = Keys::pair(variable("ACCESS_KEY"), variable("SECRET_KEY"), None).map_err(|_| {
-            Error::Usage("STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY must be set together")
-        })?;
-        let own = Alias { url: url.to_owned(), keys, region: variable("REGION") };
-        if own.keys.is_some() {
+        let keys =
+            Keys::pair(variable("ACCESS_KEY"), variable("SECRET_KEY"), variable("SESSION_TOKEN")).map_err(|_| {
+                Error::Usage("STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY must be set together")
+            })?;
+        let own = Alias {
+            url: url.to_owned(),
+            keys,
+            region: variable("REGION"),
+            profile: variable("PROFILE"),
+            ..Alias::default()
+        };
+        if own.keys.is_some() || own.profile.is_some() {
             return Ok(own);
         }
         let mut aliases = self.aliases()?.into_values().map(|(alias, _)| alias);
@@ -66,6 +76,6 @@ impl Services {
     pub(crate) fn admin(&self, url: Option<&str>) -> Result<Option<s3_client::Endpoint>> {
         let main = self.main_alias()?;
         let url = url.or((main.url == super::OWN_SERVER).then_some("http://127.0.0.1:9001"));
-        url.map(|url| self.endpoint(&Alias { url: url.to_owned(), ..main })).transpose()
+        url.map(|url| self.endpoint_at(url, &main)).transpose()
     }
 }

@@ -74,7 +74,13 @@ fn variables_count_before_profiles() {
     ];
     let found = main_alias(client_config(home.path(), &PROFILES, &variables)).unwrap();
     let expected = Keys { session_token: Some("token".to_owned()), ..keys("V") };
-    let expected = Alias { url: variables[3].1.to_owned(), keys: Some(expected), region: Some("mars-1".to_owned()) };
+    let expected = Alias {
+        url: variables[3].1.to_owned(),
+        keys: Some(expected),
+        region: Some("mars-1".to_owned()),
+        profile: Some("default".to_owned()),
+        ..Alias::default()
+    };
     assert_eq!(found, expected);
 }
 
@@ -107,7 +113,12 @@ fn our_own_file_is_written_for_its_owner_and_read_as_editors_save_it() {
     let home = tempfile::tempdir().unwrap();
     let services = Services::new(&Env::real(), client_config(home.path(), &[], &[]));
     let file = services.alias_file();
-    let alias = Alias { url: "https://a.example".to_owned(), keys: Some(keys("A")), region: Some("r-1".to_owned()) };
+    let alias = Alias {
+        url: "https://a.example".to_owned(),
+        keys: Some(keys("A")),
+        region: Some("r-1".to_owned()),
+        ..Alias::default()
+    };
     let aliases = BTreeMap::from([("a".to_owned(), alias)]);
     file.write(&Env::real(), aliases.clone()).unwrap();
     assert_eq!(file.read().unwrap(), aliases);

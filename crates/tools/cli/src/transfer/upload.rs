@@ -98,8 +98,13 @@ impl Mover {
         record: Option<&UploadRecord>,
     ) -> Result<(Upload, Vec<Part>)> {
         if let Some(id) = record.and_then(UploadRecord::id) {
-            let upload =
-                Upload { bucket: target.bucket.clone(), key: target.key.clone(), id, completion: HeaderMap::new() };
+            let upload = Upload {
+                bucket: target.bucket.clone(),
+                key: target.key.clone(),
+                id,
+                completion: HeaderMap::new(),
+                deferred_tags: None,
+            };
             match target.service.parts(&upload).await {
                 Ok(parts) => return Ok((upload, parts)),
                 // The recorded upload was completed or aborted, so a new one is started.
@@ -108,7 +113,8 @@ impl Mover {
             }
         }
         let upload = target.service.begin_upload(target.name(), source.headers()).await.map_err(target.error())?;
-        if let Some(record) = record {
+        // The record holds only the id, so a resumed upload would lose deferred tags.
+        if let Some(record) = record.filter(|_| upload.deferred_tags.is_none()) {
             record.write(&upload.id);
         }
         Ok((upload, Vec::new()))

@@ -80,10 +80,13 @@ impl Shell {
     ///
     /// Fails if a store is unavailable or an export cannot be read. Failures of single objects are only reported.
     pub(crate) async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
-        let MigrationSource { url, bucket, keys, region } = self.migration_source(from)?;
+        let MigrationSource { url, bucket, keys, region, addressing, profile } = self.migration_source(from)?;
         options.buckets.extend(bucket);
         let caller = keys.as_ref().map(|keys| keys.access_key.clone());
-        let service = Service::new(&self.env, self.services.endpoint(&Alias { url: url.clone(), keys, region })?);
+        let service = Service::new(
+            &self.env,
+            self.services.endpoint(&Alias { url: url.clone(), keys, region, addressing, profile })?,
+        );
         let (source, target) = (Remote::new(service, format!("{url}/"), ""), Remote::parse(&self.services, "s3://")?);
         if url == target.service.endpoint().to_string() {
             return Err(Error::Usage(
