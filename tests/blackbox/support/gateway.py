@@ -1,0 +1,94 @@
+"""A programmable HTTP server in front of a Stonecrop. It imitates other stores and forward proxies."""
+
+import collections
+import contextlib
+import http.client
+import http.server
+import re
+import select
+import socket
+import threading
+
+Seen = collections.namedtuple("Seen", "method path headers")
+
+
+def refusal(status, code, message="refused", more="", headers=()):
+    document = f'<?xml version="1.0"?>\n<Error><Code>{code}</Code><Message>{message}</Message>{more}</Error>'
+    return status, dict(headers), document.encode()
+
+
+class Request(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def log_message(self, *_):
+        pass
+
+    def handle(self):
+        with contextlib.suppress(ConnectionError):
+            super().handle()
+
+    def read(self):
+        return self.rfile.read(int(self.headers.get("content-length", 0)))
+
+    def forward(self):
+        """Returns the status, the headers and the body with which the Stonecrop responds."""
+        with contextlib.closing(http.client.HTTPConnection(*self.server.behind)) as behind:
+            behind.request(self.command, re.sub("^http://[^/]*", "", self.path), self.body or None, dict(self.headers))
+            response = behind.getresponse()
+            return response.status, {name.lower(): value for name, value in response.getheaders()}, response.read()
+
+    def respond(self, status, headers, content):
+        """With a `connection` header, the end of the connection delimits the body."""
+        headers.pop("transfer-encoding", None)
+        if self.command != "HEAD" and "connection" not in headers:
+            headers["content-length"] = len(content)
+        self.send_response_only(status)
+        for name, value in headers.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(b"" if self.command == "HEAD" else content)
+
+    def do_GET(self):
+        self.server.seen.append(Seen(self.command, self.path, self.headers))
+        if response := self.server.before_body(self):
+            self.close_connection = True
+            self.respond(*response)
+        elif self.command == "CONNECT":
+            self.tunnel()
+        else:
+            self.body = self.read()
+            self.respond(*(self.server.rule(self) or self.forward()))
+
+    do_PUT = do_POST = do_HEAD = do_DELETE = do_CONNECT = do_GET
+
+    def tunnel(self):
+        """Connects the client to the Stonecrop, whichever host it has asked for."""
+        self.close_connection = True
+        with socket.create_connection(self.server.behind) as behind:
+            self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+            peers = {behind: self.connection, self.connection: behind}
+            while data := (source := select.select(peers, [], [])[0][0]).recv(1 << 16):
+                peers[source].sendall(data)
+
+
+class Gateway(http.server.ThreadingHTTPServer):
+    """`rule` and `before_body` take a request, and return a response or None to let it pass."""
+
+    request_queue_size = 64
+
+    def __init__(self, server, tls=None):
+        super().__init__(("127.0.0.1", 0), Request)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.behind, self.seen, self.host = server.address, [], f"127.0.0.1:{self.server_port}"
+        self.endpoint = f"{'https' if tls else 'http'}://{self.host}"
+        self.rule = self.before_body = lambda _: None
+        threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def requests(self, method):
+        return [seen for seen in self.seen if seen.method == method]
