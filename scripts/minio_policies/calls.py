@@ -32,7 +32,7 @@ class Call:
 
 def on_bucket(random: Random, bucket: str, user: str) -> Call:
     pick = random.choice
-    offered = {"prefix": pick(["", "pub/", "pub/p", f"home/{user}/"]), "delimiter": "/", "max-keys": pick(["1", "5", "20"])}
+    offered = {"prefix": pick(["", "pub/", "pub/p", f"home/{user or 'nobody'}/"]), "delimiter": "/", "max-keys": pick(["1", "5", "20"])}
     listing = {name: value for name, value in offered.items() if random.random() < 0.6}
     changes = [
         Call("PUT", bucket, {"tagging": ""}, body=TAGS),

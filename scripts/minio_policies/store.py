@@ -104,9 +104,10 @@ class Store:
         return Keys(*(re.findall(f"<{name}>(.*?)<", text)[0] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")))
 
     def decide(self, call: Call, keys: Keys | None) -> str:
-        """Returns ALLOWED or DENIED. The decision about ListBuckets is a digest of the visible buckets."""
+        """Returns ALLOWED, DENIED or an unexpected error. The decision about ListBuckets is a digest of the visible buckets."""
         status, _, text = self.send(call, keys)
         if re.search("<Code>(AccessDenied|InvalidAccessKeyId|XMinioAccessKeyDisabled)<", text) or (status, text) == (403, ""):
             return DENIED
-        assert status < 300 or status == 404 or AFTER_AUTHORIZATION.search(text), (self.host, call, status, text)
+        if not (status < 300 or status == 404 or AFTER_AUTHORIZATION.search(text)):
+            return f"{status}{''.join(re.findall('<Code>(.*?)<', text))}"
         return ALLOWED if call.path else hashlib.sha256(str(re.findall("<Name>(.*?)<", text)).encode()).hexdigest()[:4]
