@@ -194,6 +194,14 @@ def test_customers_keys_are_needed_and_must_be_the_same(s3, bucket):
     etag = s3.upload_part(**part, **customer(1))["ETag"]
     done = {"Bucket": bucket, "Key": "parts", "UploadId": created["UploadId"]}
     done["MultipartUpload"] = {"Parts": [{"PartNumber": 1, "ETag": etag}]}
+    assert refused(s3.complete_multipart_upload, **done, **customer(2)) == (400, "InvalidRequest")
+    assert not [name for name in s3.complete_multipart_upload(**done) if name.startswith("Checksum")]
+    assert s3.get_object(Bucket=bucket, Key="parts", **customer(1))["Body"].read() == b"x"
+
+    created = s3.create_multipart_upload(Bucket=bucket, Key="parts", ChecksumAlgorithm="CRC32", **customer(1))
+    part["UploadId"] = done["UploadId"] = created["UploadId"]
+    stored = s3.upload_part(**part, ChecksumAlgorithm="CRC32", **customer(1))
+    done["MultipartUpload"] = {"Parts": [{"PartNumber": 1, "ETag": stored["ETag"], "ChecksumCRC32": stored["ChecksumCRC32"]}]}
     assert refused(s3.complete_multipart_upload, **done) == (400, "InvalidRequest")
     s3.complete_multipart_upload(**done, **customer(1))
 

@@ -75,7 +75,11 @@ impl Uploads<'_> {
         };
         let encryption = found.as_ref().and_then(|(record, _)| record.encryption.as_ref());
         let encryption = encryption.map(|record| ObjectEncryption::of(record, origin)).transpose()?;
-        if encryption.as_ref().is_some_and(|encryption| encryption.method == Method::Customer) {
+        let is_customer = encryption.as_ref().is_some_and(|encryption| encryption.method == Method::Customer);
+        // As on Amazon, only an upload with a checksum algorithm needs the key. Without it, no checksum is returned.
+        let has_algorithm = found.as_ref().is_some_and(|(record, _)| record.checksum.is_some());
+        let omits_key = is_customer && !has_algorithm && request.customer_key.is_none();
+        if is_customer && !omits_key {
             self.store.keys().decrypt_keys(encryption.as_ref(), request.customer_key.as_ref()).await?;
         }
         let named = named_parts(&request.parts);
@@ -93,7 +97,8 @@ impl Uploads<'_> {
         let command = ReplicaWrite::Complete(Box::new(command)).command(request.replica).caused_by(cause);
         let reply = self.store.metadata().propose(command).await;
         let result = PutResult::of(reply.map_err(|error| error.under(&request.condition))?)?;
-        Ok(PutResult { encryption: encryption.map(|encryption| encryption.method), ..result })
+        let checksum = result.checksum.clone().filter(|_| !omits_key);
+        Ok(PutResult { encryption: encryption.map(|encryption| encryption.method), checksum, ..result })
     }
 }
 
