@@ -70,8 +70,11 @@ pub(crate) fn check_body(call: &Call, response: &Response<Bytes>) -> Result<()> 
     let is_completion = call.method == Method::POST && call.path.contains("?uploadId=");
     let is_document = after_declaration.is_some() || is_completion || call.headers.contains_key("x-amz-copy-source");
     // A document that starts with a comment or a processing instruction is left to the XML parser.
-    let is_closed =
-        || root.starts_with(['!', '?']) || body.ends_with("/>") || body.rfind(&format!("</{root}")).is_some();
+    let is_closed = || {
+        root.starts_with(['!', '?']) && body.ends_with('>')
+            || body.ends_with("/>")
+            || body.rfind(&format!("</{root}")).is_some()
+    };
     if is_document && !is_closed() {
         return Err(Error::InvalidResponse { operation: "the request", what: WHOLE_DOCUMENT });
     }

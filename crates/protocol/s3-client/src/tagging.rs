@@ -23,7 +23,7 @@ impl Service {
     /// [`Error::Untagged`] if the service refuses or discards the tags.
     pub fn ensure_tags<'a>(&'a self, name: ObjectName<'a>, tags: &'a Tags) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            self.write_tags(name, tags).await.map_err(|error| Error::Untagged { reason: error.summary() })
+            write_tags(self, name, tags).await.map_err(|error| Error::Untagged { reason: error.summary() })
         })
     }
 
@@ -45,39 +45,39 @@ impl Service {
         if tags.is_empty() { Ok(()) } else { self.ensure_tags(ObjectName { version, ..name }, &tags).await }
     }
 
-    async fn write_tags(&self, name: ObjectName<'_>, tags: &Tags) -> Result<()> {
-        // The read comes first, because a service that ignores `?tagging` would store the document as the object.
-        if self.readable_tags(name).await?.as_ref() == Some(tags) {
-            return Ok(());
-        }
-        let mut request = Writer::new("Tagging");
-        request.open("TagSet");
-        for (key, value) in tags {
-            request.open("Tag");
-            request.text("Key", key);
-            request.text("Value", value);
-            request.close();
-        }
-        request.close();
-        self.set_detail(name, "tagging", request.finish()).await?;
-        if self.readable_tags(name).await?.is_some_and(|stored| stored != *tags) {
-            return Err(Error::InvalidResponse { operation: "GetObjectTagging", what: "the tags that were sent" });
-        }
-        Ok(())
-    }
-
-    /// Returns the tags of an object, or `None` if the caller may read the object but not its tags.
-    async fn readable_tags(&self, name: ObjectName<'_>) -> Result<Option<Tags>> {
-        match self.read_tags(name).await {
-            Err(error) if error.has_code(&["AccessDenied"]) => self.head(name).await.map(|_| None),
-            tags => tags.map(Some),
-        }
-    }
-
     pub(crate) async fn read_tags(&self, name: ObjectName<'_>) -> Result<Tags> {
         let response = self.pool.request(&Call::new(Method::GET, detail_path(name, "tagging"))).await?;
         let tagging = document(response.body(), "Tagging", "GetObjectTagging")?;
         let all = tagging.children("TagSet").flat_map(|set| set.children("Tag"));
         Ok(all.map(|tag| (text(tag, "Key"), text(tag, "Value"))).collect())
+    }
+}
+
+async fn write_tags(service: &Service, name: ObjectName<'_>, tags: &Tags) -> Result<()> {
+    // The read comes first, because a service that ignores `?tagging` would store the document as the object.
+    if readable_tags(service, name).await?.as_ref() == Some(tags) {
+        return Ok(());
+    }
+    let mut request = Writer::new("Tagging");
+    request.open("TagSet");
+    for (key, value) in tags {
+        request.open("Tag");
+        request.text("Key", key);
+        request.text("Value", value);
+        request.close();
+    }
+    request.close();
+    service.set_detail(name, "tagging", request.finish()).await?;
+    if readable_tags(service, name).await?.is_some_and(|stored| stored != *tags) {
+        return Err(Error::InvalidResponse { operation: "GetObjectTagging", what: "the tags that were sent" });
+    }
+    Ok(())
+}
+
+/// Returns the tags of an object, or `None` if the caller may read the object but not its tags.
+async fn readable_tags(service: &Service, name: ObjectName<'_>) -> Result<Option<Tags>> {
+    match service.read_tags(name).await {
+        Err(error) if error.has_code(&["AccessDenied"]) => service.head(name).await.map(|_| None),
+        tags => tags.map(Some),
     }
 }

@@ -85,7 +85,7 @@ impl Profile {
         style.unwrap_or_default().parse().map_err(Error::Usage)
     }
 
-    /// Applies the settings for checksums and retries. The variable `AWS_NAME` takes precedence over the setting `name`.
+    /// Applies the settings for checksums and retries. The variable `AWS_NAME` overrides the setting `name`.
     pub(super) fn tune(&self, client_config: &ClientConfig, endpoint: Endpoint) -> Result<Endpoint> {
         let setting = |name: &str| {
             let variable = client_config.variable(&format!("AWS_{}", name.to_uppercase()));
