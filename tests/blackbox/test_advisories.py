@@ -194,10 +194,10 @@ def test_admin_escalation(target, vault):
                 granted.append((who, path, answer.status))
     assert not granted, granted
     assert watch.read() == before
-    # MinIO's own routes of that kind lead nowhere.
+    # MinIO's own routes of that kind are denied or not implemented.
     for path in ["/minio/admin/v3/import-iam", "/minio/admin/v3/add-service-account", "/rustfs/admin/v3/import-iam"]:
         url, headers, body = request(target, "PUT", path, b"x", "signed", "header", access_key=reader.access_key, secret=reader.secret_key)
-        assert HTTP.request("PUT", url, headers=headers, body=body).status in (403, 404), path
+        assert HTTP.request("PUT", url, headers=headers, body=body).status in (403, 404, 501), path
     for name in ["reader", "objects", "denied", "bounded", "boss", "nothing", "victim"]:
         for key in root.iam.list_access_keys(UserName=name)["AccessKeyMetadata"]:
             root.iam.delete_access_key(UserName=name, AccessKeyId=key["AccessKeyId"])

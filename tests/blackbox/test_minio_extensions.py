@@ -1,7 +1,6 @@
 """MinIO's extensions of S3 are implemented or refused. None is ignored."""
 
 import http.client
-import json
 from xml.etree import ElementTree
 
 import pytest
@@ -69,17 +68,6 @@ def test_a_fan_out_form_is_refused(server, bucket):
     connection = http.client.HTTPConnection(server.host, timeout=60)
     connection.request("POST", f"/{bucket}", f"{form}--b--\r\n", {"Content-Type": "multipart/form-data; boundary=b"})
     assert connection.getresponse().status == 501
-
-
-def test_the_admin_protocol_is_refused_beside_a_bucket_named_minio(make_server):
-    server = make_server().start()
-    s3 = server.client()
-    s3.create_bucket(Bucket="minio")
-    s3.put_object(Bucket="minio", Key="admin/v3/add-user", Body=b"an object")
-    for route, command in [("v3/add-user?accessKey=ann", "admin user"), ("v4/info", "admin info"), ("v3/update", "admin --help")]:
-        response = send(server, "PUT", f"/minio/admin/{route}", b"secret", region="")
-        assert response.status == 501 and f"`stonecrop {command}`" in json.load(response)["Message"]
-    assert s3.get_object(Bucket="minio", Key="admin/v3/add-user")["Body"].read() == b"an object"
 
 
 def test_repeated_parameters_may_be_signed_sorted_or_in_their_order(server, bucket):

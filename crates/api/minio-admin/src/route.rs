@@ -1,4 +1,4 @@
-//! The table of routes, and the equivalent commands for the routes that are not served.
+//! The table of routes.
 
 use futures_util::future::BoxFuture;
 use http::Method;
@@ -61,25 +61,6 @@ const ROUTES: &[Route] = routes! {
     GET "storageinfo" StorageInfo server::describe_storage;
 };
 
-/// Parts of the paths of other routes, each with the replacement of those routes. The first match applies.
-const EQUIVALENTS: [(&[&str], &str); 15] = [
-    (&["healthinfo", "obdinfo", "metrics"], "`stonecrop admin info`"),
-    (&["heal"], "`stonecrop admin heal`"),
-    (&["trace"], "`stonecrop admin trace`"),
-    (&["tier"], "`stonecrop admin class`"),
-    (&["replication", "remote-target"], "`stonecrop site` and `stonecrop replicate`"),
-    (&["pools"], "`stonecrop admin disk` and `stonecrop admin node`"),
-    (&["rebalance"], "`stonecrop admin rebalance`"),
-    (&["speedtest"], "`stonecrop admin speedtest`"),
-    (&["import-"], "`stonecrop import`"),
-    (&["export-"], "`stonecrop backup`"),
-    (&["config", "idp"], "the settings that `stonecrop server --help` lists"),
-    (&["kms"], "`stonecrop key`"),
-    (&["service", "update"], "the service manager to restart or upgrade `stonecrop server`"),
-    (&["log"], "the standard error of `stonecrop server`"),
-    (&["job"], "`stonecrop sync` or a lifecycle rule"),
-];
-
 impl Route {
     /// Returns the route for the part of a path that follows the protocol version.
     ///
@@ -88,8 +69,7 @@ impl Route {
     /// Status 501, with a message that names the equivalent command.
     pub fn find(method: &Method, path: &str) -> Result<&'static Self> {
         ROUTES.iter().find(|route| route.path == path && route.method == method).ok_or_else(|| {
-            let equivalent = EQUIVALENTS.iter().find(|(parts, _)| parts.iter().any(|part| path.contains(part)));
-            let advice = equivalent.map_or("`stonecrop admin --help`", |(_, advice)| advice);
+            let advice = minio_wire::equivalent(path);
             Error::not_implemented(format!(
                 "This server does not implement this route of MinIO's admin API: use {advice}"
             ))

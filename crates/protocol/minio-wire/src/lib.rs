@@ -1,12 +1,14 @@
-//! The encrypted payloads of MinIO's admin protocol.
+//! The parts of MinIO's admin protocol that the server and the client share.
 //!
 //! Requests and responses that carry secrets are encrypted with the caller's secret key as the password. [`encrypt`]
 //! and [`decrypt`] each derive one key, which blocks the thread and takes 64 MiB of memory.
 //!
 //! Invariant: this crate does no I/O, and returns no plaintext of a payload that was changed or truncated.
 
+mod equivalent;
 mod error;
 mod payload;
 
+pub use equivalent::equivalent;
 pub use error::{Error, Result};
 pub use payload::{decrypt, encrypt};

@@ -88,17 +88,17 @@ impl Frontend {
         log: &mut AccessLog,
     ) -> Result<Reply> {
         let api = self.minio_admin.as_ref().ok_or(ErrorCode::NotImplemented)?;
-        let route = Route::find(&head.method, path)?;
+        let route = Route::find(&head.method, path);
         let query = Query::parse(head.uri.query().unwrap_or_default())?;
         let Authenticated { signature, payload } = self.authenticate(head, &query, None).await?.0;
-        log.set_operation(route.name, &Caller::of(signature.as_ref()));
+        log.set_operation(route.as_ref().map_or("UnknownAction", |route| route.name), &Caller::of(signature.as_ref()));
         // A presigned URL for an object of the bucket `minio` must not reach a route with the same path.
         let signature =
             signature.filter(|signature| signature.proof == Proof::Header).ok_or(ErrorCode::AccessDenied)?;
         let mut body = self.body(body, payload, &head.headers, log.received())?;
         let body = body.read_whole(&self.buffered_bodies, BODY_SIZE_MAX).await?;
         let (caller, context) = (&signature.known, AdminContext::new(self, head, remote));
-        api.respond(route, Request { caller, query: &query, body: &body, host: header(head, HOST), context: &context })
+        api.respond(route?, Request { caller, query: &query, body: &body, host: header(head, HOST), context: &context })
             .await
     }
 }
@@ -111,6 +111,7 @@ fn is_from_admin_client(head: &Parts, path: &str) -> bool {
     // These SDKs have one user agent for both protocols.
     let is_sdk = ["minio-py", "minio-java"].iter().any(|sdk| agent.contains(sdk));
     has_empty_region
+        || header(head, HeaderName::from_static("x-stonecrop-protocol")) == "minio-admin"
         || agent.contains("madmin-go")
         || (has_parameter || is_sdk) && Route::find(&head.method, path).is_ok()
 }
