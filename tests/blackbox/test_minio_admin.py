@@ -130,7 +130,7 @@ def test_a_redefined_built_in_policy_applies_to_its_users(server, admin, user):
 def test_a_key_stays_within_its_policy_until_that_is_removed(server, admin, user, of_root):
     owner, key = ACCESS_KEY if of_root else user, f"{user}-key"
     assert add_key(server, owner, key, policy=READING, name="reader") == 200
-    admin.update_service_account(key, description="nightly")
+    admin.update_service_account(access_key=key, description="nightly")
     shown = json.loads(admin.get_service_account(key))
     assert [shown[field] for field in ("parentUser", "name", "description", "impliedPolicy")] == [owner, "reader", "nightly", False]
     holder, widening = Identity(server, key, SECRET), {"newPolicy": {"Version": "", "Statement": None}}

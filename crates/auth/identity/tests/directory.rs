@@ -9,11 +9,13 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig};
-use env::{Clock, Env, ManualClock, UnixMillis};
+use env::{Clock, Entropy, Env, ManualClock, SeededEntropy, UnixMillis};
 use iam::condition::NoContext;
 use iam::{AccessKey, AccessRequest, Account, Action, Credential, Resource, SecretKey, evaluate};
+use identity::minio::Attachment;
 use identity::{
-    Directory, Error, HolderKind, KeyHolder, Known, Listing, LookUpError, NewRole, SessionRequest, SessionSubject,
+    Directory, Error, HolderKind, Identities, KeyChange, KeyHolder, Known, Listing, LookUpError, NewRole, PolicyText,
+    SessionRequest, SessionSubject, Status,
 };
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading};
 use tempfile::TempDir;
@@ -314,4 +316,76 @@ async fn without_a_majority_one_use_is_tried_and_none_is_forgotten() {
     for key in keys {
         assert_eq!(there.last_use(&key).await.unwrap().unwrap().at, NOW);
     }
+}
+
+/// Applies random changes in MinIO's terms, and checks that no key, membership or usage count outlives its owner.
+#[tokio::test]
+async fn minio_changes_keep_the_records_consistent() {
+    let world = World::new().await;
+    let directory = world.open("root-secret", None).await.unwrap();
+    let (minio, entropy) = (directory.minio(), SeededEntropy::new(1));
+    let mut keys: Vec<(String, String)> = Vec::new();
+    for step in 0..300 {
+        let mut random = [0; 4];
+        entropy.fill(&mut random);
+        let choose = |names: [&str; 3], byte: u8| names[usize::from(byte) % 3].to_owned();
+        let (name, group) = (choose(["ann", "Ann", "bob"], random[0]), choose(["ann", "bob", "Bob"], random[1]));
+        let policy = choose(["own", "readonly", "ReadOnly"], random[2]);
+        let (id, secret) = (AccessKey::parse(&name).unwrap(), SecretKey::parse("user-secret").unwrap());
+        let attach =
+            async |kind, how| minio.change_attachments((kind, name.clone()), how, [policy.clone()].into()).await;
+        let done = match random[3] % 11 {
+            0 | 1 => minio.put_user(id, secret, Status::Enabled).await,
+            2 => minio.delete_user(name.clone()).await,
+            3 => minio.add_members(group, vec![name], None).await,
+            4 => minio.remove_members(group, vec![name]).await,
+            5 => minio.delete_group(group).await,
+            6 => minio.put_policy(policy, allow("s3:*").replace("\"*", "\"arn:aws:s3:::*")).await,
+            7 => minio.delete_policy(policy).await,
+            8 => attach(HolderKind::User, Attachment::Replace).await.map(drop),
+            9 => attach(HolderKind::Group, Attachment::Attach).await.map(drop),
+            _ => minio
+                .create_service_account(Some(name.clone()), None, KeyChange::default())
+                .await
+                .map(|key| keys.push((name, key.entry.id))),
+        };
+        assert!(!matches!(done, Err(Error::Damaged { .. } | Error::Meta(_) | Error::MalformedPolicy(_))), "{done:?}");
+        for (owner, key) in std::mem::take(&mut keys) {
+            let has_owner = minio.user(owner.clone()).await.is_ok();
+            assert_eq!(directory.find(&key, None).await.is_ok(), has_owner, "step {step}");
+            assert_eq!(minio.service_account(key.clone()).await.unwrap().is_some(), has_owner, "step {step}");
+            keys.extend(has_owner.then_some((owner, key)));
+        }
+        check_references(&directory, step).await;
+    }
+}
+
+async fn check_references(directory: &Directory, step: u32) {
+    let minio = directory.minio();
+    let (users, groups) = (minio.users().await.unwrap(), minio.groups().await.unwrap());
+    for group in groups.keys() {
+        let members = users.iter().filter(|user| user.groups.contains(group)).map(|user| user.name.clone());
+        assert_eq!(minio.group(group.clone()).await.unwrap().members, Vec::from_iter(members), "step {step}");
+    }
+    for (name, _) in minio.policies().await.unwrap().iter().filter(|(_, policy)| policy.times.is_some()) {
+        let arn = format!("arn:aws:iam::{}:policy/{name}", account());
+        let counted = directory.policies().find(account(), arn).await.unwrap().attachments;
+        let holders = users.iter().map(|user| &user.policies).chain(groups.values());
+        assert_eq!(counted as usize, holders.filter(|own| own.contains(name)).count(), "step {step}");
+    }
+}
+
+#[tokio::test]
+async fn an_export_with_restrictions_is_unreadable_for_older_releases_and_arrives_whole() {
+    let worlds = [World::new().await, World::new().await];
+    let (source, target) =
+        (worlds[0].open("root-secret", None).await.unwrap(), worlds[1].open("root-secret", None).await.unwrap());
+    assert!(source.export().await.unwrap().text().contains(r#""documents""#));
+    let restricted =
+        KeyChange { policy: Some(Some(PolicyText::amazon(allow("s3:GetObject")))), ..KeyChange::default() };
+    let key = source.minio().create_service_account(None, None, restricted).await.unwrap().entry.id;
+    let export = source.export().await.unwrap().text();
+    assert!(!export.contains(r#""documents""#));
+    target.receive(Some(1), Identities::parse(&export).unwrap()).await.unwrap();
+    assert!(target.find(&key, None).await.unwrap().known.is_restricted());
 }
