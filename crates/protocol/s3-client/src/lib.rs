@@ -23,6 +23,7 @@ mod learned;
 mod listing;
 pub mod load;
 mod load_bodies;
+mod minio_admin;
 mod object_access;
 mod objects;
 mod paced_body;

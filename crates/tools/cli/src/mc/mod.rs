@@ -14,6 +14,7 @@ mod results;
 mod text;
 mod words;
 
+mod admin;
 mod settings;
 
 mod alias;
@@ -98,6 +99,12 @@ enum Family {
     Settings(settings::Settings),
 
     // Administration.
+    /// Manage users, groups, policies and access keys, or show the state of a server.
+    #[command(subcommand)]
+    Admin(Box<admin::Admin>),
+    /// Show or set the limit on the size of a bucket.
+    #[command(subcommand)]
+    Quota(admin::Quota),
     #[command(external_subcommand)]
     Other(Vec<OsString>),
 }
@@ -133,6 +140,8 @@ impl Family {
             Self::Settings(command) => command.run(shell).await,
 
             // Administration.
+            Self::Admin(command) => command.run(shell).await,
+            Self::Quota(command) => command.run(shell).await,
             Self::Other(words) => Err(Error::Refused {
                 place: words[0].to_string_lossy().into_owned(),
                 message: "Stonecrop's mc has no such command: see `mc --help`, and `stonecrop server --provision FILE`"

@@ -17,7 +17,7 @@ use crate::{Error, Result};
 const FILE_SIZE_MAX: usize = 4 << 20;
 
 /// Reads a file in UTF-8 or UTF-16. The path `-` is standard input.
-pub(super) fn read_text(path: &Path) -> Result<String> {
+pub(crate) fn read_text(path: &Path) -> Result<String> {
     let source: Box<dyn Read> = if path == Path::new("-") {
         Box::new(stdin())
     } else {

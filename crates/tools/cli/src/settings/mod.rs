@@ -11,6 +11,7 @@
 
 pub(crate) mod cors;
 pub(crate) mod encryption;
+pub(crate) mod file;
 pub(crate) mod lifecycle;
 pub(crate) mod lock;
 pub(crate) mod notifications;
@@ -19,7 +20,6 @@ pub(crate) mod restore;
 pub(crate) mod tags;
 pub(crate) mod versioning;
 
-mod file;
 mod listener;
 mod node;
 mod schema;
