@@ -259,3 +259,21 @@ def test_rates_are_limited(mc, at, tmp_path):
     write(tmp_path, {"file": bytes(2000)})
     for words in (["--limit-upload", "1k", "file", at], ["--limit-download", "1k", f"{at}/file", "copy"]):
         assert mc.json("cp", *words)[-1]["duration"] > 0.9e9
+
+
+def test_a_recursive_copy_accepts_objects_empty_folders_and_the_start_of_names(mc, s3, bucket, at, tmp_path):
+    put(s3, bucket, "log-1", "log-2/a", "other")
+    mc("mb", f"{at}/log-3")
+    mc("cp", "-r", f"{at}/other", "out")
+    mc("cp", "-r", f"{at}/log-", "out")
+    assert sorted(read(tmp_path / "out")) == ["log-1", "log-2/a", "other"]
+    assert "are kept" in mc("rm", "-r", "--force", f"{at}/log-")
+    mc("rm", "--versions", "--force", f"{at}/missing")
+    assert len(versions(s3, bucket)) == 4
+
+
+def test_stat_shows_the_settings_of_a_bucket(mc, at):
+    mc("anonymous", "set", "download", at)
+    mc("version", "enable", at)
+    [found] = mc.json("stat", at)
+    assert (found["Policy"]["type"], found["Versioning"]["status"]) == ("readonly", "Enabled")

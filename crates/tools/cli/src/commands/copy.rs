@@ -40,7 +40,7 @@ pub(crate) enum FolderNames {
     /// All source folders keep their names if there are several sources.
     OfSeveral,
     /// Source folders that are written without a trailing slash keep their names, as in `mc`. A target without a
-    /// trailing slash is then treated as a folder if objects exist below it.
+    /// trailing slash is then treated as a folder if objects exist below it, or if the copy is recursive.
     WithoutSlash,
 }
 
@@ -67,7 +67,8 @@ impl Shell {
         };
         let keep_names: Vec<bool> = sources.iter().map(keeps_name).collect();
         let sources = sources.iter().map(parse).collect::<Result<Vec<_>>>()?;
-        let is_folder = 1 < sources.len() || target.ends_with('/') || is_folder_here(Path::new(target));
+        let is_mc_tree = options.is_recursive && options.folder_names == FolderNames::WithoutSlash;
+        let is_folder = is_mc_tree || 1 < sources.len() || target.ends_with('/') || is_folder_here(Path::new(target));
         let target = match Place::parse(&self.services, target)? {
             Place::Remote(remote) => Place::Remote(remote.in_bucket()?),
             local => local,
@@ -147,7 +148,12 @@ impl Copying<'_> {
         };
         match (seen, source) {
             // No key was found below the source prefix, but an object may have exactly this name, so copy that.
-            (0, Place::Remote(remote)) if !remote.is_folder() => self.copy_one(source).await,
+            (0, Place::Remote(remote)) if !remote.is_folder() => {
+                let copied = self.copy_one(source).await;
+                let is_missing = matches!(&copied, Err(Error::Service { source, .. }) if source.is_not_found());
+                let is_empty_folder = is_missing && remote.service.head(remote.as_folder().name()).await.is_ok();
+                if is_empty_folder { Ok(()) } else { copied }
+            }
             // No key was found below the source folder. It then exists only if it has a marker object.
             (0, Place::Remote(remote)) if !remote.key.is_empty() => match remote.service.head(remote.name()).await {
                 Err(error) if error.is_not_found() => Err(Error::Nothing { name: remote.shown() }),

@@ -226,7 +226,9 @@ impl Shell {
         let deleted = self.remove_all(target, options).await?;
         if !options.is_recursive && deleted == 0 && self.failures() == failures {
             let message = "no such object; deleting a folder requires --recursive".to_owned();
-            self.fail(&Error::Refused { place: target.shown(), message });
+            let error = Error::Refused { place: target.shown(), message };
+            // `mc` succeeds if the key has no versions.
+            if options.includes_named_object { self.output.warn(&error) } else { self.fail(&error) }
         }
         if options.mode == Mode::Act && options.is_recursive {
             let folder = target.as_folder();

@@ -71,7 +71,10 @@ impl Share {
             }
             (Some(Direction::Upload { targets, content_type }), None) => {
                 let options = FormOptions { is_prefix: targets.recursive, content_type, valid: targets.expire };
-                targets.paths.iter().try_for_each(|path| upload(shell, path, &options))
+                for path in &targets.paths {
+                    upload(shell, path, &options).await?;
+                }
+                Ok(())
             }
             (None, Some(ShareArguments { places, expire, upload })) => {
                 shell.share(&places, if upload { Access::Upload } else { Access::Download }, expire).await
@@ -110,11 +113,12 @@ impl Targets {
     }
 }
 
-fn upload(shell: &Shell, path: &str, options: &FormOptions) -> Result<()> {
+async fn upload(shell: &Shell, path: &str, options: &FormOptions) -> Result<()> {
     let target = Remote::parse(&shell.services, path)?.in_bucket()?;
     if target.is_folder() && !options.is_prefix {
         return Err(Error::Usage("sharing a folder for uploads requires --recursive"));
     }
+    target.service.prepare_presigning(&target.bucket).await.map_err(target.error())?;
     let mut command = format!("curl {}", quoted(&Place::Remote(target.at("")).url()));
     for (name, value) in shell.upload_form(&target, options)?.into_iter().chain([("key", target.key.clone())]) {
         // With -F, curl interprets characters such as `@`, `<` and `;` in a value.

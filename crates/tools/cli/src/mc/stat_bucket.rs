@@ -5,6 +5,7 @@ use s3_wire::xml::Element;
 use serde_json::json;
 
 use super::success;
+use crate::commands::public::{Openness, levels};
 use crate::services::REGION;
 use crate::services::place::Remote;
 use crate::{Result, Shell};
@@ -43,10 +44,20 @@ pub(super) async fn report(shell: &Shell, bucket: &Remote) -> Result<()> {
         "Versioning": { "status": versioning },
         "Encryption": if algorithm.is_empty() { json!({}) } else { json!({ "algorithm": algorithm, "keyId": key }) },
         "ObjectLock": { "enabled": lock.text("ObjectLockEnabled"), "mode": lock.text("Mode"), "validity": validity },
-        "Policy": policy.map_or(json!({ "type": "none" }), |policy| json!({ "type": "custom", "policy": policy })),
+        "Policy": policy.map_or(json!({ "type": "none" }), |policy| json!({ "type": policy_kind(&policy, bucket), "policy": policy })),
         "location": location,
     });
     success(shell, fields, &text)
+}
+
+fn policy_kind(policy: &str, bucket: &Remote) -> &'static str {
+    let policy: serde_json::Value = serde_json::from_str(policy).unwrap_or_default();
+    match levels::level_of(&policy, bucket) {
+        Openness::ReadOnly => "readonly",
+        Openness::WriteOnly => "writeonly",
+        Openness::ReadWrite => "readwrite",
+        _ => "custom",
+    }
 }
 
 /// Reads a setting. As in `mc`, a setting that the caller may not read counts as absent.
