@@ -15,6 +15,7 @@ from .store import ROOT, Keys, Store
 
 RECORD = REPOSITORY / "tests/blackbox/minio_decisions.json"
 CALLS_PER_CALLER = 40
+DISABLED_GROUP = "group0"
 
 
 @dataclass
@@ -67,7 +68,7 @@ class World:
         return hashlib.sha256(repr(vars(self)).encode()).hexdigest()
 
     def iam_export(self) -> bytes:
-        return archive(iam(self.policies, self.users, self.groups, self.accounts, disabled=["user149", "group0"]))
+        return archive(iam(self.policies, self.users, self.groups, self.accounts, disabled=["user149", DISABLED_GROUP]))
 
     def bucket_export(self) -> bytes:
         return archive({f"{bucket}/policy.json": policy for bucket, policy in self.bucket_policies.items()})

@@ -36,7 +36,8 @@ def test_the_decisions_are_those_of_minio(make_server, tmp_path):
     imported(new, old, "--no-objects", "--iam", tmp_path / "iam.zip", "--bucket-metadata", tmp_path / "buckets.zip")
     old.kill()
     assert candidates.rejected_by(store) == rejected
-    assert list(world.differences(store, record["decisions"])) == []
+    differences = list(world.differences(store, record["decisions"]))
+    assert not differences, "\n".join(differences[:200])
 
 
 @pytest.fixture
@@ -84,7 +85,7 @@ def test_an_upload_belongs_to_the_bucket_and_gets_no_forbidden_acl(site):
 
 def test_wildcards_and_implied_actions_do_not_reach_features_that_minio_lacks(site):
     for name in ("star", "of-root"):
-        denied(client(site, "iam", name, secret(name)).list_users)
+        denied(client(site, "iam", name, secret(name)).list_roles)
         keys = {"AWS_ACCESS_KEY_ID": name, "AWS_SECRET_ACCESS_KEY": secret(name)}
         assert "stonecrop:CreateSnapshot" in run(site, "snapshot", "create", "site", "--name", "then", code=1, **keys)
     run(site, "snapshot", "create", "site", "--name", "then")

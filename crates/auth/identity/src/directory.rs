@@ -25,8 +25,8 @@ use crate::transaction::Transaction;
 use crate::user::Users;
 use crate::{access_key, account, minio_session, policy, session};
 
-/// The policy of a member of a disabled group.
-const DENY_ALL: &str = r#"{"Statement":{"Sid":"DisabledGroup","Effect":"Deny","Action":"*","Resource":"*"}}"#;
+/// The policy of a member of a disabled group. It is in MinIO's dialect, so that the member gets MinIO's responses.
+const DENY_ALL: &str = r#"{"Statement":[{"Sid":"DisabledGroup","Effect":"Deny","Action":"*"}]}"#;
 
 /// The result of an access key lookup.
 pub struct Found {
@@ -287,7 +287,7 @@ fn user_of(
     let in_effect = grants_in_effect(transaction, account.account_id(), user)?;
     if in_effect.is_empty() {
         // Without an explicit deny, a bucket policy could allow requests that the suspended policies deny.
-        granted.push(Arc::new(Policy::of_identity(DENY_ALL, PolicyLimit::Managed)?));
+        granted.push(Arc::new(Policy::of_minio(DENY_ALL)?));
     }
     for (grants, limit) in in_effect {
         compile(transaction, account, &grants, limit, &mut granted)?;
