@@ -40,7 +40,7 @@ def key(s3, bucket):
 def reader(server, bucket, tmp_path):
     """Makes the default profile a role that may only read. Its source profile has a `credential_process`."""
     root = Identity(server, ACCESS_KEY, SECRET_KEY)
-    user = root.user(bucket, allow("sts:AssumeRole"))
+    user = root.user(bucket, allow("s3:ListAllMyBuckets"))
     trusted = trust({"AWS": root.iam.get_user(UserName=bucket)["User"]["Arn"]}, Condition={"StringEquals": {"sts:ExternalId": "a+b"}})
     arn = root.iam.create_role(RoleName=bucket, AssumeRolePolicyDocument=trusted)["Role"]["Arn"]
     policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["s3:Get*", "s3:List*"], "Resource": "*"}]}

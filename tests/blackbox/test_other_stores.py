@@ -157,10 +157,13 @@ def test_stored_bytes_are_read_from_a_store_that_recodes_them(run, store, s3, bu
         accepts = "gzip" in request.headers.get("accept-encoding", "")
         if "content-encoding" in headers and accepts:
             return status, headers, content
+        if "content-encoding" not in headers and not accepts:
+            # The warning makes the client try gzip, whose result it must discard.
+            return status, headers | {"warning": "214 proxy"}, content
         headers.pop("content-length", None)
         if headers.pop("content-encoding", None):
             status, headers, content = 200, headers | announcement, b"decompressed"
-        elif accepts:
+        else:
             headers["content-encoding"], content = "gzip", gzip.compress(content)
         return status, headers | {"connection": "close"}, content
 

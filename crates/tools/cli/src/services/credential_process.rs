@@ -83,7 +83,7 @@ fn parse_output(output: &[u8]) -> Issued {
     let keys = Keys::pair(field("AccessKeyId")?, field("SecretAccessKey")?, field("SessionToken")?);
     let keys = keys.ok().flatten().ok_or("the output must have AccessKeyId and SecretAccessKey")?;
     let time = |text: String| {
-        s3_wire::timestamp::parse_any(&text).ok_or("Expiration must be a time such as 2030-01-31T12:00:00Z")
+        s3_wire::timestamp::parse_rfc_3339(&text).ok_or("Expiration must be a time such as 2030-01-31T12:00:00Z")
     };
     Ok((keys, field("Expiration")?.map(time).transpose()?))
 }
