@@ -1,6 +1,6 @@
 //! The routes that describe nodes and disks. The cluster appears as one pool with one erasure set.
 
-use cluster::{DiskOverview, NodeOverview, Overview};
+use cluster::{DiskOverview, DiskSpace, NodeOverview, Overview};
 use iam::Action;
 use serde_json::{Value, json};
 
@@ -72,7 +72,7 @@ pub(crate) fn backend(call: &Call<'_>) -> Value {
 
 impl<'a> Survey<'a> {
     async fn take(call: &'a Call<'a>) -> Result<Self> {
-        let (overview, spaces) = tokio::join!(call.api.cluster.overview(), call.api.cluster.disk_spaces());
+        let (overview, spaces) = tokio::join!(call.api.cluster.overview(), DiskSpace::query(&call.api.cluster));
         let overview = overview.map_err(Error::unavailable)?;
         let drive = |(index, disk): (usize, &DiskOverview)| {
             let space = spaces.get(&disk.id);

@@ -44,7 +44,6 @@ use crate::remote::{Peer, Remote};
 use crate::request::{Origin, Request};
 use crate::response::{self, ErrorContext, Response};
 use crate::settings::SettingsCache;
-use crate::signed::Signer;
 use crate::storage_full::SnapshotVisibility;
 use crate::target::{Target, is_accelerated, name_of_host};
 use crate::trace::RequestTrace;
@@ -230,8 +229,8 @@ impl Frontend {
         if head.method == Method::OPTIONS {
             return operation::preflight(self, &head, &target?, &log.context()).await;
         }
-        if let Some(path) = self.minio_admin_path(&head, target.as_ref().ok()).await {
-            return Ok(Box::pin(self.handle_minio_admin((&head, path), body, remote, log)).await);
+        if let Some(path) = minio::admin::path(self, &head, target.as_ref().ok()).await {
+            return Ok(Box::pin(minio::admin::handle(self, (&head, path), body, remote, log)).await);
         }
         if let Ok(Target::Service) = &target
             && iam_call::is_call(&head)
@@ -384,23 +383,6 @@ impl Frontend {
     pub(crate) async fn account(&self, canonical_id: &str) -> Result<Account> {
         let known = self.known_account(canonical_id).await?;
         Ok(known.unwrap_or_else(|| Account::nameless(canonical_id)))
-    }
-
-    /// Verifies the signature of a request. Returns the signer and the protection of the body.
-    ///
-    /// # Errors
-    ///
-    /// The errors of signature verification; `AccessDenied` for an unsigned request.
-    pub(crate) async fn check_signature(&self, head: &Parts) -> Result<(Arc<Known>, Payload)> {
-        check_head(head)?;
-        let mut head = head.clone();
-        Remote::find(head.extensions.get().copied(), &mut head, &self.config.trusted_proxies)?;
-        let query = Query::parse(head.uri.query().unwrap_or_default())?;
-        let Authenticated { signature, payload } = self.authenticate(&head, &query, None).await?.0;
-        if let Some((signer, signature)) = head.extensions.get::<Signer>().zip(signature.as_ref()) {
-            signer.set(&signature.known.credential.access_key);
-        }
-        Ok((signature.ok_or(ErrorCode::AccessDenied)?.known, payload))
     }
 
     /// Wraps the body of a request for decoding and verification. `received` counts its bytes.

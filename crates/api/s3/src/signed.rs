@@ -13,11 +13,13 @@ use http::Request;
 use http::request::Parts;
 use iam::AccessKey;
 use iam::condition::Context;
+use identity::Known;
+use s3_wire::uri::Query;
 
 use crate::admin_context::AdminContext;
-use crate::auth::Payload;
+use crate::auth::{Authenticated, Payload};
 use crate::error::{Error, ErrorCode, Result};
-use crate::frontend::{Frontend, new_request_id};
+use crate::frontend::{Frontend, check_head, new_request_id};
 use crate::observer::{ObservedRequest, RedactedHead};
 use crate::remote::Remote;
 use crate::trace::TracedRequest;
@@ -30,7 +32,7 @@ const BODY_SIZE_MAX: usize = 16 * 1024;
 pub fn signed(frontend: Arc<Frontend>, routes: Router) -> Router {
     async fn check(State(frontend): State<Arc<Frontend>>, request: Request<Body>, next: Next) -> Response {
         let (mut head, body) = request.into_parts();
-        match frontend.check_signature(&head).await {
+        match check_signature(&frontend, &head).await {
             Ok((known, _)) => {
                 head.extensions.insert(known);
                 next.run(Request::from_parts(head, body)).await
@@ -59,7 +61,7 @@ pub fn signed_whole(frontend: Arc<Frontend>, routes: Router, refuse: fn(&Error) 
 
 /// Reads the body of a request and verifies that the signature covers both head and body.
 async fn read_signed(frontend: &Frontend, head: &mut Parts, body: Body) -> Result<Bytes> {
-    let (known, payload) = frontend.check_signature(head).await?;
+    let (known, payload) = check_signature(frontend, head).await?;
     head.extensions.insert(known);
     if !matches!(payload, Payload::Sha256(_)) {
         let message = "x-amz-content-sha256 must be the SHA-256 of the body";
@@ -84,6 +86,23 @@ pub fn with_conditions(frontend: Arc<Frontend>, routes: Router) -> Router {
     routes.route_layer(from_fn_with_state(frontend, describe))
 }
 
+/// Verifies the signature of a request. Returns the signer and the protection of the body.
+///
+/// # Errors
+///
+/// The errors of signature verification; `AccessDenied` for an unsigned request.
+async fn check_signature(frontend: &Frontend, head: &Parts) -> Result<(Arc<Known>, Payload)> {
+    check_head(head)?;
+    let mut head = head.clone();
+    Remote::find(head.extensions.get().copied(), &mut head, &frontend.config.trusted_proxies)?;
+    let query = Query::parse(head.uri.query().unwrap_or_default())?;
+    let Authenticated { signature, payload } = frontend.authenticate(&head, &query, None).await?.0;
+    if let Some((signer, signature)) = head.extensions.get::<Signer>().zip(signature.as_ref()) {
+        signer.set(&signature.known.credential.access_key);
+    }
+    Ok((signature.ok_or(ErrorCode::AccessDenied)?.known, payload))
+}
+
 /// Reports the requests to the signed `routes` to the observers of `frontend`, as the operation `Admin`.
 pub fn observed(frontend: Arc<Frontend>, routes: Router) -> Router {
     async fn observe(State(frontend): State<Arc<Frontend>>, request: Request<Body>, next: Next) -> Response {
@@ -101,10 +120,10 @@ pub fn observed(frontend: Arc<Frontend>, routes: Router) -> Router {
 
 /// A request extension in which signature verification records the access key.
 #[derive(Clone, Default)]
-pub(crate) struct Signer(Arc<OnceLock<String>>);
+struct Signer(Arc<OnceLock<String>>);
 
 impl Signer {
-    pub(crate) fn set(&self, access_key: &AccessKey) {
+    fn set(&self, access_key: &AccessKey) {
         self.0.get_or_init(|| access_key.to_string());
     }
 }

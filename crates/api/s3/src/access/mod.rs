@@ -172,7 +172,7 @@ impl Frontend {
             };
         };
         let found = self.bucket_access_since(name, request.seen_at).await;
-        let access = found.map_err(|error| self.denied_or_no_bucket(request, action, error))?;
+        let access = found.map_err(|error| denied_or_no_bucket(self, request, action, error))?;
         request.context.bucket(&access);
         check_owner(&request.headers, "x-amz-expected-bucket-owner", &access)?;
         if request.is_accelerated {
@@ -201,15 +201,6 @@ impl Frontend {
             }
         }
         Ok(Authorization { may_list, charged })
-    }
-
-    /// Returns the error for a bucket that was not found. MinIO authorizes a request before it looks for the bucket.
-    fn denied_or_no_bucket(&self, request: &Request, action: Action, error: Error) -> Error {
-        if error.code() != ErrorCode::NoSuchBucket || !minio::governs(request) {
-            return error;
-        }
-        let resource = resource_name(request.bucket(), request.target.key());
-        self.check(request, ResourceContext::default(), action, &resource).err().unwrap_or(error)
     }
 
     /// Authorizes a CreateBucket after its body has been read.
@@ -486,4 +477,13 @@ fn check_payer(request: &Request, access: &BucketAccess) -> Result<bool> {
     let agreed = single(&request.headers, "x-amz-request-payer")? == Some("requester");
     let known = !request.caller.principal.is_anonymous();
     if agreed && known { Ok(true) } else { Err(ErrorCode::AccessDenied.into()) }
+}
+
+/// Returns the error for a bucket that was not found. MinIO authorizes a request before it looks for the bucket.
+fn denied_or_no_bucket(frontend: &Frontend, request: &Request, action: Action, error: Error) -> Error {
+    if error.code() != ErrorCode::NoSuchBucket || !minio::governs(request) {
+        return error;
+    }
+    let resource = resource_name(request.bucket(), request.target.key());
+    frontend.check(request, ResourceContext::default(), action, &resource).err().unwrap_or(error)
 }

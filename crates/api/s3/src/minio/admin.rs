@@ -33,74 +33,71 @@ impl From<Error> for minio_admin::Error {
     }
 }
 
-impl Frontend {
-    /// Returns the path of an admin request below the protocol version, or `None` for an S3 request.
-    ///
-    /// If the bucket `minio` exists, a request addresses its objects unless it has a trait of an admin client.
-    pub(crate) async fn minio_admin_path<'a>(&self, head: &'a Parts, target: Option<&Target>) -> Option<&'a str> {
-        let (version, path) = head.uri.path().strip_prefix("/minio/admin/")?.split_once('/')?;
-        let is_path_style =
-            matches!(target?, Target::Object { bucket, key } if bucket == BUCKET && key.starts_with("admin/"));
-        if !is_path_style || !matches!(version, "v3" | "v4") {
-            return None;
+/// Returns the path of an admin request below the protocol version, or `None` for an S3 request.
+///
+/// If the bucket `minio` exists, a request addresses its objects unless it has a trait of an admin client.
+pub(crate) async fn path<'a>(frontend: &Frontend, head: &'a Parts, target: Option<&Target>) -> Option<&'a str> {
+    let (version, path) = head.uri.path().strip_prefix("/minio/admin/")?.split_once('/')?;
+    let is_path_style =
+        matches!(target?, Target::Object { bucket, key } if bucket == BUCKET && key.starts_with("admin/"));
+    if !is_path_style || !matches!(version, "v3" | "v4") {
+        return None;
+    }
+    let is_admin = is_from_admin_client(head, path)
+        || matches!(frontend.store.buckets().find(BUCKET).await, Err(store::Error::NoSuchBucket));
+    is_admin.then_some(path)
+}
+
+/// Handles an admin request. Every failure is converted into an error response of that protocol.
+pub(crate) async fn handle(
+    frontend: &Frontend,
+    (head, path): (&Parts, &str),
+    body: Body,
+    remote: Remote,
+    log: &mut AccessLog,
+) -> Response {
+    log.set_target(Some(&Target::Service));
+    let (status, body) = match perform(frontend, (head, path), body, remote, log).await {
+        Ok(Reply::Empty) => (StatusCode::OK, Vec::new()),
+        Ok(Reply::NoContent) => (StatusCode::NO_CONTENT, Vec::new()),
+        Ok(Reply::Document(document)) => (StatusCode::OK, document),
+        Err(minio_admin::Error { status, code, message }) => {
+            log.set_error_code(code);
+            let document = json!({
+                "Code": code,
+                "Message": message,
+                "Resource": head.uri.path(),
+                "RequestId": log.request_id(),
+                "HostId": frontend.host_id,
+            });
+            (status, document.to_string().into_bytes())
         }
-        let is_admin = is_from_admin_client(head, path)
-            || matches!(self.store.buckets().find(BUCKET).await, Err(store::Error::NoSuchBucket));
-        is_admin.then_some(path)
-    }
+    };
+    let mut response = Response::new(body.into());
+    *response.status_mut() = status;
+    response::set(response.headers_mut(), CONTENT_TYPE, "application/json");
+    response
+}
 
-    /// Handles an admin request. Every failure is converted into an error response of that protocol.
-    pub(crate) async fn handle_minio_admin(
-        &self,
-        (head, path): (&Parts, &str),
-        body: Body,
-        remote: Remote,
-        log: &mut AccessLog,
-    ) -> Response {
-        log.set_target(Some(&Target::Service));
-        let (status, body) = match self.perform_minio_admin((head, path), body, remote, log).await {
-            Ok(Reply::Empty) => (StatusCode::OK, Vec::new()),
-            Ok(Reply::NoContent) => (StatusCode::NO_CONTENT, Vec::new()),
-            Ok(Reply::Document(document)) => (StatusCode::OK, document),
-            Err(minio_admin::Error { status, code, message }) => {
-                log.set_error_code(code);
-                let document = json!({
-                    "Code": code,
-                    "Message": message,
-                    "Resource": head.uri.path(),
-                    "RequestId": log.request_id(),
-                    "HostId": self.host_id,
-                });
-                (status, document.to_string().into_bytes())
-            }
-        };
-        let mut response = Response::new(body.into());
-        *response.status_mut() = status;
-        response::set(response.headers_mut(), CONTENT_TYPE, "application/json");
-        response
-    }
-
-    async fn perform_minio_admin(
-        &self,
-        (head, path): (&Parts, &str),
-        body: Body,
-        remote: Remote,
-        log: &mut AccessLog,
-    ) -> Result<Reply> {
-        let api = self.minio_admin.as_ref().ok_or(ErrorCode::NotImplemented)?;
-        let route = Route::find(&head.method, path);
-        let query = Query::parse(head.uri.query().unwrap_or_default())?;
-        let Authenticated { signature, payload } = self.authenticate(head, &query, None).await?.0;
-        log.set_operation(route.as_ref().map_or("UnknownAction", |route| route.name), &Caller::of(signature.as_ref()));
-        // A presigned URL for an object of the bucket `minio` must not reach a route with the same path.
-        let signature =
-            signature.filter(|signature| signature.proof == Proof::Header).ok_or(ErrorCode::AccessDenied)?;
-        let mut body = self.body(body, payload, &head.headers, log.received())?;
-        let body = body.read_whole(&self.buffered_bodies, BODY_SIZE_MAX).await?;
-        let (caller, context) = (&signature.known, AdminContext::new(self, head, remote));
-        api.respond(route?, Request { caller, query: &query, body: &body, host: header(head, HOST), context: &context })
-            .await
-    }
+async fn perform(
+    frontend: &Frontend,
+    (head, path): (&Parts, &str),
+    body: Body,
+    remote: Remote,
+    log: &mut AccessLog,
+) -> Result<Reply> {
+    let api = frontend.minio_admin.as_ref().ok_or(ErrorCode::NotImplemented)?;
+    let route = Route::find(&head.method, path);
+    let query = Query::parse(head.uri.query().unwrap_or_default())?;
+    let Authenticated { signature, payload } = frontend.authenticate(head, &query, None).await?.0;
+    log.set_operation(route.as_ref().map_or("UnknownAction", |route| route.name), &Caller::of(signature.as_ref()));
+    // A presigned URL for an object of the bucket `minio` must not reach a route with the same path.
+    let signature = signature.filter(|signature| signature.proof == Proof::Header).ok_or(ErrorCode::AccessDenied)?;
+    let mut body = frontend.body(body, payload, &head.headers, log.received())?;
+    let body = body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
+    let (caller, context) = (&signature.known, AdminContext::new(frontend, head, remote));
+    api.respond(route?, Request { caller, query: &query, body: &body, host: header(head, HOST), context: &context })
+        .await
 }
 
 fn is_from_admin_client(head: &Parts, path: &str) -> bool {

@@ -45,6 +45,20 @@ pub struct DiskSpace {
     pub free: u64,
 }
 
+impl DiskSpace {
+    /// Returns the space of each disk that responds, by its ID in hexadecimal.
+    pub async fn query(cluster: &Cluster) -> BTreeMap<String, Self> {
+        let DiskCapacities(capacities) = cluster.capacities().await;
+        let mut sharers: BTreeMap<(NodeId, u64), u64> = BTreeMap::new();
+        for (node, capacity) in capacities.values() {
+            *sharers.entry((*node, capacity.file_system)).or_default() += 1;
+        }
+        let space =
+            |node, own: DiskCapacity| Self { used: own.live, free: own.free / sharers[&(node, own.file_system)] };
+        capacities.into_iter().map(|(disk, (node, capacity))| (disk.to_string(), space(node, capacity))).collect()
+    }
+}
+
 /// The space on each disk that has reported it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DiskCapacities(BTreeMap<DiskId, (NodeId, DiskCapacity)>);
@@ -134,18 +148,6 @@ impl Cluster {
         let used = capacities.capacity(&disks, standard.profile()).used;
         disks.retain(|disk| topology.accepts(standard.pool(), *disk));
         Capacity { used, ..capacities.capacity(&disks, standard.profile()) }
-    }
-
-    /// Returns the space of each disk that responds, by its ID in hexadecimal.
-    pub async fn disk_spaces(&self) -> BTreeMap<String, DiskSpace> {
-        let DiskCapacities(capacities) = self.capacities().await;
-        let mut sharers: BTreeMap<(NodeId, u64), u64> = BTreeMap::new();
-        for (node, capacity) in capacities.values() {
-            *sharers.entry((*node, capacity.file_system)).or_default() += 1;
-        }
-        let space =
-            |node, own: DiskCapacity| DiskSpace { used: own.live, free: own.free / sharers[&(node, own.file_system)] };
-        capacities.into_iter().map(|(disk, (node, capacity))| (disk.to_string(), space(node, capacity))).collect()
     }
 
     /// Returns the capacities of the disks of all nodes that respond.
