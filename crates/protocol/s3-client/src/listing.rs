@@ -91,7 +91,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let response = self.request_list(bucket, "list-type=2", scope, from).await?;
+        let response = request_list(self, bucket, "list-type=2", scope, from).await?;
         let page = document(&response, "ListBucketResult", "ListObjectsV2")?;
         let keys = Keys::of(&page);
         let objects = page.children("Contents").map(|entry| object(entry, &keys)).collect::<Result<_>>()?;
@@ -106,7 +106,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list_versions(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let response = self.request_list(bucket, "versions", scope, from).await?;
+        let response = request_list(self, bucket, "versions", scope, from).await?;
         let page = document(&response, "ListVersionsResult", "ListObjectVersions")?;
         let keys = Keys::of(&page);
         let mut objects = Vec::new();
@@ -133,29 +133,29 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn keys_of_uploads(&self, bucket: &str, prefix: &str) -> Result<Vec<String>> {
-        let response = self.request_list(bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
+        let response = request_list(self, bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
         let page = document(&response, "ListMultipartUploadsResult", "ListMultipartUploads")?;
         let keys = Keys::of(&page);
         page.children("Upload").map(|upload| keys.read(&text(upload, "Key"))).collect()
     }
+}
 
-    async fn request_list(
-        &self,
-        bucket: &str,
-        kind: &str,
-        scope: Scope<'_>,
-        from: Option<&Next>,
-    ) -> Result<bytes::Bytes> {
-        let mut path = format!("{}?{kind}&encoding-type=url&prefix={}", bucket_path(bucket), encode(scope.prefix));
-        if scope.is_folded {
-            path.push_str("&delimiter=%2F");
-        }
-        if let Some(Next(from)) = from {
-            path.push('&');
-            path.push_str(from);
-        }
-        Ok(self.pool.request(&Call::new(Method::GET, path)).await?.into_body())
+async fn request_list(
+    service: &Service,
+    bucket: &str,
+    kind: &str,
+    scope: Scope<'_>,
+    from: Option<&Next>,
+) -> Result<bytes::Bytes> {
+    let mut path = format!("{}?{kind}&encoding-type=url&prefix={}", bucket_path(bucket), encode(scope.prefix));
+    if scope.is_folded {
+        path.push_str("&delimiter=%2F");
     }
+    if let Some(Next(from)) = from {
+        path.push('&');
+        path.push_str(from);
+    }
+    Ok(service.pool.request(&Call::new(Method::GET, path)).await?.into_body())
 }
 
 /// Decodes the keys of a page, which may be URL-encoded because XML cannot represent every key.

@@ -112,22 +112,11 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn is_locked(&self, name: ObjectName<'_>) -> Result<bool> {
-        if self.lock_field(name, ["legal-hold", "LegalHold", "Status"]).await? == "ON" {
+        if lock_field(self, name, ["legal-hold", "LegalHold", "Status"]).await? == "ON" {
             return Ok(true);
         }
-        let until = self.lock_field(name, ["retention", "Retention", "RetainUntilDate"]).await?;
+        let until = lock_field(self, name, ["retention", "Retention", "RetainUntilDate"]).await?;
         Ok(Some(self.pool.env().clock.now()) < timestamp::parse_any(&until))
-    }
-
-    /// Reads one field of a version's retention or legal hold. Returns an empty string if the version has no such lock,
-    /// or does not exist.
-    async fn lock_field(&self, name: ObjectName<'_>, [detail, root, field]: [&'static str; 3]) -> Result<String> {
-        match self.pool.request(&Call::new(Method::GET, detail_path(name, detail))).await {
-            Err(error) if error.is_not_found() || error.has_code(&["NoSuchObjectLockConfiguration"]) => {
-                Ok(String::new())
-            }
-            response => Ok(text(&document(response?.body(), root, detail)?, field)),
-        }
     }
 
     /// Sets the `tagging`, `retention` or `legal-hold` of a version.
@@ -189,6 +178,19 @@ impl Service {
     pub async fn is_minio(&self, bucket: Option<&str>) -> Result<bool> {
         let call = bucket.map_or(Call::new(Method::GET, "/"), |bucket| Call::new(Method::HEAD, bucket_path(bucket)));
         Ok(header(&self.pool.request(&call).await?, "server").starts_with("MinIO"))
+    }
+}
+
+/// Reads one field of a version's retention or legal hold. Returns an empty string if the version has no such lock,
+/// or does not exist.
+async fn lock_field(
+    service: &Service,
+    name: ObjectName<'_>,
+    [detail, root, field]: [&'static str; 3],
+) -> Result<String> {
+    match service.pool.request(&Call::new(Method::GET, detail_path(name, detail))).await {
+        Err(error) if error.is_not_found() || error.has_code(&["NoSuchObjectLockConfiguration"]) => Ok(String::new()),
+        response => Ok(text(&document(response?.body(), root, detail)?, field)),
     }
 }
 

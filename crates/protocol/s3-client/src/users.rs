@@ -14,7 +14,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn user_names(&self) -> Result<Vec<String>> {
-        self.list_members("ListUsers", "", |user| Some(text(user, "UserName"))).await
+        list_members(self, "ListUsers", "", |user| Some(text(user, "UserName"))).await
     }
 
     /// Returns the active access keys of a user.
@@ -24,25 +24,25 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn active_keys(&self, user: &str) -> Result<Vec<String>> {
         let if_active = |key: &Element| (text(key, "Status") == "Active").then(|| text(key, "AccessKeyId"));
-        self.list_members("ListAccessKeys", &format!("&UserName={}", encode(user)), if_active).await
+        list_members(self, "ListAccessKeys", &format!("&UserName={}", encode(user)), if_active).await
     }
+}
 
-    async fn list_members(
-        &self,
-        action: &'static str,
-        parameters: &str,
-        select: impl Fn(&Element) -> Option<String>,
-    ) -> Result<Vec<String>> {
-        let (mut selected, mut from) = (Vec::new(), String::new());
-        loop {
-            let call = Call::of_iam(format!("Action={action}&Version=2010-05-08{parameters}{from}"))?;
-            let response = document(self.pool.request(&call).await?.body(), &format!("{action}Response"), action)?;
-            let fields = || response.all_children().iter().flat_map(Element::all_children);
-            selected.extend(fields().flat_map(|list| list.children("member")).filter_map(&select));
-            match fields().find(|field| field.name() == "Marker") {
-                Some(marker) => from = format!("&Marker={}", encode(marker.text())),
-                None => return Ok(selected),
-            }
+async fn list_members(
+    service: &Service,
+    action: &'static str,
+    parameters: &str,
+    select: impl Fn(&Element) -> Option<String>,
+) -> Result<Vec<String>> {
+    let (mut selected, mut from) = (Vec::new(), String::new());
+    loop {
+        let call = Call::of_iam(format!("Action={action}&Version=2010-05-08{parameters}{from}"))?;
+        let response = document(service.pool.request(&call).await?.body(), &format!("{action}Response"), action)?;
+        let fields = || response.all_children().iter().flat_map(Element::all_children);
+        selected.extend(fields().flat_map(|list| list.children("member")).filter_map(&select));
+        match fields().find(|field| field.name() == "Marker") {
+            Some(marker) => from = format!("&Marker={}", encode(marker.text())),
+            None => return Ok(selected),
         }
     }
 }

@@ -57,7 +57,7 @@ impl Shell {
         };
         let alias = Alias { url, keys, region, ..Alias::default() };
         self.check_alias(&alias).await?;
-        self.keep_alias(&name, &alias)
+        keep_alias(self, &name, &alias)
     }
 
     /// Fails unless the service of `alias` accepts its credentials.
@@ -80,7 +80,7 @@ impl Shell {
     /// Fails like [`Shell::check_login_alias`], or if the alias file cannot be written.
     pub(crate) fn keep_login(&self, name: &str, url: String, region: String, keys: Keys) -> Result<()> {
         self.check_login_alias(name)?;
-        self.keep_alias(name, &Alias { url, keys: Some(keys), region: Some(region), ..Alias::default() })
+        keep_alias(self, name, &Alias { url, keys: Some(keys), region: Some(region), ..Alias::default() })
     }
 
     /// Checks that a login can be saved as the alias `name`.
@@ -100,14 +100,6 @@ impl Shell {
         }
     }
 
-    fn keep_alias(&self, name: &str, alias: &Alias) -> Result<()> {
-        let file = self.services.alias_file();
-        let mut aliases = file.read()?;
-        aliases.insert(name.to_owned(), alias.clone());
-        file.write(&self.env, aliases)?;
-        self.report_alias(name, alias, &file.path.to_string_lossy())
-    }
-
     /// Prints all aliases and the source of each.
     ///
     /// # Errors
@@ -115,7 +107,7 @@ impl Shell {
     /// Fails if an alias file is unreadable or invalid.
     pub(crate) fn list_aliases(&self) -> Result<()> {
         let aliases = self.services.aliases()?;
-        aliases.iter().try_for_each(|(name, (alias, source))| self.report_alias(name, alias, source))
+        aliases.iter().try_for_each(|(name, (alias, source))| report_alias(self, name, alias, source))
     }
 
     /// Removes an alias from Stonecrop's alias file.
@@ -133,16 +125,24 @@ impl Shell {
         let entry = Entry { status: "success", alias: name, url: &alias.url, access_key: "", source: "" };
         self.output.report(&entry, || format!("removed {}", printable(name)))
     }
+}
 
-    fn report_alias(&self, name: &str, alias: &Alias, source: &str) -> Result<()> {
-        let access_key = alias.keys.as_ref().map_or("", |keys| &keys.access_key);
-        let entry = Entry { status: "success", alias: name, url: &alias.url, access_key, source };
-        self.output.report(&entry, || {
-            let who = if access_key.is_empty() { "without credentials" } else { access_key };
-            let text = format!("{name:<12} {}  {who}  ({source})", alias.url);
-            printable(&text).into_owned()
-        })
-    }
+fn keep_alias(shell: &Shell, name: &str, alias: &Alias) -> Result<()> {
+    let file = shell.services.alias_file();
+    let mut aliases = file.read()?;
+    aliases.insert(name.to_owned(), alias.clone());
+    file.write(&shell.env, aliases)?;
+    report_alias(shell, name, alias, &file.path.to_string_lossy())
+}
+
+fn report_alias(shell: &Shell, name: &str, alias: &Alias, source: &str) -> Result<()> {
+    let access_key = alias.keys.as_ref().map_or("", |keys| &keys.access_key);
+    let entry = Entry { status: "success", alias: name, url: &alias.url, access_key, source };
+    shell.output.report(&entry, || {
+        let who = if access_key.is_empty() { "without credentials" } else { access_key };
+        let text = format!("{name:<12} {}  {who}  ({source})", alias.url);
+        printable(&text).into_owned()
+    })
 }
 
 /// Prompts for a value on the terminal, or reads the next line of standard input.

@@ -50,7 +50,7 @@ impl Shell {
     ///
     /// Fails if a name is invalid, a request fails, or an existing bucket lacks the requested object lock.
     pub(crate) async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
-        for target in self.whole_buckets(targets)? {
+        for target in whole_buckets(self, targets)? {
             self.make_bucket(&target, options).await?;
         }
         Ok(())
@@ -103,7 +103,7 @@ impl Shell {
         mode: Mode,
         consent: Consent,
     ) -> Result<()> {
-        for target in self.whole_buckets(targets)? {
+        for target in whole_buckets(self, targets)? {
             // Deleting a snapshot needs confirmation, because unlike a bucket it is deleted even if it contains
             // objects.
             let is_snapshot = target.bucket.contains("--at-");
@@ -115,7 +115,7 @@ impl Shell {
             }
             let is_removed = remains == Remains::Delete && mode == Mode::Act && remove_if_empty(&target).await?;
             if remains == Remains::Delete && !is_removed {
-                self.empty_bucket(&target, mode).await?;
+                empty_bucket(self, &target, mode).await?;
             }
             if mode == Mode::Act && !is_removed {
                 target.service.delete_bucket(&target.bucket).await.map_err(target.error())?;
@@ -128,72 +128,72 @@ impl Shell {
         }
         Ok(())
     }
+}
 
-    /// Deletes all object versions in a bucket. Fails if any remains.
-    async fn empty_bucket(&self, bucket: &Remote, mode: Mode) -> Result<()> {
-        self.refuse_locked_versions(bucket).await?;
-        let options = RemoveOptions {
-            is_recursive: true,
-            includes_named_object: false,
-            removal: Removal::AllVersions,
-            is_forced: true,
-            mode,
-            filter: Filter::default(),
-        };
-        let failures = self.failures();
-        let deleted = count(self.remove_all(bucket, &options).await?, "version");
-        if self.failures() == failures {
-            return Ok(());
-        }
-        let message = format!("{deleted} deleted, but the bucket remains because its other versions cannot be deleted");
-        Err(Error::Refused { place: bucket.shown(), message })
+/// Deletes all object versions in a bucket. Fails if any remains.
+async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> {
+    refuse_locked_versions(shell, bucket).await?;
+    let options = RemoveOptions {
+        is_recursive: true,
+        includes_named_object: false,
+        removal: Removal::AllVersions,
+        is_forced: true,
+        mode,
+        filter: Filter::default(),
+    };
+    let failures = shell.failures();
+    let deleted = count(shell.remove_all(bucket, &options).await?, "version");
+    if shell.failures() == failures {
+        return Ok(());
     }
+    let message = format!("{deleted} deleted, but the bucket remains because its other versions cannot be deleted");
+    Err(Error::Refused { place: bucket.shown(), message })
+}
 
-    /// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.
-    async fn refuse_locked_versions(&self, bucket: &Remote) -> Result<()> {
-        // Skip the check without an object lock configuration. A user who may not read that setting cannot read the
-        // locks either.
-        if !matches!(bucket.service.bucket_document(&bucket.bucket, "object-lock").await, Ok(Some(_))) {
-            return Ok(());
-        }
-        let (scope, mut next) = (Scope { prefix: "", is_folded: false }, None);
-        loop {
-            let page = bucket.service.list_versions(&bucket.bucket, scope, next.as_ref()).await;
-            let page = page.map_err(bucket.error())?;
-            for version in page.objects.iter().filter(|version| !version.is_marker()).map(|it| bucket.at_version(it)) {
-                let message = match version.service.is_locked(version.name()).await {
-                    Ok(false) => continue,
-                    Ok(true) => "the version is locked, so nothing was deleted from the bucket".to_owned(),
-                    Err(error) => {
-                        let reason = error.refusal().map_or_else(|| error.to_string(), |refusal| refusal.code);
-                        format!(
-                            "the object lock of the version cannot be read ({reason}): delete the version with `rm \
+/// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.
+async fn refuse_locked_versions(shell: &Shell, bucket: &Remote) -> Result<()> {
+    // Skip the check without an object lock configuration. A user who may not read that setting cannot read the
+    // locks either.
+    if !matches!(bucket.service.bucket_document(&bucket.bucket, "object-lock").await, Ok(Some(_))) {
+        return Ok(());
+    }
+    let (scope, mut next) = (Scope { prefix: "", is_folded: false }, None);
+    loop {
+        let page = bucket.service.list_versions(&bucket.bucket, scope, next.as_ref()).await;
+        let page = page.map_err(bucket.error())?;
+        for version in page.objects.iter().filter(|version| !version.is_marker()).map(|it| bucket.at_version(it)) {
+            let message = match version.service.is_locked(version.name()).await {
+                Ok(false) => continue,
+                Ok(true) => "the version is locked, so nothing was deleted from the bucket".to_owned(),
+                Err(error) => {
+                    let reason = error.refusal().map_or_else(|| error.to_string(), |refusal| refusal.code);
+                    format!(
+                        "the object lock of the version cannot be read ({reason}): delete the version with `rm \
                              --versions` first"
-                        )
-                    }
-                };
-                return Err(Error::Refused { place: version.shown(), message });
-            }
-            next = page.next;
-            if next.is_none() {
-                return Ok(());
-            }
+                    )
+                }
+            };
+            return Err(Error::Refused { place: version.shown(), message });
+        }
+        next = page.next;
+        if next.is_none() {
+            return Ok(());
         }
     }
+}
 
-    /// Parses bucket names. All names are validated before any bucket is changed.
-    fn whole_buckets(&self, targets: &[String]) -> Result<Vec<Remote>> {
-        let parse = |text: &String| {
-            let bucket = Remote::parse(&self.services, text)?.in_bucket()?;
-            let is_whole = bucket.key.trim_matches('/').is_empty();
-            if is_whole {
-                Ok(bucket.at(""))
-            } else {
-                Err(Error::Usage("expected a bucket without a key, as in s3://BUCKET"))
-            }
-        };
-        targets.iter().map(parse).collect()
-    }
+/// Parses bucket names. All names are validated before any bucket is changed.
+fn whole_buckets(shell: &Shell, targets: &[String]) -> Result<Vec<Remote>> {
+    let parse = |text: &String| {
+        let bucket = Remote::parse(&shell.services, text)?.in_bucket()?;
+        let is_whole = bucket.key.trim_matches('/').is_empty();
+        if is_whole {
+            Ok(bucket.at(""))
+        } else {
+            Err(Error::Usage("expected a bucket without a key, as in s3://BUCKET"))
+        }
+    };
+    targets.iter().map(parse).collect()
 }
 
 /// Returns whether the bucket was empty and is removed. Any obstacle other than its objects, such as a shadow or a

@@ -69,7 +69,7 @@ impl Shell {
     pub(crate) async fn list(&self, target: &str, options: ListOptions) -> Result<()> {
         let target = Remote::parse(&self.services, target)?;
         if target.bucket.is_empty() {
-            return self.list_buckets(&target).await;
+            return list_buckets(self, &target).await;
         }
         let scope = Scope { prefix: &target.key, is_folded: !options.is_recursive };
         // Names are shown relative to the last folder, as in `ls`.
@@ -98,17 +98,16 @@ impl Shell {
         // An empty bucket is valid, but a prefix without keys is probably a mistake.
         if is_empty && !target.key.is_empty() { Err(Error::Nothing { name: target.shown() }) } else { Ok(()) }
     }
+}
 
-    async fn list_buckets(&self, target: &Remote) -> Result<()> {
-        for bucket in target.service.buckets().await.map_err(target.error())? {
-            let last_modified = Some(s3_wire::timestamp::iso_8601(bucket.created));
-            let entry =
-                Entry { status: "success", kind: "bucket", key: &bucket.name, last_modified, ..Entry::default() };
-            let text = || format!("{} {:>10}  {}", format_time(bucket.created), "bucket", printable(&bucket.name));
-            self.output.report(&entry, text)?;
-        }
-        Ok(())
+async fn list_buckets(shell: &Shell, target: &Remote) -> Result<()> {
+    for bucket in target.service.buckets().await.map_err(target.error())? {
+        let last_modified = Some(s3_wire::timestamp::iso_8601(bucket.created));
+        let entry = Entry { status: "success", kind: "bucket", key: &bucket.name, last_modified, ..Entry::default() };
+        let text = || format!("{} {:>10}  {}", format_time(bucket.created), "bucket", printable(&bucket.name));
+        shell.output.report(&entry, text)?;
     }
+    Ok(())
 }
 
 /// Formats the modification time, size and name of an object or version.

@@ -87,7 +87,7 @@ impl Shell {
             }
         }
         if places == 0 && !is_folder {
-            self.point_to_folder(&family, &target.as_folder()).await;
+            point_to_folder(self, &family, &target.as_folder()).await;
         }
         for (_, bucket) in family.places.iter().filter(|(kind, _)| matches!(kind, Kind::Bucket | Kind::Fork)) {
             report_replicas(&self.output, bucket).await?;
@@ -103,17 +103,6 @@ impl Shell {
         }
         let summary = json!({ "status": "summary", "places": places });
         self.output.report(&summary, || format!("found in {} in this service", count(places, "place")))
-    }
-
-    /// Prints a hint if the name matches no key but has data as a folder.
-    async fn point_to_folder(&self, family: &Family, folder: &Remote) {
-        let everything = Filter::default();
-        let results = family.search(Selection::Folder(&folder.key, &everything));
-        if results.any(|result| std::future::ready(matches!(result, Ok(Some(_))))).await {
-            let name = folder.shown();
-            self.output
-                .notice(&format!("a folder with this name contains data: run `stonecrop locate {}`", printable(&name)));
-        }
     }
 
     /// Warns if the data of versions that were deleted from `bucket` remains elsewhere. Services without snapshots
@@ -134,6 +123,18 @@ impl Shell {
         } else if let Some(doubt) = doubt.or(family.gaps.first().map(Error::to_string)) {
             self.output.notice(&format!("data may remain in a snapshot or a fork that was not searched: {doubt}"));
         }
+    }
+}
+
+/// Prints a hint if the name matches no key but has data as a folder.
+async fn point_to_folder(shell: &Shell, family: &Family, folder: &Remote) {
+    let everything = Filter::default();
+    let results = family.search(Selection::Folder(&folder.key, &everything));
+    if results.any(|result| std::future::ready(matches!(result, Ok(Some(_))))).await {
+        let name = folder.shown();
+        shell
+            .output
+            .notice(&format!("a folder with this name contains data: run `stonecrop locate {}`", printable(&name)));
     }
 }
 

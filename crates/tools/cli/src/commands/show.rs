@@ -20,20 +20,12 @@ impl Shell {
     /// not match its digest.
     pub(crate) async fn cat(&self, targets: &[String], revision: &Revision, start: Start) -> Result<()> {
         for target in targets {
-            let mut content = self.content(target, revision, start).await?;
+            let mut content = content(self, target, revision, start).await?;
             while let Some(piece) = content.next(self).await? {
                 self.output.write(&piece)?;
             }
         }
         Ok(())
-    }
-
-    async fn content(&self, target: &str, revision: &Revision, start: Start) -> Result<Content> {
-        let place = match self.transfer.allows_local_copies {
-            true => Place::parse(&self.services, target)?,
-            false => Place::Remote(Remote::parse(&self.services, target)?),
-        };
-        Content::open(revision.of(self, &place).await?, start).await
     }
 
     /// Writes the first lines of objects to standard output, and stops each download after them.
@@ -43,7 +35,7 @@ impl Shell {
     /// Fails like [`Shell::cat`].
     pub(crate) async fn head(&self, targets: &[String], line_count: u64, revision: &Revision) -> Result<()> {
         for target in targets {
-            let mut content = self.content(target, revision, Start::BEGINNING).await?;
+            let mut content = content(self, target, revision, Start::BEGINNING).await?;
             let mut left = line_count;
             while 0 < left
                 && let Some(piece) = content.next(self).await?
@@ -82,6 +74,14 @@ impl Shell {
         };
         run.finish().await.map(|()| size)
     }
+}
+
+async fn content(shell: &Shell, target: &str, revision: &Revision, start: Start) -> Result<Content> {
+    let place = match shell.transfer.allows_local_copies {
+        true => Place::parse(&shell.services, target)?,
+        false => Place::Remote(Remote::parse(&shell.services, target)?),
+    };
+    Content::open(revision.of(shell, &place).await?, start).await
 }
 
 /// Returns at most the first `count` lines of `piece`, and the number of newlines in them.

@@ -58,56 +58,56 @@ impl Shell {
         for target in targets {
             let target = Remote::parse(&self.services, target)?.in_bucket()?;
             if target.key.is_empty() {
-                self.stat_bucket(&target).await?;
+                stat_bucket(self, &target).await?;
             } else {
-                self.stat_object(&target, version).await?;
+                stat_object(self, &target, version).await?;
             }
         }
         Ok(())
     }
+}
 
-    async fn stat_object(&self, target: &Remote, version: Option<&str>) -> Result<()> {
-        let name = ObjectName { version, ..target.name() };
-        let found = target.service.head_explained(name).await.map_err(target.error())?;
-        let is_about_object = |name: &str| !OF_CONNECTION.contains(&name) && !name.starts_with("access-control-");
-        let own = found.headers.iter().filter(|(name, _)| is_about_object(name.as_str()));
-        let text = |value: &http::HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
-        let metadata: BTreeMap<String, String> = own.map(|(name, value)| (name.to_string(), text(value))).collect();
-        let shown = target.shown();
-        let facts = ObjectFacts {
-            status: "success",
-            kind: "file",
-            name: &shown,
-            size: found.size,
-            last_modified: s3_wire::timestamp::iso_8601(found.modified),
-            etag: &found.etag,
-            metadata: &metadata,
-        };
-        self.output.report(&facts, || {
-            let size = format!("{} ({} bytes)", size(found.size), found.size);
-            let head = [
-                ("size", size),
-                ("modified", format!("{} UTC", format_time(found.modified))),
-                ("etag", found.etag.clone()),
-            ];
-            let rest = metadata.iter().map(|(name, value)| (name.as_str(), value.clone()));
-            let lines = head.into_iter().chain(rest);
-            let lines = lines.map(|(name, value)| format!("\n  {:<28} {}", printable(name), printable(&value)));
-            format!("{}{}", printable(&shown), lines.collect::<String>())
-        })
-    }
+async fn stat_object(shell: &Shell, target: &Remote, version: Option<&str>) -> Result<()> {
+    let name = ObjectName { version, ..target.name() };
+    let found = target.service.head_explained(name).await.map_err(target.error())?;
+    let is_about_object = |name: &str| !OF_CONNECTION.contains(&name) && !name.starts_with("access-control-");
+    let own = found.headers.iter().filter(|(name, _)| is_about_object(name.as_str()));
+    let text = |value: &http::HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+    let metadata: BTreeMap<String, String> = own.map(|(name, value)| (name.to_string(), text(value))).collect();
+    let shown = target.shown();
+    let facts = ObjectFacts {
+        status: "success",
+        kind: "file",
+        name: &shown,
+        size: found.size,
+        last_modified: s3_wire::timestamp::iso_8601(found.modified),
+        etag: &found.etag,
+        metadata: &metadata,
+    };
+    shell.output.report(&facts, || {
+        let size = format!("{} ({} bytes)", size(found.size), found.size);
+        let head = [
+            ("size", size),
+            ("modified", format!("{} UTC", format_time(found.modified))),
+            ("etag", found.etag.clone()),
+        ];
+        let rest = metadata.iter().map(|(name, value)| (name.as_str(), value.clone()));
+        let lines = head.into_iter().chain(rest);
+        let lines = lines.map(|(name, value)| format!("\n  {:<28} {}", printable(name), printable(&value)));
+        format!("{}{}", printable(&shown), lines.collect::<String>())
+    })
+}
 
-    async fn stat_bucket(&self, target: &Remote) -> Result<()> {
-        let document = target.service.bucket_document(&target.bucket, "versioning").await.map_err(target.error())?;
-        let document = document.and_then(|document| Element::parse(&document, "VersioningConfiguration").ok());
-        let status = document.as_ref().and_then(|document| document.child_text("Status").ok()?);
-        let versioning = match status {
-            Some("Enabled") => "enabled",
-            Some(_) => "suspended",
-            None => "off",
-        };
-        let shown = target.shown();
-        let facts = BucketFacts { status: "success", kind: "bucket", name: &shown, versioning };
-        self.output.report(&facts, || format!("{}\n  {:<28} {versioning}", printable(&shown), "versioning"))
-    }
+async fn stat_bucket(shell: &Shell, target: &Remote) -> Result<()> {
+    let document = target.service.bucket_document(&target.bucket, "versioning").await.map_err(target.error())?;
+    let document = document.and_then(|document| Element::parse(&document, "VersioningConfiguration").ok());
+    let status = document.as_ref().and_then(|document| document.child_text("Status").ok()?);
+    let versioning = match status {
+        Some("Enabled") => "enabled",
+        Some(_) => "suspended",
+        None => "off",
+    };
+    let shown = target.shown();
+    let facts = BucketFacts { status: "success", kind: "bucket", name: &shown, versioning };
+    shell.output.report(&facts, || format!("{}\n  {:<28} {versioning}", printable(&shown), "versioning"))
 }

@@ -42,7 +42,7 @@ impl Shell {
             };
             refuse_nested(self, &entry.place, &twin, options).await?;
             let there = match &twin {
-                Place::Remote(bucket) if is_service(target) => self.open_bucket(&entry.place, bucket, options).await?,
+                Place::Remote(bucket) if is_service(target) => open_bucket(self, &entry.place, bucket, options).await?,
                 _ => self.list_target(&twin),
             };
             let deletes = options.deletes.filter(|_| !is_behind_link(&self.env, target, &entry.name));
@@ -51,21 +51,21 @@ impl Shell {
         }
         Ok(())
     }
+}
 
-    /// Lists the bucket `target`, or creates it and returns `None`.
-    async fn open_bucket(&self, source: &Place, target: &Remote, options: &SyncOptions) -> Result<Option<Leaves>> {
-        if target.service.has_bucket(&target.bucket).await.map_err(target.error())? {
-            return Ok(Some(Leaves::of(&self.env, &Place::Remote(target.clone()))));
-        }
-        match source {
-            _ if options.mode == Mode::DryRun => {}
-            Place::Remote(source) if self.transfer.preserves && source.key.is_empty() => {
-                create_like(source, target).await?;
-            }
-            _ => target.service.create_bucket(&target.bucket, HeaderMap::new()).await.map_err(target.error())?,
-        }
-        Ok(None)
+/// Lists the bucket `target`, or creates it and returns `None`.
+async fn open_bucket(shell: &Shell, source: &Place, target: &Remote, options: &SyncOptions) -> Result<Option<Leaves>> {
+    if target.service.has_bucket(&target.bucket).await.map_err(target.error())? {
+        return Ok(Some(Leaves::of(&shell.env, &Place::Remote(target.clone()))));
     }
+    match source {
+        _ if options.mode == Mode::DryRun => {}
+        Place::Remote(source) if shell.transfer.preserves && source.key.is_empty() => {
+            create_like(source, target).await?;
+        }
+        _ => target.service.create_bucket(&target.bucket, HeaderMap::new()).await.map_err(target.error())?,
+    }
+    Ok(None)
 }
 
 /// Creates the bucket `target` with the object lock configuration and the policy of `source`.

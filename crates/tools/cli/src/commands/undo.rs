@@ -74,7 +74,7 @@ impl Shell {
             let page = start.service.list_versions(&start.bucket, scope, next.as_ref()).await.map_err(start.error())?;
             for object in page.objects {
                 if versions.first().is_some_and(|first| first.key != object.key) {
-                    self.undo_one(&start, &std::mem::take(&mut versions), options).await?;
+                    undo_one(self, &start, &std::mem::take(&mut versions), options).await?;
                 }
                 if options.is_recursive || object.key == start.key {
                     versions.push(object);
@@ -88,46 +88,46 @@ impl Shell {
         if versions.is_empty() && !options.is_recursive {
             return Err(Error::Nothing { name: start.shown() });
         }
-        self.undo_one(&start, &versions, options).await
+        undo_one(self, &start, &versions, options).await
     }
+}
 
-    /// Undoes the last changes of one object. `versions` is sorted newest first.
-    async fn undo_one(&self, bucket: &Remote, versions: &[Object], options: UndoOptions) -> Result<()> {
-        let Some(newest) = versions.first() else { return Ok(()) };
-        let target = bucket.at(&newest.key);
-        let remedy = remedy(versions, options.steps);
-        if options.mode == Mode::Act {
-            match &remedy {
-                Remedy::Nothing => {}
-                Remedy::Delete => target.service.delete(target.name()).await.map_err(target.error())?,
-                Remedy::Unmark(markers) => {
-                    for marker in markers {
-                        let name = ObjectName { version: Some(marker), ..target.name() };
-                        target.service.delete(name).await.map_err(target.error())?;
-                    }
-                }
-                Remedy::Copy(object) => {
-                    let name = ObjectName { version: Some(version(object).0), ..target.name() };
-                    let mover = Mover::new(&self.env, Progress::default().into(), std::path::PathBuf::new());
-                    mover.copy_within(name, &target).await?;
+/// Undoes the last changes of one object. `versions` is sorted newest first.
+async fn undo_one(shell: &Shell, bucket: &Remote, versions: &[Object], options: UndoOptions) -> Result<()> {
+    let Some(newest) = versions.first() else { return Ok(()) };
+    let target = bucket.at(&newest.key);
+    let remedy = remedy(versions, options.steps);
+    if options.mode == Mode::Act {
+        match &remedy {
+            Remedy::Nothing => {}
+            Remedy::Delete => target.service.delete(target.name()).await.map_err(target.error())?,
+            Remedy::Unmark(markers) => {
+                for marker in markers {
+                    let name = ObjectName { version: Some(marker), ..target.name() };
+                    target.service.delete(name).await.map_err(target.error())?;
                 }
             }
+            Remedy::Copy(object) => {
+                let name = ObjectName { version: Some(version(object).0), ..target.name() };
+                let mover = Mover::new(&shell.env, Progress::default().into(), std::path::PathBuf::new());
+                mover.copy_within(name, &target).await?;
+            }
         }
-        let (action, version_id, text) = match remedy {
-            Remedy::Nothing => return Ok(()),
-            Remedy::Delete => ("delete", None, "deleted, because it did not exist before".to_owned()),
-            Remedy::Unmark(_) => ("restore", None, "undeleted".to_owned()),
-            Remedy::Copy(object) => (
-                "restore",
-                Some(version(object).0),
-                format!("restored to the version from {}", format_time(object.modified)),
-            ),
-        };
-        let status = if options.mode == Mode::Act { "success" } else { "would" };
-        let event = Event { status, action, key: &newest.key, version_id };
-        let would = if options.mode == Mode::Act { "" } else { "would be " };
-        self.output.report(&event, || format!("{}: {would}{text}", printable(&target.shown())))
     }
+    let (action, version_id, text) = match remedy {
+        Remedy::Nothing => return Ok(()),
+        Remedy::Delete => ("delete", None, "deleted, because it did not exist before".to_owned()),
+        Remedy::Unmark(_) => ("restore", None, "undeleted".to_owned()),
+        Remedy::Copy(object) => (
+            "restore",
+            Some(version(object).0),
+            format!("restored to the version from {}", format_time(object.modified)),
+        ),
+    };
+    let status = if options.mode == Mode::Act { "success" } else { "would" };
+    let event = Event { status, action, key: &newest.key, version_id };
+    let would = if options.mode == Mode::Act { "" } else { "would be " };
+    shell.output.report(&event, || format!("{}: {would}{text}", printable(&target.shown())))
 }
 
 /// Returns the version ID, and whether the version is a delete marker.

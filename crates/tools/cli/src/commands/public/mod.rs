@@ -53,7 +53,7 @@ impl Shell {
     /// Fails if the name is invalid or a request fails.
     pub(crate) async fn set_public(&self, target: &str, openness: Openness) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
-        self.report_public(&target, &self.change_public(&target, openness).await?).await
+        report_public(self, &target, &self.change_public(&target, openness).await?).await
     }
 
     /// Sets the anonymous access like [`Shell::set_public`], but returns the new policy instead of printing it.
@@ -90,46 +90,46 @@ impl Shell {
     /// Fails like [`Shell::set_public`].
     pub(crate) async fn public(&self, target: &str) -> Result<()> {
         let target = Remote::parse(&self.services, target)?.in_bucket()?;
-        self.report_public(&target, &policy_of(&target).await?).await
+        report_public(self, &target, &policy_of(&target).await?).await
     }
+}
 
-    async fn report_public(&self, target: &Remote, policy: &Value) -> Result<()> {
-        let is_public = closing::is_public(target).await?.unwrap_or_else(|| {
-            self.output.notice("only the bucket policy is shown: GetBucketPolicyStatus is not available to this user");
-            false
-        });
-        let permissions = if is_public { closing::public_permissions(target).await? } else { Vec::new() };
-        let by_acl = Vec::from_iter(permissions.iter().map(|permission| format!("acl:{permission}")));
-        let arn = format!("arn:aws:s3:::{}", target.bucket);
-        let for_anybody = statements(policy).filter(|statement| is_for_anybody(statement));
-        let granted = |it| (named(it, "Action", "NotAction"), named(it, "Resource", "NotResource"));
-        let mut grants = Vec::from_iter(for_anybody.map(granted));
-        let block = closing::Block::of(target).await?;
-        if block.restricts_policy && !grants.is_empty() {
-            self.output.notice("RestrictPublicBuckets is set: a public policy grants no access to anonymous users");
-        }
-        if block.admits_acls {
-            self.output.notice(
-                "objects with a public ACL are not shown; set `none` on the whole bucket to disable public ACLs",
-            );
-        }
-        if !by_acl.is_empty() {
-            grants.push((by_acl, vec![arn]));
-        } else if is_public && grants.is_empty() {
-            grants.push((vec!["unknown actions".to_owned()], vec![arn]));
-        }
-        let is_private = grants.is_empty();
-        for (actions, resources) in grants {
-            let text = format!("anonymous: {} on {}", actions.join(", "), resources.join(", "));
-            let grant = Grant { status: "success", bucket: &target.bucket, actions, resources };
-            self.output.report(&grant, || printable(&text).into_owned())?;
-        }
-        if is_private {
-            let grant = Grant { status: "success", bucket: &target.bucket, actions: Vec::new(), resources: Vec::new() };
-            self.output.report(&grant, || format!("{}{} is private", target.start, target.bucket))?;
-        }
-        Ok(())
+async fn report_public(shell: &Shell, target: &Remote, policy: &Value) -> Result<()> {
+    let is_public = closing::is_public(target).await?.unwrap_or_else(|| {
+        shell.output.notice("only the bucket policy is shown: GetBucketPolicyStatus is not available to this user");
+        false
+    });
+    let permissions = if is_public { closing::public_permissions(target).await? } else { Vec::new() };
+    let by_acl = Vec::from_iter(permissions.iter().map(|permission| format!("acl:{permission}")));
+    let arn = format!("arn:aws:s3:::{}", target.bucket);
+    let for_anybody = statements(policy).filter(|statement| is_for_anybody(statement));
+    let granted = |it| (named(it, "Action", "NotAction"), named(it, "Resource", "NotResource"));
+    let mut grants = Vec::from_iter(for_anybody.map(granted));
+    let block = closing::Block::of(target).await?;
+    if block.restricts_policy && !grants.is_empty() {
+        shell.output.notice("RestrictPublicBuckets is set: a public policy grants no access to anonymous users");
     }
+    if block.admits_acls {
+        shell
+            .output
+            .notice("objects with a public ACL are not shown; set `none` on the whole bucket to disable public ACLs");
+    }
+    if !by_acl.is_empty() {
+        grants.push((by_acl, vec![arn]));
+    } else if is_public && grants.is_empty() {
+        grants.push((vec!["unknown actions".to_owned()], vec![arn]));
+    }
+    let is_private = grants.is_empty();
+    for (actions, resources) in grants {
+        let text = format!("anonymous: {} on {}", actions.join(", "), resources.join(", "));
+        let grant = Grant { status: "success", bucket: &target.bucket, actions, resources };
+        shell.output.report(&grant, || printable(&text).into_owned())?;
+    }
+    if is_private {
+        let grant = Grant { status: "success", bucket: &target.bucket, actions: Vec::new(), resources: Vec::new() };
+        shell.output.report(&grant, || format!("{}{} is private", target.start, target.bucket))?;
+    }
+    Ok(())
 }
 
 /// Returns the bucket policy with an array of statements, which is empty if the bucket has no policy.
