@@ -226,6 +226,10 @@ fn combine<'a>(
     let owns = query.principal.canonical_id() == Some(responsible(query, resource));
     let limits = check_limits(query, identity);
     match (own, offered) {
+        // Unlike a bucket policy, a trust policy must allow the request within its own account too.
+        (Ok(_), None) if query.action.name().starts_with("sts:") => {
+            Decision::Denied(Denied::Unmentioned(PolicySource::Resource))
+        }
         (Ok(allowed), _) if owns || began(query, resource) => Decision::Allowed(allowed),
         // Cross-account access: the resource's owner allows it, and the caller's account has delegated it.
         (Ok(_), Some((_, allowed))) => Decision::Allowed(allowed),

@@ -420,6 +420,8 @@ fn roles_are_taken_by_whom_their_policy_trusts() {
     };
     let provider = r#"{"Federated": "login.example.com"}"#;
     assert!(decide(&user(&home), &named(&home, "user/ann"), false));
+    assert!(!decide(&user(&home), &named(&home, "user/bob"), true));
+    assert!(!decide(&user(&home), provider, true));
     assert!(!decide(&user(&home), &named(&home, "root"), false));
     assert!(decide(&user(&home), &named(&home, "root"), true));
     assert!(!decide(&user(&abroad), &named(&abroad, "user/ann"), false));
