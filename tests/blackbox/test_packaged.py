@@ -75,4 +75,4 @@ def test_init_jobs_mean_what_they_mean_to_mc(make_server, mc, tmp_path):
     assert "private" in mc("anonymous get store/assets")
     mc("version enable store/assets")
     assert own.client().get_bucket_versioning(Bucket="assets")["Status"] == "Enabled"
-    assert "--provision" in mc("admin user add store ann secret", code=1)
+    assert "stonecrop server --help" in mc("admin config set store api", code=1)
