@@ -186,7 +186,11 @@ impl Context for ConditionContext<'_> {
         match (key, self.request.operation) {
             (Key::CopySource, _) => Values::of_text(source()),
             (Key::VersionId, Operation::CopyObject | Operation::UploadPartCopy) => {
-                Values::of_text(source().and_then(|source| Some(source.split_once("?versionId=")?.1)))
+                let Some((_, sent)) = source().and_then(|source| source.split_once("?versionId=")) else {
+                    return Values::Missing;
+                };
+                // When the source is authorized, the query has its public ID. The header may have another of its IDs.
+                owned(self.request.query.get("versionId").map(str::to_owned).or_else(|| uri::decode(sent).ok()))
             }
             (Key::Delimiter, Operation::ListBuckets) if self.prefix.is_some() => Values::of_text(Some("/")),
             // MinIO rounds the period up.
