@@ -14,6 +14,7 @@ from minio_exports import archive, iam, policy, secret, statement
 from minio_policies.store import Store
 from old_store import MINIO
 from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, s3_client
+from support.gateway import Gateway, refusal
 from support.other_store import other_store
 
 EVERYTHING = statement("Allow", "s3:*")
@@ -207,3 +208,29 @@ def test_copies_without_a_usable_digest_are_counted(old, new, old_bucket):
     with other_store(old) as proxy:
         words = ["import", f"http://127.0.0.1:{proxy.server_port}/{old_bucket}", "--opaque-etags", "--json"]
         assert json.loads(run(new, *words).splitlines()[-1])["unverified"] == 1
+
+
+def test_a_bucket_that_cannot_be_listed_does_not_stop_the_others(old, new, old_bucket):
+    old.client().create_bucket(Bucket="denied")
+    old.client().put_object(Bucket=old_bucket, Key="key")
+    with Gateway(old) as source:
+        source.rule = lambda it: refusal(403, "AccessDenied") if it.path.startswith("/denied?") and "encoding-type" in it.path else None
+        rows, summary = imported(new, source, "--bucket", "denied", "--bucket", old_bucket, code=1)
+    assert list(rows) == ["s3://denied"] and summary["copied"] == 1
+
+
+def test_a_default_kms_key_that_the_target_lacks_is_reported(old, new, old_bucket, make_server):
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "key"}}
+    old.client().put_bucket_encryption(Bucket=old_bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    assert "KMS key" in imported(new, old, "--bucket", old_bucket, code=1)[0][f"s3://{old_bucket}?encryption"]
+    prepared = make_server(environment={"MINIO_KMS_SECRET_KEY": f"key:{'B' * 42}A="}).start()
+    imported(prepared, old, "--bucket", old_bucket)
+    assert "Uploads" not in prepared.client().list_multipart_uploads(Bucket=old_bucket)
+
+
+def test_the_root_user_is_recognized_in_a_profile(old, new, old_bucket, tmp_path):
+    (tmp_path / "iam.zip").write_bytes(archive(iam({}, {}, {}, {"of-profile": {"parent": ACCESS_KEY}})))
+    (tmp_path / "config").write_text(f"[profile old]\naws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {SECRET_KEY}")
+    source = {"STONECROP_SOURCE_ACCESS_KEY": "", "STONECROP_SOURCE_SECRET_KEY": "", "STONECROP_SOURCE_PROFILE": "old"}
+    run(new, "import", f"{old.endpoint}/{old_bucket}", "--iam", tmp_path / "iam.zip", AWS_CONFIG_FILE=str(tmp_path / "config"), **source)
+    assert is_allowed(client_of(new, "of-profile").head_bucket, Bucket=old_bucket)

@@ -17,6 +17,7 @@ from migration import imported, run, shadow
 from minio_exports import policy, statement
 from old_store import MIB
 from stonecrop import body, wait_until
+from support.gateway import Gateway, refusal
 from support.receiver import Receiver
 from two_sites import add_site, commands
 
@@ -133,6 +134,38 @@ def test_a_denial_of_an_imported_id_covers_the_stores_own_id(new):
         errors += [failure(call, **name, VersionId=version)["Error"] for call in (nobody.get_object, nobody.delete_object)]
         errors.append(failure(nobody.copy_object, **name, CopySource=name | {"VersionId": version})["Error"])
         assert [error["Code"] for error in errors] == ["AccessDenied"] * 4
+
+
+def test_a_denial_in_minios_dialect_covers_every_spelling_of_a_copy_source(new):
+    first, _, second = local_writer(new, "spelled").history()
+    s3, nobody, name = new.client(), new.client(signature_version=UNSIGNED), {"Bucket": "spelled", "Key": "copy"}
+    allow = statement("Allow", "s3:*", "spelled/*", Principal="*")
+    deny = statement("Deny", "s3:GetObject", "spelled/*", Principal="*", Condition={"StringEquals": {"s3:versionid": second}})
+    s3.put_bucket_policy(Bucket="spelled", Policy=json.dumps(policy(allow, deny) | {"Dialect": "MinIO"}))
+    own = s3.list_object_versions(Bucket="spelled", MaxKeys=1)["NextVersionIdMarker"]
+    for version in (second, own, f"%{ord(second[0]):X}{second[1:]}"):
+        assert failure(nobody.copy_object, **name, CopySource=f"spelled/{KEY}?versionId={version}")["Error"]["Code"] == "AccessDenied"
+    nobody.copy_object(**name, CopySource=f"spelled/{KEY}?versionId={first}")
+
+
+def test_the_client_copies_a_version_whose_id_needs_escaping(new):
+    version = local_writer(new, "escaped").write(b"text", version="a%41&b+c")
+    run(new, "cp", "--version-id", version, f"s3://escaped/{KEY}", "s3://escaped/copy")
+    assert list(contents(new.client(), "escaped", "copy").values()) == [b"text"]
+
+
+def test_an_exact_import_loses_no_version_to_a_retried_deletion(old, new, old_bucket):
+    def lose_first_response(request):
+        response = request.forward()
+        return refusal(502, "BadGateway") if request.command == "DELETE" and len(target.requests("DELETE")) == 1 else response
+
+    history = Writer(old, old_bucket).history([b"first", b"second"])
+    imported(new, old, "--bucket", old_bucket)
+    new.client().delete_object(Bucket=old_bucket, Key=KEY, VersionId=next(iter(history)))
+    with Gateway(new) as target:
+        target.rule = lose_first_response
+        run(new, "import", f"{old.endpoint}/{old_bucket}", "--exact", AWS_ENDPOINT_URL=target.endpoint)
+    assert contents(new.client(), old_bucket) == history
 
 
 def test_a_shadow_finds_ids_that_it_has_not_copied_yet(old, new, old_bucket):

@@ -130,6 +130,11 @@ impl Endpoint {
         self.provided.as_ref().map_or_else(|| self.credentials.clone(), |cache| cache.current())
     }
 
+    /// Returns the access key that signs the next request. A provider's key is known only after the first request.
+    pub fn access_key(&self) -> Option<String> {
+        self.current_credentials().map(|credentials| credentials.access_key_id().to_owned())
+    }
+
     /// Obtains new credentials if there is a provider and a refresh is due.
     pub(crate) async fn refresh_credentials(&self, env: &Env) -> Result<()> {
         let Some(cache) = &self.provided else { return Ok(()) };

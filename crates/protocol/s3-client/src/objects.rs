@@ -10,7 +10,7 @@ use http::{HeaderMap, Method, Response, StatusCode};
 use md5::{Digest, Md5};
 use s3_wire::replica::SNOWBALL_EXTRACT;
 use s3_wire::timestamp;
-use s3_wire::uri::encode_path;
+use s3_wire::uri::{encode, encode_path};
 use s3_wire::xml::Writer;
 
 use crate::checksum::Checksum;
@@ -309,7 +309,7 @@ pub(crate) fn etag_of(response: &Response<Bytes>) -> String {
 
 /// Formats the value of the `x-amz-copy-source` header.
 pub(crate) fn copy_source(ObjectName { bucket, key, version }: ObjectName<'_>) -> String {
-    let version = version.map_or(String::new(), |version| format!("?versionId={version}"));
+    let version = version.map_or(String::new(), |version| format!("?versionId={}", encode(version)));
     format!("/{bucket}/{}{version}", encode_path(key))
 }
 

@@ -40,7 +40,7 @@ pub(super) struct Exports {
 
 impl Exports {
     /// Reads the MinIO export files that the user gave, and fetches the other exports if the source is MinIO.
-    pub(super) async fn gather(import: &Import, caller: Option<&str>) -> Result<Self> {
+    pub(super) async fn gather(import: &Import) -> Result<Self> {
         let Import { shell, options, source, .. } = import;
         let bucket = options.buckets.first().map(String::as_str);
         let is_minio = source.service.is_minio(bucket).await.map_err(|error| match bucket {
@@ -60,8 +60,9 @@ impl Exports {
             None if is_minio => import.fetch("export-bucket-metadata", "quotas").await?,
             None => None,
         };
+        let caller = source.service.endpoint().access_key();
         let identities =
-            iam.map(|iam| Identities::read(&iam, caller)).transpose().map_err(unusable("the IAM export"))?;
+            iam.map(|iam| Identities::read(&iam, caller.as_deref())).transpose().map_err(unusable("the IAM export"))?;
         let admin = shell.services.admin(options.admin_url.as_deref())?.map(|admin| Service::new(&shell.env, admin));
         Ok(Self {
             is_minio: is_minio || identities.is_some() || buckets.is_some(),

@@ -5,6 +5,7 @@
 //! listings omit. `settings` copies bucket configurations, and `minio` imports the data that only MinIO's exports
 //! contain. Each remaining difference is a row of the `report`.
 
+mod default_key;
 mod minio;
 mod objects;
 mod plan;
@@ -82,7 +83,6 @@ impl Shell {
     pub(crate) async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
         let MigrationSource { url, bucket, keys, region, addressing, profile } = self.migration_source(from)?;
         options.buckets.extend(bucket);
-        let caller = keys.as_ref().map(|keys| keys.access_key.clone());
         let service = Service::new(
             &self.env,
             self.services.endpoint(&Alias { url: url.clone(), keys, region, addressing, profile })?,
@@ -99,7 +99,7 @@ impl Shell {
         let report = Report::new(self, progress);
         let refused = Mutex::default();
         let import = Arc::new(Import { shell: self.clone(), options, source, target, mover, report, refused });
-        let done = import.run(caller.as_deref()).await;
+        let done = import.run().await;
         bar.inspect(|bar| bar.abort());
         drop(self.output.clear_bar());
         done.and_then(|()| import.report.finish(&import.options))
@@ -107,8 +107,8 @@ impl Shell {
 }
 
 impl Import {
-    async fn run(self: &Arc<Self>, caller: Option<&str>) -> Result<()> {
-        let exports = Exports::gather(self, caller).await?;
+    async fn run(self: &Arc<Self>) -> Result<()> {
+        let exports = Exports::gather(self).await?;
         let pairs = self.prepare(&exports).await?;
         self.report_extra_buckets(&pairs).await?;
         self.import_identities(&exports).await?;
@@ -119,12 +119,13 @@ impl Import {
         let copied = if self.options.with_objects { &pairs[..] } else { &[] };
         if self.acts() {
             self.walk_all(copied, Pass::Copy).await?;
-            if self.report.was_overtaken.swap(false, Relaxed) {
+            if self.report.needs_another_pass.swap(false, Relaxed) {
                 self.walk_all(copied, Pass::Copy).await?;
             }
         }
         self.walk_all(copied, Pass::Compare).await?;
-        for pair in &pairs {
+        let refused = self.refused.lock().clone();
+        for pair in pairs.iter().filter(|pair| !refused.contains(&pair.target.bucket)) {
             self.import_settings(pair, &exports, Stage::AfterObjects).await?;
             self.import_quota(pair, &exports).await?;
         }
@@ -144,8 +145,7 @@ impl Import {
         }
     }
 
-    /// Creates the import's target buckets, with the settings that determine how objects are stored. One of
-    /// several buckets that a store refuses is reported and skipped.
+    /// Creates the import's target buckets, with the settings that determine how objects are stored.
     async fn prepare(&self, exports: &Exports) -> Result<Vec<Arc<Pair>>> {
         let mut names = self.options.buckets.clone();
         if names.is_empty() {
@@ -156,25 +156,30 @@ impl Import {
         names.dedup();
         let mut pairs = Vec::new();
         for name in names {
-            let reason = match self.prepare_bucket(&name, exports).await {
-                Ok(pair) => {
-                    pairs.push(Arc::new(pair));
-                    continue;
-                }
-                Err(error) if self.options.buckets.len() == 1 => return Err(error),
-                Err(Error::Refused { message, .. }) => message,
-                Err(Error::Service { place, source }) if let Some(message) = refusal_of_bucket(&source) => {
-                    self.check_credentials().await?;
-                    format!("{place} returned an error: {message}")
-                }
-                Err(error) => return Err(error),
-            };
-            if self.refused.lock().insert(name.clone()) {
-                let subject = self.target.with_bucket(&name).shown();
-                self.report.row(Kind::Missing, &subject, &format!("the bucket is not imported: {reason}"))?;
+            match self.prepare_bucket(&name, exports).await {
+                Ok(pair) => pairs.push(Arc::new(pair)),
+                Err(error) => self.skip_bucket(&name, error).await?,
             }
         }
         Ok(pairs)
+    }
+
+    /// Reports a store's refusal of one of several buckets as a difference. Returns any other error.
+    async fn skip_bucket(&self, name: &str, error: Error) -> Result<()> {
+        let reason = match error {
+            error if self.options.buckets.len() == 1 => return Err(error),
+            Error::Refused { message, .. } => message,
+            Error::Service { place, source } if let Some(message) = refusal_of_bucket(&source) => {
+                self.check_credentials().await?;
+                format!("{place} returned an error: {message}")
+            }
+            error => return Err(error),
+        };
+        if self.refused.lock().insert(name.to_owned()) {
+            let subject = self.target.with_bucket(name).shown();
+            self.report.row(Kind::Missing, &subject, &format!("the bucket is not imported: {reason}"))?;
+        }
+        Ok(())
     }
 
     /// Fails if a store rejects the credentials. The response to a HEAD of a bucket does not tell that from a denial.

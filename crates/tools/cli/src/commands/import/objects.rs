@@ -63,7 +63,9 @@ impl Import {
         let tasks = TaskPool::new(&self.shell.env);
         let walking = async {
             for pair in pairs {
-                self.walk(pair, pass, &tasks).await?;
+                if let Err(error) = self.walk(pair, pass, &tasks).await {
+                    self.skip_bucket(&pair.target.bucket, error).await?;
+                }
             }
             Ok(())
         };
@@ -115,7 +117,9 @@ impl Import {
             Pass::Compare => self.verify(&pair, &plan).await,
         };
         match done {
-            Err(error) if pass == Pass::Copy && is_overtaken(&error) => self.report.was_overtaken.store(true, Relaxed),
+            Err(error) if pass == Pass::Copy && is_overtaken(&error) => {
+                self.report.needs_another_pass.store(true, Relaxed)
+            }
             Err(error) => self.shell.fail(&error),
             Ok(()) => {}
         }
@@ -134,6 +138,10 @@ impl Import {
         // Deletions come last, so that a failed copy deletes nothing. Without versioning, the copy has already replaced
         // the extra object.
         let deletes = self.options.is_exact && (pair.is_versioned || plan.missing.is_empty());
+        if deletes && plan.has_misplaced_version() {
+            // After the deletion, the ID selects the new copy. A retry after a lost response deletes that one too.
+            self.report.needs_another_pass.store(true, Relaxed);
+        }
         for extra in if deletes { &plan.extra[..] } else { &[] } {
             let (target, etag) = (pair.target.at_version(extra), (!extra.is_marker()).then_some(extra.etag.as_str()));
             target.service.delete_same(target.name(), etag).await.map_err(target.error())?;

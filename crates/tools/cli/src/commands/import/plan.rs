@@ -3,7 +3,7 @@
 //! Version IDs may differ between stores, so a version is identified by its timestamp, ETag and size. Versions can only
 //! be appended after the newest one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use env::UnixMillis;
 use s3_client::Object;
@@ -41,6 +41,13 @@ impl<'a> Plan<'a> {
     /// Returns whether the target lacks versions that can be appended to it without hiding a newer version.
     pub(super) fn can_append(&self) -> bool {
         self.missing.first().is_some_and(|first| self.extra.iter().all(|extra| extra.modified < first.modified))
+    }
+
+    /// Returns whether an extra version has the ID of a version in the source.
+    pub(super) fn has_misplaced_version(&self) -> bool {
+        let extra = BTreeSet::from_iter(self.extra.iter().filter_map(|own| own.version_id()));
+        let theirs = self.same.iter().map(|(theirs, _)| *theirs).chain(self.missing);
+        theirs.filter_map(Object::version_id).any(|id| extra.contains(id))
     }
 
     /// Returns the number of matching versions whose IDs differ.

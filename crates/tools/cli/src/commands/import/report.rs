@@ -38,8 +38,8 @@ pub(super) struct Report {
     pub(super) changed_ids: AtomicU64,
     /// The number of identities that the source and the target both have at the end of the import.
     pub(super) identities: AtomicU64,
-    /// Whether a key has changed while it was copied.
-    pub(super) was_overtaken: AtomicBool,
+    /// Whether a key has changed while it was copied, or may have lost a copied version.
+    pub(super) needs_another_pass: AtomicBool,
 }
 
 #[derive(Serialize)]
@@ -68,9 +68,9 @@ struct Summary {
 
 impl Report {
     pub(super) fn new(shell: &Shell, progress: Arc<Progress>) -> Self {
-        let (rows, copied, deleted, same, changed_ids, identities, was_overtaken) = Default::default();
+        let (rows, copied, deleted, same, changed_ids, identities, needs_another_pass) = Default::default();
         let (shell, begun) = (shell.clone(), shell.env.clock.monotonic());
-        Self { shell, progress, begun, rows, copied, deleted, same, changed_ids, identities, was_overtaken }
+        Self { shell, progress, begun, rows, copied, deleted, same, changed_ids, identities, needs_another_pass }
     }
 
     /// Adds a row to the import's table of differences.

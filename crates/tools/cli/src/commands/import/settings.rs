@@ -8,10 +8,10 @@ use http::HeaderMap;
 use s3_wire::xml::Element;
 use serde_json::Value;
 
-use super::Import;
 use super::minio::Exports;
 use super::objects::Pair;
 use super::report::Kind;
+use super::{Import, default_key};
 use crate::commands::minio_export::{self, complete_denials, with_minio_dialect};
 use crate::{Error, Result};
 
@@ -125,6 +125,9 @@ impl Import {
             let difference = match self.import_setting(pair, exports, setting).await {
                 Err(Error::Service { place, source }) if let Some(refusal) = source.refusal() => {
                     Some((Kind::Missing, format!("{place} returned an error: {}", refusal.message)))
+                }
+                Ok(None) if is_late && self.acts() && setting.name == "encryption" => {
+                    default_key::failure(&pair.target).await.map(|detail| (Kind::Differs, detail))
                 }
                 difference => difference?,
             };
