@@ -139,7 +139,6 @@ async fn assume_own_identity(call: &Call<'_>, document: &mut Writer) -> Result<(
     let longest = if is_whole_root { ROOT_SECONDS_MAX } else { USER_SECONDS_MAX };
     let seconds = check_duration(asked, MINIO_SECONDS_MAX)?.min(longest);
     let request = SessionRequest {
-        ends_by: known.expires(),
         ends_with_key: true,
         policy,
         policy_arns,

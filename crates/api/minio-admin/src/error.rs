@@ -89,7 +89,7 @@ impl From<ErrorCode> for Error {
 
 impl From<iam::Error> for Error {
     fn from(error: iam::Error) -> Self {
-        let is_secret = error == iam::Error::BadSecretKey;
+        let is_secret = error != iam::Error::BadAccessKey;
         let code = if is_secret { "XMinioAdminInvalidSecretKey" } else { "XMinioAdminInvalidAccessKey" };
         Self::bad_request(code, format!("The {error}."))
     }

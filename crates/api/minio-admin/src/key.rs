@@ -37,10 +37,10 @@ struct Attributes {
 impl Attributes {
     fn into_change(self) -> Result<KeyChange> {
         Ok(KeyChange {
-            secret_key: self.secret_key.as_deref().map(SecretKey::parse).transpose()?,
+            secret_key: self.secret_key.as_deref().map(SecretKey::parse_passphrase).transpose()?,
             active: self.status.as_deref().map(parse_status).transpose()?.map(|status| status.is_enabled()),
             expires: self.expiration.as_deref().map(parse_expiration).transpose()?,
-            policy: self.policy.as_ref().map(parse_policy).transpose()?,
+            policy: self.policy.as_ref().map(parse_policy),
             name: self.name.map(Some),
             description: self.description.or(self.comment).map(Some),
         })
@@ -78,7 +78,10 @@ pub(crate) async fn update(call: &Call<'_>) -> Result<Reply> {
     if attributes.target_user.is_some() || attributes.access_key.is_some() {
         return Err(Error::invalid("The owner and the ID of an access key cannot be changed."));
     }
-    let change = attributes.into_change()?;
+    // MinIO reads these documents as no policy only in an update.
+    let blanks = [json!({ "Statement": [] }), json!({ "Version": "", "Statement": [] })];
+    let policy = attributes.policy.map(|policy| if blanks.contains(&policy) { json!({}) } else { policy });
+    let change = Attributes { policy, ..attributes }.into_change()?;
     call.permit_lifetime(action, Grant::Explicit, lifetime(call, &change))?;
     call.api.directory.users().update_access_key(holder(&key), key.id, change).await?;
     Ok(Reply::NoContent)
@@ -126,10 +129,10 @@ fn parse_expiration(text: &str) -> Result<Option<UnixMillis>> {
     Ok((parsed.0 != 0).then_some(UnixMillis(parsed.0 - parsed.0 % 1000)))
 }
 
-/// Parses the policy of a key. A document with neither a version nor statements stands for none.
-fn parse_policy(document: &Value) -> Result<Option<PolicyText>> {
-    let text = PolicyText::minio(document.to_string());
-    let mut fields = document.as_object().into_iter().flatten();
-    let has_version = fields.any(|(name, value)| name.eq_ignore_ascii_case("Version") && value != "");
-    Ok((!text.compile()?.is_empty() || has_version).then_some(text))
+/// Parses the policy of a key. A document whose elements are all null or empty strings stands for none. Any other
+/// document without statements allows nothing, so a misspelled `Statement` cannot remove the restriction.
+fn parse_policy(document: &Value) -> Option<PolicyText> {
+    let is_blank =
+        document.as_object().is_some_and(|fields| fields.values().all(|value| value.is_null() || value == ""));
+    (!is_blank).then(|| PolicyText::minio(document.to_string()))
 }

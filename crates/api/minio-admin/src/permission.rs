@@ -43,10 +43,11 @@ impl Call<'_> {
         name.or(self.own_name()).map(str::to_owned).ok_or_else(missing)
     }
 
-    /// Returns the grant for reading the identity of the user `name`.
+    /// Returns the grant for reading the identity of the user `name`. As on MinIO, the implicit grant requires a
+    /// policy. A policy in Amazon's dialect implies nothing.
     pub(crate) fn reading(&self, name: &str) -> Grant {
         let is_own = self.own_name() == Some(name) && !self.request.caller.is_restricted();
-        if is_own { Grant::Implicit } else { Grant::Explicit }
+        if is_own && self.request.caller.has_minio_policy() { Grant::Implicit } else { Grant::Explicit }
     }
 
     /// Returns the grant for changing the keys of the user `name`. Only a permanent primary key has the implicit
@@ -54,7 +55,16 @@ impl Call<'_> {
     pub(crate) fn changing(&self, name: &str) -> Grant {
         let caller = self.request.caller;
         let is_primary = caller.credential.access_key.as_str() == name && caller.expires().is_none();
-        if is_primary { self.reading(name) } else { Grant::Explicit }
+        if is_primary && !self.is_limited_by_iam() { self.reading(name) } else { Grant::Explicit }
+    }
+
+    /// Returns whether the caller has a permissions boundary, or a policy that denies it new access keys in IAM.
+    fn is_limited_by_iam(&self) -> bool {
+        let (principal, policies) = (&self.request.caller.principal, self.request.caller.policies.as_identity());
+        let (resource, context) = (Resource::Arn(principal.caller_arn().unwrap_or_default()), self.request.context);
+        let request = AccessRequest { principal, action: Action::CreateAccessKey, resource, context };
+        policies.boundary.is_some()
+            || matches!(evaluate(&request, &policies, None), Decision::Denied(Denied::Explicitly { .. }))
     }
 
     /// Checks that a policy allows `action`.

@@ -69,9 +69,7 @@ pub(crate) async fn in_effect(call: &Call<'_>, name: &str) -> Result<Value> {
 
 /// Returns a stored document with a list wherever the language allows one, as MinIO returns it.
 pub(crate) fn normalized(document: &str) -> Value {
-    // MinIO accepts text after the document, so only the first value is read.
-    let first = serde_json::Deserializer::from_str(document).into_iter().flatten().next();
-    let mut policy: Value = first.unwrap_or_default();
+    let mut policy: Value = serde_json::from_str(document).unwrap_or_default();
     let statements = policy.get_mut("Statement").into_iter().flat_map(as_list);
     for (element, value) in statements.filter_map(Value::as_object_mut).flatten() {
         let lists = match (element.as_str(), value) {

@@ -31,7 +31,7 @@ pub(crate) async fn add(call: &Call<'_>) -> Result<Reply> {
     let name = AccessKey::parse(&name)?;
     let NewUser { secret_key, status } = call.decrypted_body().await?;
     let status = status.as_deref().map_or(Ok(Status::Disabled), parse_status)?;
-    call.identities().put_user(name, SecretKey::parse(&secret_key)?, status).await?;
+    call.identities().put_user(name, SecretKey::parse_passphrase(&secret_key)?, status).await?;
     Ok(Reply::Empty)
 }
 

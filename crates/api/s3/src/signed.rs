@@ -25,7 +25,8 @@ use crate::remote::Remote;
 use crate::trace::TracedRequest;
 
 /// The maximum size of a signed request body on the routes of other services, such as the admin API, in bytes.
-const BODY_SIZE_MAX: usize = 16 * 1024;
+/// An imported MinIO policy of 32 KiB must fit as a JSON string.
+const BODY_SIZE_MAX: usize = 64 * 1024;
 
 /// Requires requests to `routes` to be signed like S3 requests (SigV4, service `s3`). Only the request head is
 /// verified, not the body. The routes must authorize the signer, which is the request extension `Arc<Known>`.

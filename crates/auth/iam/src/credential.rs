@@ -19,7 +19,7 @@ impl AccessKey {
     /// [`Error::BadAccessKey`] for a wrong length, or for a character that would need escaping in a credential scope.
     pub fn parse(text: &str) -> Result<Self> {
         let length_valid = (3..=128).contains(&text.len());
-        let characters_valid = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.@".contains(&byte));
+        let characters_valid = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.@+".contains(&byte));
         if length_valid && characters_valid { Ok(Self(text.to_owned())) } else { Err(Error::BadAccessKey) }
     }
 
@@ -53,6 +53,16 @@ impl SecretKey {
         } else {
             Err(Error::BadSecretKey)
         }
+    }
+
+    /// Validates `text` as the secret of a MinIO user or service account, which may be a passphrase in any script.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::BadPassphrase`].
+    pub fn parse_passphrase(text: &str) -> Result<Self> {
+        let is_valid = (8..=1024).contains(&text.len()) && !text.contains(char::is_control);
+        is_valid.then(|| Self(Zeroizing::new(text.to_owned()))).ok_or(Error::BadPassphrase)
     }
 
     /// Returns the plaintext secret, for deriving signing keys. Do not log it.

@@ -151,7 +151,7 @@ pub(crate) fn add(transaction: &mut Transaction<'_>, holder: &KeyHolder, record:
     };
     check_limit(owner.keys().len(), keys_max, "AccessKeysPerUser")?;
     owner.keys().push(record.clone());
-    check_policy_sizes(owner.keys())?;
+    check_policy_sizes(owner.keys().iter())?;
     owner.save(transaction, holder);
     let user = holder.user.as_deref().map(fold);
     let named = KeyOwner { account: holder.account.clone(), user };
@@ -159,9 +159,27 @@ pub(crate) fn add(transaction: &mut Transaction<'_>, holder: &KeyHolder, record:
     Ok(owner.user())
 }
 
+/// Deletes an expired service account of `holder` if the key `new` needs its ID or its place under [`Quotas::Minio`].
+/// MinIO deletes expired service accounts itself, so its clients do not.
+pub(crate) fn displace_expired(transaction: &mut Transaction<'_>, holder: &KeyHolder, new: &KeyRecord) -> Result<()> {
+    let mut owner = Holder::load(transaction, holder)?;
+    let (primary, keys) = (owner.user(), owner.keys());
+    let is_full = MINIO_KEYS_MAX <= keys.len() || check_policy_sizes(keys.iter().chain([new])).is_err();
+    keys.retain(|key| {
+        let is_expired = key.expires.is_some_and(|expires| expires <= new.created);
+        let is_displaced = is_expired && (is_full || key.id == new.id) && primary.as_ref() != Some(&key.id);
+        if is_displaced {
+            erase(transaction, &key.id);
+        }
+        !is_displaced
+    });
+    owner.save(transaction, holder);
+    Ok(())
+}
+
 /// Checks the total size of the policies of one owner's access keys.
-pub(crate) fn check_policy_sizes(keys: &[KeyRecord]) -> Result<()> {
-    let size = keys.iter().flat_map(|key| &key.policy).map(|policy| policy.document.len()).sum();
+pub(crate) fn check_policy_sizes<'a>(keys: impl Iterator<Item = &'a KeyRecord>) -> Result<()> {
+    let size = keys.flat_map(|key| &key.policy).map(|policy| policy.document.len()).sum();
     check_limit(size, POLICIES_SIZE_MAX, "AccessKeyPolicyBytesPerUser")
 }
 

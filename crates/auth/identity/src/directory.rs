@@ -199,7 +199,7 @@ fn load_key(transaction: &Transaction<'_>, seals: &Seals, access_key: &str) -> s
 fn open_secret(seals: &Seals, key: &KeyRecord) -> Result<SecretKey> {
     let damaged = || Error::Damaged { name: KeyOwner::document_name(&key.id) };
     let opened = access_key::open(seals, key).ok_or_else(damaged)?;
-    SecretKey::parse(&opened).map_err(|_| damaged())
+    SecretKey::parse_passphrase(&opened).map_err(|_| damaged())
 }
 
 /// Loads the owner of a temporary access key from its session token.

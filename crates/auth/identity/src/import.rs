@@ -85,8 +85,7 @@ impl Directory {
             ForeignIdentity::Group(..) => self.documents.random_id("AGPA"),
             ForeignIdentity::User { .. } => self.documents.random_id("AIDA"),
             ForeignIdentity::Key { secret_key, .. } => {
-                let entropy = self.documents.env.entropy.as_ref();
-                access_key::seal(&seals, entropy, &name, secret_key.expose(), created).sealed
+                self.documents.seal_key(&name, secret_key.expose()).await?.sealed
             }
         };
         let change = move |transaction: &mut Transaction<'_>| match compare(transaction, &seals, &name, &identity)? {
@@ -152,7 +151,7 @@ fn policy_arn(transaction: &Transaction<'_>, name: &str) -> Result<String> {
     let root = Account::root();
     let own: Option<PolicyRecord> = transaction.find(root.account_id(), &fold(name))?;
     Ok(builtin(name)
-        .filter(|_| own.is_none())
+        .filter(|_| own.is_none_or(|own| own.name != name))
         .map_or_else(|| arn::of(root.account_id(), "policy", "/", name), managed::arn))
 }
 
@@ -199,10 +198,11 @@ fn compare(
             }
             let is_same = |own: &PolicyText| canonical(own) == canonical(text);
             match transaction.find::<PolicyRecord>(account, folded)? {
-                Some(own) => {
-                    Some(own.name == name && own.versions.get(&own.default).is_some_and(|it| is_same(&it.text)))
+                Some(own) if own.name == name => {
+                    Some(own.versions.get(&own.default).is_some_and(|it| is_same(&it.text)))
                 }
-                None => builtin(name).is_some_and(|builtin| is_same(&builtin.text())).then_some(true),
+                _ if builtin(name).is_some_and(|builtin| is_same(&builtin.text())) => Some(true),
+                in_other_case => in_other_case.map(|_| false),
             }
         }
         ForeignIdentity::Group(policies, status) => {
@@ -221,7 +221,7 @@ fn compare(
         }
         ForeignIdentity::Key { user, secret_key, active, expires, policy, display_name, description } => {
             let is_same = |key: &KeyRecord| {
-                let secret = access_key::open(seals, key).and_then(|secret| SecretKey::parse(&secret).ok());
+                let secret = access_key::open(seals, key).and_then(|secret| SecretKey::parse_passphrase(&secret).ok());
                 key.id == name
                     && (key.active, key.expires) == (*active, *expires)
                     && secret.as_ref() == Some(secret_key)

@@ -10,6 +10,7 @@ use crate::error::{Error, Result};
 use crate::record::{KeyOwner, KeyRecord};
 use crate::transaction::{Quotas, Transaction};
 use crate::user::Users;
+use crate::version;
 
 const NAME_SIZE_MAX: usize = 32;
 const DESCRIPTION_SIZE_MAX: usize = 256;
@@ -62,6 +63,10 @@ impl KeyChange {
 impl Documents {
     /// Builds the record of a new, active access key.
     pub(crate) async fn seal_key(&self, id: &str, secret: &str) -> Result<KeyRecord> {
+        // Older releases cannot use a passphrase.
+        if SecretKey::parse(secret).is_err() {
+            self.view(|transaction| transaction.require_level(version::EXTENDED_LEVEL)).await?;
+        }
         let seals = self.seals().await?;
         Ok(access_key::seal(&seals, self.env.entropy.as_ref(), id, secret, self.now()))
     }
@@ -83,6 +88,9 @@ impl Documents {
         let root_key = self.root_key.clone();
         let change = move |transaction: &mut Transaction<'_>| {
             transaction.quotas = quotas;
+            if matches!(quotas, Quotas::Minio) {
+                access_key::displace_expired(transaction, &holder, &record)?;
+            }
             check_free(transaction, &root_key, &id)?;
             Ok(AccessKeyEntry::of(&record, access_key::add(transaction, &holder, &record)?.as_deref()))
         };
@@ -132,7 +140,7 @@ impl Users<'_> {
                 if let Some(sealed) = &sealed {
                     key.sealed.clone_from(sealed);
                 }
-                access_key::check_policy_sizes(owner.keys())?;
+                access_key::check_policy_sizes(owner.keys().iter())?;
                 owner.save(transaction, &holder);
                 Ok(())
             })

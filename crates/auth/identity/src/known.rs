@@ -73,6 +73,11 @@ impl Known {
         self.policies.session.is_some()
     }
 
+    /// Returns whether a policy of the user, its groups or the role is in MinIO's dialect.
+    pub fn has_minio_policy(&self) -> bool {
+        self.policies.granted.iter().any(|policy| policy.is_minio())
+    }
+
     /// Returns whether the credentials are temporary.
     pub fn is_temporary(&self) -> bool {
         self.temporary

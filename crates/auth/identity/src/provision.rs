@@ -235,7 +235,8 @@ fn other_secret(transaction: &Transaction<'_>, account: &str, prepared: &Prepare
     };
     let user: Option<UserRecord> = transaction.find(account, &fold(user))?;
     let key = user.and_then(|user| user.keys.into_iter().find(|key| key.id == access_key.as_str()));
-    let secret = key.and_then(|key| access_key::open(seals, &key)).and_then(|secret| SecretKey::parse(&secret).ok());
+    let secret =
+        key.and_then(|key| access_key::open(seals, &key)).and_then(|secret| SecretKey::parse_passphrase(&secret).ok());
     let differs = secret.is_some_and(|secret| secret != *secret_key);
     Ok(differs.then(|| format!("{} keeps its secret: specify a new access key to change it", prepared.wanted.title())))
 }

@@ -182,7 +182,9 @@ impl SessionRequest {
         let credential = Box::new(known.credential.clone());
         let has_key_policy = known.is_restricted();
         let subject = SessionSubject::Own { account, user, credential, has_key_policy };
-        Self { ends_by: known.expires.filter(|_| has_key_policy), ..Self::new(subject, duration) }
+        // On MinIO, the holder of a revoked service account has no access left.
+        let ends_with_key = known.has_minio_policy();
+        Self { ends_by: known.expires, ends_with_key, ..Self::new(subject, duration) }
     }
 
     /// Creates a request for a session without tags or session policies.

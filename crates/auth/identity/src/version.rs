@@ -20,11 +20,12 @@ pub(crate) const EXTENDED_LEVEL: FeatureLevel = 7;
 /// Returns the lowest version that can hold `document`.
 pub(crate) fn of(document: &Value) -> u8 {
     let has_attributes = |key: &Value| ["policy", "name", "description"].iter().any(|field| key.get(field).is_some());
+    let has_extended_id = |key: &Value| key["id"].as_str().is_some_and(|id| id.contains('+'));
     let is_minio_builtin =
         |arn: &Value| arn.as_str().and_then(managed::find).is_some_and(|own| !own.dialect.is_amazon());
     let attached = document["grants"]["attached"].as_array().into_iter().flatten();
     let is_extended = document.get("status").is_some()
-        || document["keys"].as_array().into_iter().flatten().any(has_attributes)
+        || document["keys"].as_array().into_iter().flatten().any(|key| has_attributes(key) || has_extended_id(key))
         || document["versions"].as_object().into_iter().flatten().any(|(_, version)| version.get("dialect").is_some())
         || attached.chain([&document["boundary"]]).any(is_minio_builtin);
     if is_extended { EXTENDED } else { BASIC }

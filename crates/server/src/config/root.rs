@@ -15,7 +15,7 @@ use super::{Error, secret};
 pub(super) struct RootSettings {
     /// Set the access key of the root user [default: generated at the first start].
     ///
-    /// Set it together with the secret key. It has 3 to 128 letters, digits or the characters `_-.@`. Configured
+    /// Set it together with the secret key. It has 3 to 128 letters, digits or the characters `_-.@+`. Configured
     /// credentials that differ from the generated ones replace them, and are then required at every start.
     #[arg(long, value_name = "KEY", env = "STONECROP_ACCESS_KEY", hide_env_values = true)]
     access_key: Option<String>,

@@ -31,7 +31,8 @@ pub(crate) async fn import_identity(
         }
         Identity::Key { user, secret_key, active, expires, policy, name: display_name, description } => {
             let policy = policy.map(PolicyText::minio);
-            let secret_key = SecretKey::parse(&secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
+            let secret_key =
+                SecretKey::parse_passphrase(&secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
             ForeignIdentity::Key { user, secret_key, active, expires, policy, display_name, description }
         }
     };

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use iam::{AccessRequest, Action, Policy, Resource, evaluate};
 
-use super::ConditionContext;
+use super::added_actions::creation_actions;
+use super::{ConditionContext, ResourceContext};
 use crate::frontend::Frontend;
 use crate::header::acl;
 use crate::operation::Operation;
@@ -76,6 +77,15 @@ pub(super) fn remove_forbidden_acl(frontend: &Frontend, request: &mut Request) {
     // A caller from another account owns its uploads, and needs no permission for their ACLs.
     let is_foreign = request.caller.principal.canonical_id().is_some_and(|id| id != request.found().owner);
     if has_acl && !is_foreign && frontend.check_object(request, Action::PutObjectAcl, request.key()).is_err() {
+        acl::remove(&mut request.headers);
+    }
+}
+
+/// Like [`remove_forbidden_acl`], for CreateBucket.
+pub(super) fn remove_forbidden_bucket_acl(frontend: &Frontend, request: &mut Request) {
+    let action = Action::PutBucketAcl;
+    let has_acl = governs(request) && creation_actions(request).contains(&action);
+    if has_acl && frontend.decide(request, ResourceContext::default(), action, request.bucket()).is_err() {
         acl::remove(&mut request.headers);
     }
 }

@@ -161,6 +161,7 @@ impl Frontend {
             }
             // CreateBucket is authorized later, because policies may depend on the tags in its body.
             if operation == Operation::CreateBucket {
+                minio::remove_forbidden_bucket_acl(self, request);
                 return Ok(Authorization { may_list: true, charged: false });
             }
             let name = request.target.bucket().unwrap_or("*").to_owned();

@@ -18,7 +18,7 @@ use crate::{grants, holder, key_change, user};
 pub struct User {
     /// The user's name.
     pub name: String,
-    /// The status. A user whose primary key is inactive counts as disabled.
+    /// The status. A user with a primary key and only inactive keys counts as disabled.
     pub status: Status,
     /// The names of the attached policies.
     pub policies: Vec<String>,
@@ -32,9 +32,10 @@ pub struct User {
 
 impl User {
     fn of(record: UserRecord, groups: Vec<String>) -> Self {
-        let is_key_inactive = record.keys.iter().any(|key| key.id == record.name && !key.active);
+        let has_primary = record.keys.iter().any(|key| key.id == record.name);
+        let is_locked_out = has_primary && record.keys.iter().all(|key| !key.active);
         Self {
-            status: if is_key_inactive { Status::Disabled } else { record.status },
+            status: if is_locked_out { Status::Disabled } else { record.status },
             policies: policy_names(&record.grants),
             groups,
             service_accounts: key::service_accounts(&record.keys, Some(&record.name)),
