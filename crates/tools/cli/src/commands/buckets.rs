@@ -132,7 +132,7 @@ impl Shell {
 
 /// Deletes all object versions in a bucket. Fails if any remains.
 async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> {
-    refuse_locked_versions(shell, bucket).await?;
+    refuse_locked_versions(bucket).await?;
     let options = RemoveOptions {
         is_recursive: true,
         includes_named_object: false,
@@ -151,7 +151,7 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> 
 }
 
 /// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.
-async fn refuse_locked_versions(shell: &Shell, bucket: &Remote) -> Result<()> {
+async fn refuse_locked_versions(bucket: &Remote) -> Result<()> {
     // Skip the check without an object lock configuration. A user who may not read that setting cannot read the
     // locks either.
     if !matches!(bucket.service.bucket_document(&bucket.bucket, "object-lock").await, Ok(Some(_))) {
