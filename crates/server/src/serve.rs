@@ -204,7 +204,8 @@ async fn run_node(
         s3::Config { limits: limits.clone(), authorities, cors_origins, ..config.s3.clone() },
     );
     let (store, cluster, region) = (stack.store.clone(), stack.cluster.clone(), config.s3.region.clone());
-    let minio_admin = minio_admin::MinioAdmin::new(env.clone(), directory.clone(), store, cluster, region);
+    let minio_admin = minio_admin::MinioAdmin::new(env.clone(), directory.clone(), store, cluster, region)
+        .with_targets(config.s3.notification_targets.clone());
     let frontend = Arc::new(frontend.observed_by(observers).with_logins(logins.clone()).with_minio_admin(minio_admin));
     warn_of_public_buckets(&config.plan, &frontend).await;
     let missing_keys = MissingKeys::default();

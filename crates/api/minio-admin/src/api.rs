@@ -27,6 +27,8 @@ pub struct MinioAdmin {
     pub(crate) store: Store,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) region: String,
+    /// The notification targets, each as `NAME:kind`.
+    pub(crate) targets: Vec<String>,
     /// The monotonic time at which this node began to serve.
     pub(crate) started: Duration,
     /// Admits one key derivation at a time, because each takes 64 MiB.
@@ -60,7 +62,22 @@ pub enum Reply {
 impl MinioAdmin {
     /// Creates the protocol's server for one node.
     pub fn new(env: Env, directory: Arc<Directory>, store: Store, cluster: Arc<Cluster>, region: String) -> Self {
-        Self { started: env.clock.monotonic(), env, directory, store, cluster, region, derivation: Arc::default() }
+        Self {
+            started: env.clock.monotonic(),
+            env,
+            directory,
+            store,
+            cluster,
+            region,
+            targets: Vec::new(),
+            derivation: Arc::default(),
+        }
+    }
+
+    /// Sets the notification targets that `info` lists, each as `NAME:kind`.
+    #[must_use]
+    pub fn with_targets(self, targets: Vec<String>) -> Self {
+        Self { targets, ..self }
     }
 
     /// Authorizes and performs a request.

@@ -29,6 +29,7 @@ pub(crate) async fn describe(call: &Call<'_>) -> Result<Reply> {
     let mut document = json!({
         "mode": if has_quorum { "online" } else { "offline" },
         "region": call.api.region,
+        "sqsARN": call.api.targets.iter().map(|target| format!("arn:minio:sqs::{target}")).collect::<Value>(),
         "deploymentID": survey.overview.cluster,
         "backend": {
             "backendType": "Erasure",

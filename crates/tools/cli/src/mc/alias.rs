@@ -92,9 +92,16 @@ impl Set {
     async fn run(self, shell: &Shell) -> Result<()> {
         let key = |what, given: Option<String>| match given {
             _ if self.no_sign_request => Ok(String::new()),
-            given => given.map_or_else(|| prompt(what), Ok),
+            Some(given) => Ok(given),
+            None => match prompt(what) {
+                Err(Error::Usage(_)) => Ok(String::new()),
+                read => read,
+            },
         };
         let (access_key, secret_key) = (key("Access key", self.access_key)?, key("Secret key", self.secret_key)?);
+        if access_key.is_empty() != secret_key.is_empty() {
+            return Err(Error::Usage("an alias requires both an access key and a secret key, or neither"));
+        }
         let mut entry = json!({
             "url": self.url.trim_end_matches('/'),
             "accessKey": access_key,

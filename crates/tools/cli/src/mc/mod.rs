@@ -142,6 +142,9 @@ impl Family {
             // Administration.
             Self::Admin(command) => command.run(shell).await,
             Self::Quota(command) => command.run(shell).await,
+            Self::Other(words) if words[0] == "idp" || words[0] == "replicate" => {
+                Err(admin::unsupported(&words[0].to_string_lossy()))
+            }
             Self::Other(words) => Err(Error::Refused {
                 place: words[0].to_string_lossy().into_owned(),
                 message: "Stonecrop's mc has no such command: see `mc --help`, and `stonecrop server --provision FILE`"

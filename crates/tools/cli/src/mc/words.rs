@@ -12,8 +12,9 @@ pub(super) fn normalized(grammar: &Command, words: Vec<OsString>) -> Vec<OsStrin
     let mut command = grammar;
     while let Some(mut word) = words.next_if(|word| word != "--") {
         if std::ptr::eq(command, grammar) {
-            if word == "config" && words.next_if(|next| next == "host").is_some() {
-                word = "alias".into();
+            if word == "config" {
+                result.extend(std::iter::from_fn(|| words.next_if(|next| next.as_encoded_bytes().starts_with(b"-"))));
+                word = words.next_if(|next| next == "host").map_or(word, |_| "alias".into());
             } else if word == "-v" {
                 word = "--version".into();
             }

@@ -118,6 +118,9 @@ impl KeyChange {
                     "newDescription": attributes.description,
                     "newExpiration": attributes.expiration(shell),
                 });
+                if entries(&change).all(|(_, value)| value.is_null() || value == "") {
+                    return Err(Error::Usage("specify at least one attribute to change"));
+                }
                 (key, "Edited", without_nulls(&change))
             }
             Self::Enable(key) => (key, "Enabled", json!({ "newStatus": "on" })),

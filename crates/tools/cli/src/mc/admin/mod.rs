@@ -49,12 +49,15 @@ impl Admin {
             Self::Policy(command) => command.run(shell).await,
             Self::Accesskey(command) => command.run(shell).await,
             Self::Bucket(command) => Quota::from(command).run(shell).await,
-            Self::Other(words) => Err(Error::Refused {
-                place: format!("admin {}", words[0]),
-                message: format!("Stonecrop's mc has no such command: use {}", minio_wire::equivalent(&words[0])),
-            }),
+            Self::Other(words) => Err(unsupported(&format!("admin {}", words[0]))),
         }
     }
+}
+
+/// Returns the error for an administrative command that Stonecrop replaces with something else.
+pub(super) fn unsupported(command: &str) -> Error {
+    let message = format!("Stonecrop's mc has no such command: use {}", minio_wire::equivalent(command));
+    Error::Refused { place: command.to_owned(), message }
 }
 
 /// Prints one result. As in `mc`, the JSON form omits the fields that are null, false or empty.

@@ -81,7 +81,10 @@ impl Policy {
 async fn describe(shell: &Shell, Named { target, name }: &Named, file: Option<PathBuf>) -> Result<()> {
     let policy = target.read(shell, "info-canned-policy", &[("name", name), ("v", "2")]).await?;
     if let Some(path) = file {
-        let emptied = env::UserFiles.create_or_open(&path).and_then(|file| file.set_len(0).map(|()| file));
+        // A pipe or a device cannot be truncated.
+        let emptied = env::UserFiles
+            .create_or_open(&path)
+            .and_then(|file| if file.metadata()?.is_file() { file.set_len(0).map(|()| file) } else { Ok(file) });
         let written = emptied.and_then(|mut file| writeln!(file, "{:#}", policy["Policy"]));
         written.map_err(Error::file("write", &path))?;
     }
