@@ -17,8 +17,12 @@ RUN apt-get update && apt-get install --yes --no-install-recommends ca-certifica
 # A new volume inherits the owner of its mount point. The home directory stores aliases and is writable by any user.
 RUN useradd --system --uid 10001 stonecrop \
     && install -d -o stonecrop /data $(seq -f /data/%g 16) $(seq -f /data%g 4) /export \
+        /data/minio /minio_data /mnt/data /storage \
     && install -d -m 1777 /home/stonecrop \
     && ln -s /usr/local/bin/stonecrop /usr/bin/mc && ln -s /usr/local/bin/minio /usr/bin/minio
+# In MinIO's images, sh is bash, and scripts and certificates are mounted below /root.
+RUN ln -sf bash /bin/sh && ln -s /usr/local/bin/docker-entrypoint.sh /usr/bin/ \
+    && install -d -m 755 /root /root/.minio && ln -s /root/.minio /home/stonecrop/
 COPY packaging/container/ /usr/local/bin/
 COPY --from=build /source/target/release/stonecrop /usr/local/bin/stonecrop
 COPY LICENSE /usr/share/licenses/stonecrop/

@@ -24,6 +24,7 @@ services:
       until /usr/bin/mc alias set store http://minio:9000 minioadmin minioadmin; do sleep 1; done;
       /usr/bin/mc mb --ignore-existing store/assets store/private;
       /usr/bin/mc anonymous set download store/assets;
+      [[ -x /usr/bin/docker-entrypoint.sh && -d /root/.minio ]];
       echo hello | mc pipe store/assets/greeting;
       "
 
