@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from minio import MinioAdmin
+import urllib3
+from minio import Minio, MinioAdmin
 from minio.credentials import StaticProvider
 from minio.crypto import encrypt
 from minio.error import MinioAdminException
@@ -227,3 +228,14 @@ def test_a_bucket_named_minio_and_the_protocol_work_side_by_side(server, s3):
     response = raw(server, "POST", "heal/")
     assert response.status == 501 and "`stonecrop admin heal`" in json.load(response)["Message"]
     assert s3.get_object(Bucket="minio", Key="admin/v3/add-user")["Body"].read() == b"an object"
+
+
+def test_a_minio_client_can_set_and_rewrite_a_bucket_policy_that_only_minio_accepts(server, s3, user):
+    client = Minio(endpoint=server.host, access_key=ACCESS_KEY, secret_key=SECRET_KEY, secure=False)
+    public = policy(allow(["s3:GetObject", "s3:ListAllMyBuckets", "s3:HeadBucket"], EVERYWHERE, Principal={"AWS": ["*"]}))
+    closed = policy(deny("s3:GetObject", f"arn:aws:s3:::{user}/*", Principal="*"))
+    assert code(s3.put_bucket_policy, Bucket=user, Policy=public) == "MalformedPolicy"
+    for document, anonymous, signed in [(closed, 403, "w"), (public, 200, "rw"), (closed, 403, "rw")]:
+        client.set_bucket_policy(user, document)
+        statuses = [urllib3.request("GET", server.endpoint + path).status for path in (f"/{user}/a", "/")]
+        assert (statuses, rights(server, user, user)) == ([anonymous, 403], signed)

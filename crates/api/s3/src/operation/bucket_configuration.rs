@@ -15,6 +15,7 @@ use crate::access::BucketAccess;
 use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
+use crate::minio;
 use crate::operation::Operation;
 use crate::request::Request;
 use crate::response::{self, Response};
@@ -60,12 +61,15 @@ pub(super) async fn get_bucket_policy(_: &Frontend, request: Request) -> Result<
 
 /// PutBucketPolicy.
 pub(super) async fn put_bucket_policy(frontend: &Frontend, mut request: Request) -> Result<Response> {
-    put::<BucketPolicy>(frontend, &mut request, |access, document| {
-        frontend.store.require_level(document.level())?;
-        let blocked = access.settings.public_access.is_some_and(|block| block.block_public_policy);
-        if blocked && document.policy().is_public() { Err(ErrorCode::AccessDenied.into()) } else { Ok(()) }
-    })
-    .await?;
+    let body = request.body.read_whole(&frontend.buffered_bodies, BucketPolicy::SIZE_MAX).await?;
+    digest::check_declared(&request.headers, &mut request.body, &body)?;
+    let document = minio::bucket_policy::parse(&request, &body)?;
+    frontend.store.require_level(document.level())?;
+    let blocked = request.settings().public_access.is_some_and(|block| block.block_public_policy);
+    if blocked && document.policy().is_public() {
+        return Err(ErrorCode::AccessDenied.into());
+    }
+    set(frontend, request.access(), Some(&document)).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
