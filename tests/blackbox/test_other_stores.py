@@ -178,3 +178,25 @@ def test_stored_bytes_are_read_from_a_store_that_recodes_them(run, store, s3, bu
 def test_a_store_that_always_decompresses_is_an_error(run, store):
     store.rule = lambda _: (200, {"x-goog-stored-content-encoding": "gzip"}, b"decompressed")
     assert run("cat", "s3://bucket/key", code=1, said="the stored bytes") == ""
+
+
+def without_headers(*starts):
+    def rule(request):
+        status, headers, content = request.forward()
+        return status, {name: value for name, value in headers.items() if not name.startswith(starts)} | {"connection": "close"}, content
+
+    return rule
+
+
+def test_objects_without_a_content_length_are_moved_whole_or_not_at_all(run, store, s3, bucket, tmp_path):
+    s3.put_object(Bucket=bucket, Key="large", Body=LARGE)
+    store.rule = without_headers("content-length", "content-range")
+    run("mv", "-r", f"s3://{bucket}", "copy", code=1, said="the object's size")
+    assert not (tmp_path / "copy/large").exists()
+    objects = {"empty": b"", "small": b"hello"}
+    for key, content in objects.items():
+        s3.put_object(Bucket=bucket, Key=key, Body=content)
+    store.rule = without_headers("content-length")
+    assert run("cat", "--tail", "2", f"s3://{bucket}/small") == "lo"
+    run("mv", "-r", f"s3://{bucket}", "copy")
+    assert all((tmp_path / "copy" / key).read_bytes() == content for key, content in (objects | {"large": LARGE}).items())

@@ -25,6 +25,7 @@ pub mod load;
 mod load_bodies;
 mod minio_admin;
 mod object_access;
+mod object_size;
 mod objects;
 mod paced_body;
 mod pool;

@@ -15,6 +15,7 @@ use s3_wire::xml::Writer;
 
 use crate::checksum::Checksum;
 use crate::fallback::{Feature, TAGGING};
+use crate::object_size::{content_size, stated_size};
 use crate::pool::Download;
 use crate::service::{bucket_path, document, header, object_path, text};
 use crate::sign::Call;
@@ -56,10 +57,10 @@ pub struct Description {
 }
 
 impl Description {
-    fn of(headers: HeaderMap) -> Self {
+    fn of(size: u64, headers: HeaderMap) -> Self {
         let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
         Self {
-            size: text("content-length").parse().unwrap_or_default(),
+            size,
             modified: timestamp::parse_http_date(text("last-modified")).unwrap_or_default(),
             etag: text("etag").trim_matches('"').to_owned(),
             headers,
@@ -100,7 +101,8 @@ impl Service {
         let path = object_path(name.bucket, name.key, name.version);
         let mut call = Call::new(Method::HEAD, path).with_header("x-amz-checksum-mode", "ENABLED")?;
         let mut response = self.pool.request_adapting(&mut call, &[Feature::ChecksumMode]).await?;
-        Ok(Description::of(std::mem::take(response.headers_mut())))
+        let headers = std::mem::take(response.headers_mut());
+        Ok(Description::of(content_size(&self.pool, &call.path, &headers).await?, headers))
     }
 
     /// Calls [`Service::head`] for an object that a user has specified. A response to HEAD has no body, so a rejected
@@ -120,7 +122,7 @@ impl Service {
         found
     }
 
-    /// Returns the size of one part of the object that has this ETag. Parts are numbered from 1.
+    /// Returns the size of one part of the object that has this ETag, or 0 if it is unknown. Parts are numbered from 1.
     ///
     /// # Errors
     ///
@@ -128,8 +130,8 @@ impl Service {
     pub async fn part_size(&self, name: ObjectName<'_>, etag: &str, number: u16) -> Result<u64> {
         let (path, joint) = (object_path(name.bucket, name.key, name.version), name.version.map_or('?', |_| '&'));
         let call = Call::new(Method::HEAD, format!("{path}{joint}partNumber={number}"));
-        let mut response = self.pool.request(&call.with_header("if-match", &format!("\"{etag}\""))?).await?;
-        Ok(Description::of(std::mem::take(response.headers_mut())).size)
+        let response = self.pool.request(&call.with_header("if-match", &format!("\"{etag}\""))?).await?;
+        Ok(stated_size(response.headers()).unwrap_or_default())
     }
 
     /// Starts to download an object or a byte range of it. `etag`, if given, is sent as `If-Match`.
@@ -153,7 +155,8 @@ impl Service {
             call = call.with_header("if-match", &format!("\"{etag}\""))?;
         }
         let download = self.pool.download_adapting(&mut call).await?;
-        Ok((Description::of(download.headers.clone()), download))
+        let headers = download.headers.clone();
+        Ok((Description::of(content_size(&self.pool, &call.path, &headers).await?, headers), download))
     }
 
     /// Reads an object or a range of up to 64 MiB into memory. Unlike a download, it is retried if the body breaks off.
