@@ -103,6 +103,10 @@ impl Shell {
         mode: Mode,
         consent: Consent,
     ) -> Result<()> {
+        // An empty variable in `BUCKET/$FOLDER/` must not select the whole bucket.
+        if targets.iter().any(|text| text.trim_start_matches("s3://").ends_with("//")) {
+            return Err(Error::Usage("the path has an empty folder name: expected a bucket without a key"));
+        }
         for target in whole_buckets(self, targets)? {
             // Deleting a snapshot needs confirmation, because unlike a bucket it is deleted even if it contains
             // objects.

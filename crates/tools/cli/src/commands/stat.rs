@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use s3_client::{ObjectName, printable, size};
+use s3_client::{Description, ObjectName, printable, size};
 use s3_wire::xml::Element;
 use serde::Serialize;
 
@@ -70,10 +70,7 @@ impl Shell {
 async fn stat_object(shell: &Shell, target: &Remote, version: Option<&str>) -> Result<()> {
     let name = ObjectName { version, ..target.name() };
     let found = target.service.head_explained(name).await.map_err(target.error())?;
-    let is_about_object = |name: &str| !OF_CONNECTION.contains(&name) && !name.starts_with("access-control-");
-    let own = found.headers.iter().filter(|(name, _)| is_about_object(name.as_str()));
-    let text = |value: &http::HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
-    let metadata: BTreeMap<String, String> = own.map(|(name, value)| (name.to_string(), text(value))).collect();
+    let metadata = object_headers(&found);
     let shown = target.shown();
     let facts = ObjectFacts {
         status: "success",
@@ -110,4 +107,12 @@ async fn stat_bucket(shell: &Shell, target: &Remote) -> Result<()> {
     let shown = target.shown();
     let facts = BucketFacts { status: "success", kind: "bucket", name: &shown, versioning };
     shell.output.report(&facts, || format!("{}\n  {:<28} {versioning}", printable(&shown), "versioning"))
+}
+
+/// Returns the response headers that describe the object, with lowercase names.
+pub(crate) fn object_headers(found: &Description) -> BTreeMap<String, String> {
+    let is_about_object = |name: &str| !OF_CONNECTION.contains(&name) && !name.starts_with("access-control-");
+    let own = found.headers.iter().filter(|(name, _)| is_about_object(name.as_str()));
+    let text = |value: &http::HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+    own.map(|(name, value)| (name.to_string(), text(value))).collect()
 }

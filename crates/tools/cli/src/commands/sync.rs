@@ -68,13 +68,15 @@ impl Shell {
     /// Fails if the arguments are invalid or a whole folder cannot be listed. Failures of single files are reported,
     /// and the command continues.
     pub(crate) async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
+        let is_bare_alias = !source.contains('/');
         let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
         self.check_local_copy(&source, &target)?;
         for place in [&source, &target].into_iter().filter(|place| !is_service(place)) {
             bucket_or_folder(place.clone())?;
         }
-        // Only `mc` turns subfolders into buckets. An empty variable in `s3://$BUCKET` would do that too.
-        if !is_service(&source) && !self.transfer.allows_local_copies {
+        // Except in `mc`, an empty variable in `s3://$BUCKET` or `ALIAS/$BUCKET` must not select a whole service.
+        if !(self.transfer.allows_local_copies || is_service(&source) && is_bare_alias) {
+            bucket_or_folder(source.clone())?;
             bucket_or_folder(target.clone())?;
         }
         if !options.excluded_buckets.is_empty() && !is_service(&source) && !is_service(&target) {

@@ -23,6 +23,7 @@ impl Shell {
     pub(super) async fn sync_buckets(&self, run: &Run, places: [&Place; 2], options: &SyncOptions) -> Result<()> {
         let [source, target] = places;
         let mut entries = Entries::open(self, &inside(source, ""), View::default()).await?;
+        let mut pairs = Vec::new();
         while let Some(entry) = entries.next(self).await? {
             let name = entry.name.trim_end_matches('/');
             if name.is_empty() || options.excluded_buckets.iter().any(|pattern| is_match(pattern, name)) {
@@ -41,6 +42,9 @@ impl Shell {
                 Place::Local(path) => Place::Local(path.join(relative(name)?)),
             };
             refuse_nested(self, &entry.place, &twin, options).await?;
+            pairs.push((entry, twin));
+        }
+        for (entry, twin) in pairs {
             let there = match &twin {
                 Place::Remote(bucket) if is_service(target) => open_bucket(self, &entry.place, bucket, options).await?,
                 _ => self.list_target(&twin),

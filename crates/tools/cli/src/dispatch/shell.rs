@@ -71,7 +71,7 @@ pub(crate) fn run_in(shell: &Shell, work: impl AsyncFnOnce(&Shell) -> Result<Exi
         Ok(code) if shell.failures() == 0 => code,
         Ok(_) => ExitCode::FAILURE,
         // A broken pipe is normal, as in `stonecrop ls | head`.
-        Err(Error::Pipe(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        Err(Error::Pipe(error)) if error.kind() == io::ErrorKind::BrokenPipe => exit::of_check(shell.failures() == 0),
         Err(error) => {
             shell.fail(&error);
             if error.is_usage() { ExitCode::from(WRONG_USE) } else { ExitCode::FAILURE }

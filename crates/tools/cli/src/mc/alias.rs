@@ -3,12 +3,13 @@
 use std::io::{Read, stdin};
 use std::path::{Path, PathBuf};
 
+use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, Subcommand};
 use env::UserFiles;
 use s3_client::Keys;
 use serde_json::{Value, json};
 
-use super::success;
+use super::{success, with_native};
 use crate::commands::alias::prompt;
 use crate::services::{self, is_alias};
 use crate::{Error, Result, Shell};
@@ -49,11 +50,11 @@ pub(super) struct Set {
     #[arg(hide = true, value_parser = ["s3v4", "s3v2"], ignore_case = true)]
     signature: Option<String>,
     /// Record this signature version, and save the alias even if the server is down. Requests always use version 4.
-    #[arg(long, value_parser = ["s3v4", "s3v2"], ignore_case = true)]
+    #[arg(long, value_parser = or_empty(&["s3v4", "s3v2"]), ignore_case = true)]
     api: Option<String>,
     /// Put the bucket name in the path (`on`) or in the host name (`off`).
     #[arg(long, alias = "lookup", default_value = "auto", ignore_case = true)]
-    #[arg(value_parser = ["auto", "on", "off", "path", "dns"])]
+    #[arg(value_parser = or_empty(&["auto", "on", "off", "path", "dns"]))]
     path: String,
     #[arg(from_global)]
     region: Option<String>,
@@ -72,7 +73,8 @@ impl Alias {
                 if !shell.services.replace_mc_alias(name, None).await? && !PREDEFINED.contains(&name) {
                     return Err(unknown(name));
                 }
-                success(shell, json!({ "alias": name, "URL": "" }), &format!("Removed `{name}` successfully."))
+                let fields = with_native(json!({ "alias": name, "URL": "" }), json!({ "accessKey": "", "source": "" }));
+                success(shell, fields, &format!("Removed `{name}` successfully."))
             }
             Self::Export { name } => {
                 let (entry, _) = stored(shell, &name)?;
@@ -102,24 +104,32 @@ impl Set {
         if access_key.is_empty() != secret_key.is_empty() {
             return Err(Error::Usage("an alias requires both an access key and a secret key, or neither"));
         }
+        let api = self.api.filter(|api| !api.is_empty());
+        let path = if self.path.is_empty() { "auto" } else { &self.path };
         let mut entry = json!({
             "url": self.url.trim_end_matches('/'),
             "accessKey": access_key,
             "secretKey": secret_key,
-            "api": self.api.as_deref().or(self.signature.as_deref()).unwrap_or("s3v4"),
-            "path": self.path.to_ascii_lowercase().replace("path", "on").replace("dns", "off"),
+            "api": api.as_deref().or(self.signature.as_deref()).unwrap_or("s3v4"),
+            "path": path.to_ascii_lowercase().replace("path", "on").replace("dns", "off"),
         });
         if let Some(region) = self.region {
             entry["region"] = region.into();
         }
         let name = self.name.trim_end_matches('/');
         let alias = parse(shell, name, &entry)?;
-        if self.api.is_none() {
+        if api.is_none() {
             shell.check_alias(&alias).await?;
         }
         shell.services.replace_mc_alias(name, Some(entry.clone())).await?;
-        success(shell, fields(name, entry), &format!("Added `{name}` successfully."))
+        let native = json!({ "source": shell.services.mc_file().to_string_lossy() });
+        success(shell, with_native(fields(name, entry), native), &format!("Added `{name}` successfully."))
     }
+}
+
+/// Accepts `values`, and the empty value of an unset variable, which selects the default.
+fn or_empty(values: &[&'static str]) -> PossibleValuesParser {
+    PossibleValuesParser::new(values.iter().copied().map(PossibleValue::new).chain([PossibleValue::new("").hide(true)]))
 }
 
 /// Validates an entry of the configuration file. An invalid entry would make the whole file unusable.

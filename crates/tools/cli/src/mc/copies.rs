@@ -1,7 +1,6 @@
 //! `mc cp`, `mv`, `get`, `put`, `pipe`, `od` and `mirror`: the commands that transfer data.
 
 use clap::{Arg, Args};
-use s3_client::printable;
 use serde_json::json;
 
 use super::buckets::use_region;
@@ -17,6 +16,7 @@ use crate::commands::sync::Existing;
 use crate::commands::sync_buckets::is_service;
 use crate::dispatch::shell as native;
 use crate::services::place::Place;
+use crate::terminal::output::Topic;
 use crate::transfer::TransferOptions;
 use crate::{Error, Result, Shell};
 
@@ -114,7 +114,7 @@ impl Put {
         if 0 < shell.failures() {
             return Ok(());
         }
-        success(shell, json!({ "target": target, "size": size }), &format!("{size} bytes -> `{}`", printable(&target)))
+        shell.output.report_as(Topic::Stream, &json!({ "target": target, "size": size }), String::new)
     }
 }
 

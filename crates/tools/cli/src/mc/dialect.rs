@@ -16,6 +16,20 @@ pub(super) fn success(shell: &Shell, mut fields: Value, text: &str) -> Result<()
     shell.output.report(&fields, || text.split('\n').map(escaped).collect::<Vec<_>>().join("\n"))
 }
 
+/// Adds the keys of Stonecrop's result `native` to the `fields` of `mc`, also in nested objects. Released scripts read
+/// these keys. For a key that both have, the value of `mc` applies.
+pub(super) fn with_native(mut fields: Value, native: Value) -> Value {
+    if let (Value::Object(fields), Value::Object(native)) = (&mut fields, native) {
+        for (key, value) in native {
+            match fields.get_mut(&key) {
+                Some(own) => *own = with_native(own.take(), value),
+                None => drop(fields.insert(key, value)),
+            }
+        }
+    }
+    fields
+}
+
 /// Formats the results and errors of one command as `mc` does.
 pub(super) struct McDialect {
     /// The command with its subcommands, such as `alias set`.

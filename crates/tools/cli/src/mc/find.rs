@@ -11,6 +11,7 @@ use crate::arguments::values::read_bytes;
 use crate::bulk::age::Age;
 use crate::bulk::entries::{Entries, Entry, View};
 use crate::bulk::pattern::matches_whole;
+use crate::bulk::tree::is_behind_link;
 use crate::services::place::Place;
 use crate::{Result, Shell};
 
@@ -74,7 +75,7 @@ impl Find {
             let key = self.cut(entry.place.shown());
             let is_repeated = key == previous && !self.versions;
             if !is_sibling && !is_repeated && self.has_name(&key) && self.has_attributes(shell, &entry).await? {
-                self.act(shell, &entry, &key)?;
+                self.act(shell, &root, &entry, &key)?;
                 previous = key;
             }
         }
@@ -121,8 +122,13 @@ impl Find {
             && self.tags.iter().all(|(name, regex)| satisfies(tags.get(name).map(String::as_str), regex)))
     }
 
-    fn act(&self, shell: &Shell, entry: &Entry, key: &str) -> Result<()> {
+    fn act(&self, shell: &Shell, root: &Place, entry: &Entry, key: &str) -> Result<()> {
         if let Some(command) = &self.exec {
+            // `mc` does not find these entries, so a command that deletes its matches must not receive them.
+            if entry.object.storage_class == "GLACIER" || is_behind_link(&shell.env, root, &entry.name) {
+                shell.output.notice(&format!("skipped {}: it is archived or behind a symbolic link", printable(key)));
+                return Ok(());
+            }
             return find_action::execute(command, entry, key);
         }
         let (format, shown) = (self.print.as_deref().unwrap_or("{}"), printable(key));

@@ -50,7 +50,7 @@ impl Usage {
     pub(super) async fn run(self, shell: &Shell) -> Result<()> {
         let depth = self.depth.unwrap_or(if self.recursive { usize::MAX } else { 1 }).saturating_sub(1);
         if self.own {
-            return shell.snapshots().own_usage(&self.paths, depth).await;
+            return shell.snapshots().own_usage(&self.paths, self.depth.unwrap_or(depth)).await;
         }
         let view = View { is_recursive: true, ..self.past.view(shell) };
         for path in &self.paths {

@@ -3,12 +3,12 @@
 use clap::Args;
 use env::UnixMillis;
 use s3_client::{Object, Upload, printable};
-use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
 
 use super::paths::{Past, resolve};
-use super::{success, text};
+use super::{success, text, with_native};
 use crate::bulk::entries::{Entries, Entry, View};
+use crate::commands::list::Entry as NativeEntry;
 use crate::commands::uploads::for_each_upload;
 use crate::services::place::{Place, Remote};
 use crate::{Result, Shell};
@@ -121,18 +121,6 @@ impl Printer<'_> {
 
 /// Returns the JSON fields that `ls` and `find` share.
 pub(super) fn fields(entry: &Entry, key: &str) -> Value {
-    let Object { size, modified, etag, storage_class, version, .. } = &entry.object;
     let kind = if entry.is_folder() { "folder" } else { "file" };
-    let mut fields =
-        json!({ "type": kind, "lastModified": iso_8601(*modified), "size": size, "key": key, "etag": etag });
-    if !storage_class.is_empty() {
-        fields["storageClass"] = storage_class.clone().into();
-    }
-    if let Some(version) = version {
-        (fields["versionId"], fields["isLatest"]) = (version.id.clone().into(), version.is_latest.into());
-    }
-    if entry.object.is_marker() {
-        fields["isDeleteMarker"] = true.into();
-    }
-    fields
+    with_native(json!({ "type": kind, "key": key, "etag": entry.object.etag }), json!(NativeEntry::of(&entry.object)))
 }

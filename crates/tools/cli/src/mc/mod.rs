@@ -42,7 +42,7 @@ use crate::bulk::run::Afterwards;
 use crate::dispatch::shell::{carry_out, cat, head, run_in};
 use crate::hooks::ServerHooks;
 use crate::{Error, Result, Shell, exit};
-use dialect::{McDialect, success};
+use dialect::{McDialect, success, with_native};
 use globals::Globals;
 
 #[derive(Debug, Subcommand)]
@@ -68,7 +68,7 @@ enum Family {
     Stat(stat::Stat),
     /// Find objects or local files by name, age, size, metadata and tags.
     Find(Box<find::Find>),
-    /// Compare two folders by file names and sizes. Differences do not affect the exit code.
+    /// Compare two folders by file names and sizes. Without flags, differences do not affect the exit code.
     Diff(DiffArguments),
     /// Write objects or files to standard output.
     #[command(mut_arg("places", |places| places.required(false).default_value("-")))]
@@ -132,9 +132,7 @@ impl Family {
             Self::Pipe(command) => command.pipe(shell).await,
             Self::Cat(own) => cat(shell, own).await,
             Self::Head(own) => head(shell, own).await,
-            Self::Diff(own) => {
-                carry_out(shell, ShellCommand::Diff(With { own, service: ServiceArguments::default() })).await.map(drop)
-            }
+            Self::Diff(own) => diff(shell, own).await,
 
             // Settings of buckets and objects.
             Self::Settings(command) => command.run(shell).await,
@@ -152,6 +150,17 @@ impl Family {
             }),
         }
     }
+}
+
+/// Runs `diff`. Differences are a failure only in the comparisons that `mc` lacks.
+async fn diff(shell: &Shell, own: DiffArguments) -> Result<()> {
+    let has_snapshot = [&own.first, &own.second].iter().any(|name| shell.snapshots().names_snapshot(name));
+    let is_native = own.checksum || own.changes || own.renames || has_snapshot;
+    let code = carry_out(shell, ShellCommand::Diff(With { own, service: ServiceArguments::default() })).await?;
+    if is_native && code != ExitCode::SUCCESS {
+        shell.output.count_failure();
+    }
+    Ok(())
 }
 
 /// Returns whether the first of `words` is the program name `mc`.

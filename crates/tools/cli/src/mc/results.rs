@@ -3,10 +3,11 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use s3_client::printable;
 use serde_json::{Value, json};
 
-use super::text;
+use super::{text, with_native};
 use crate::terminal::output::{Message, Topic};
 
 /// The running totals that `mc` prints with each copy.
@@ -14,12 +15,23 @@ use crate::terminal::output::{Message, Topic};
 pub(super) struct Results {
     count: AtomicU64,
     size: AtomicU64,
+    /// The totals of `pipe`, which become part of its only result.
+    withheld: Mutex<Value>,
 }
 
 impl Results {
     /// Adds the fields of `mc` to `event`. Returns `None` for a result that `command` does not print.
     pub(super) fn translate(&self, command: &str, topic: Topic, mut event: Value) -> Option<Message> {
         let (fields, text) = match (topic, command) {
+            (Topic::CopyTotals, "pipe") => {
+                *self.withheld.lock() = event;
+                return None;
+            }
+            (Topic::Stream, _) => {
+                let text = format!("{} bytes -> `{}`", event["size"], shown(&event["target"]));
+                (std::mem::replace(&mut event, self.withheld.lock().take()), text)
+            }
+            (Topic::Deletion, "rb") if event["status"] == "would" => deletion(&event),
             (Topic::DeletionTotals, _) | (Topic::Deletion, "rb") | (_, "pipe" | "od") => return None,
             (Topic::Copy, _) | (Topic::Deletion, "mirror") => self.copy(&event),
             (Topic::CopyTotals, _) => totals(&event),
@@ -40,8 +52,7 @@ impl Results {
             event["dryRun"] = true.into();
         }
         event["status"] = "success".into();
-        event.as_object_mut()?.extend(fields.as_object()?.clone());
-        Some(Message { json: event, text })
+        Some(Message { json: with_native(fields, event), text })
     }
 
     fn copy(&self, event: &Value) -> (Value, String) {

@@ -10,9 +10,10 @@ use s3_wire::timestamp::iso_8601_seconds;
 use serde_json::{Value, json};
 
 use super::paths::Past;
-use super::{stat_bucket, success, text};
+use super::{stat_bucket, success, text, with_native};
 use crate::arguments::CustomerKeyArguments;
 use crate::bulk::entries::{Entries, Entry, Revision, View};
+use crate::commands::stat::object_headers;
 use crate::services::place::{Place, last_part};
 use crate::transfer::{file_attributes, headers_of};
 use crate::{Error, Result, Shell};
@@ -164,7 +165,7 @@ fn report(shell: &Shell, name: &str, found: &Description) -> Result<()> {
     for (name, value) in optional.into_iter().filter(|(_, value)| *value != "" && *value != false) {
         fields[name] = value;
     }
-    success(shell, fields, &text)
+    success(shell, with_native(fields, json!({ "metadata": object_headers(found) })), &text)
 }
 
 /// Returns the metadata with the capitalization of Go's HTTP library, as in `X-Amz-Meta-Owner`.

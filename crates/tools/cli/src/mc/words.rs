@@ -4,8 +4,8 @@ use std::ffi::OsString;
 
 use clap::{Arg, Command};
 
-/// Rewrites `-name` to `--name` and `--switch=true` to `--switch`, and drops `--switch=false`. `config host` becomes
-/// `alias`. The values of flags and the words after `--` stay as they are.
+/// Rewrites `-name` to `--name` and `--switch=true` to `--switch`, and lets `--switch=false` cancel the switch.
+/// `config host` becomes `alias`. The values of flags and the words after `--` stay as they are.
 pub(super) fn normalized(grammar: &Command, words: Vec<OsString>) -> Vec<OsString> {
     let mut words = words.into_iter().peekable();
     let mut result = Vec::from_iter(words.next());
@@ -29,7 +29,10 @@ pub(super) fn normalized(grammar: &Command, words: Vec<OsString>) -> Vec<OsStrin
         };
         let mut rewritten = OsString::from(format!("--{long}"));
         let value = match (flag.get_action().takes_values(), value) {
-            (false, Some("0" | "f" | "F" | "false" | "False" | "FALSE")) => continue,
+            (false, Some("0" | "f" | "F" | "false" | "False" | "FALSE")) => {
+                result.retain(|earlier| *earlier != rewritten);
+                continue;
+            }
             (false, None | Some("1" | "t" | "T" | "true" | "True" | "TRUE")) => None,
             (_, Some(value)) => Some(value.into()),
             (true, None) if flag.is_require_equals_set() => None,

@@ -1,5 +1,6 @@
 //! Edits the aliases in `config.json` of `mc`, when the program runs under that name.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use env::{FileLock, OpenMode};
@@ -12,6 +13,11 @@ const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 const LOCK_ATTEMPTS: u32 = 1500;
 
 impl Services {
+    /// Returns the path of `config.json`.
+    pub(crate) fn mc_file(&self) -> PathBuf {
+        mc_config::folder(&self.client_config).join("config.json")
+    }
+
     /// Returns the entry of an alias in the file as it is stored, or null.
     pub(crate) fn mc_alias(&self, name: &str) -> Result<Value> {
         Ok(self.mc_document()?.1.remove(name).unwrap_or_default())
@@ -47,7 +53,7 @@ impl Services {
 
     /// Returns the file without its aliases, and the aliases.
     fn mc_document(&self) -> Result<(Map<String, Value>, Map<String, Value>)> {
-        let path = mc_config::folder(&self.client_config).join("config.json");
+        let path = self.mc_file();
         let wrong = |error: serde_json::Error| settings_error(&path, &error);
         let text = read_text(&path)?;
         let mut document: Map<String, Value> = serde_json::from_str(text.as_deref().unwrap_or("{}")).map_err(wrong)?;

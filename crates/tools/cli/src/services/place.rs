@@ -36,6 +36,9 @@ impl Place {
     ///
     /// Fails if the configuration of the service is missing or invalid.
     pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
+        if text.is_empty() {
+            return Err(Error::Usage("a path cannot be empty"));
+        }
         if let Some(rest) = text.strip_prefix("s3://") {
             return Ok(Self::Remote(Remote::new(services.main()?, "s3://".to_owned(), rest)));
         }

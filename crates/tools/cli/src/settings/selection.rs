@@ -64,7 +64,8 @@ impl Selection {
             return report(&object, result);
         }
         self.run_listed(&start, &mut |outcome| match outcome {
-            Ok((object, result)) => report(&object, result),
+            // A closed output ends the command before the remaining objects are processed.
+            Ok((object, result)) => report(&object, result).inspect_err(|_| shell.output.count_failure()),
             Err(Error::Service { place, source }) if source.refusal().is_none() => {
                 Err(Error::Service { place, source })
             }

@@ -34,6 +34,8 @@ pub(crate) trait Dialect: Send + Sync {
 pub(crate) enum Topic {
     Copy,
     CopyTotals,
+    /// The upload of standard input, which follows its totals.
+    Stream,
     Deletion,
     DeletionTotals,
     NewBucket,
@@ -116,8 +118,13 @@ impl Output {
 
     /// Reports the failure of one item. The command continues, and exits with an error at the end.
     pub(crate) fn fail(&self, error: &Error) {
-        self.failures.fetch_add(1, Ordering::Relaxed);
+        self.count_failure();
         self.warn(error);
+    }
+
+    /// Makes the command exit with an error at the end, without a message.
+    pub(crate) fn count_failure(&self) {
+        self.failures.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Prints an error that does not affect the exit code.

@@ -52,12 +52,12 @@ pub(crate) enum ShellCommand {
     /// Copy new and changed files from one folder to another.
     ///
     /// A file in the target is overwritten if its size differs or if the source is newer. The source and the target
-    /// cannot both be local. From a whole service, all buckets are copied, and missing buckets are created.
+    /// cannot both be local. From a bare alias, all buckets are copied, and missing buckets are created.
     Sync(With<SyncArguments>),
     /// Copy new files from one folder to another, like `mc mirror`.
     ///
     /// Files that differ are replaced only with --overwrite. The source and the target cannot both be local. From
-    /// a whole service, all buckets are copied, and missing buckets are created.
+    /// a bare alias, all buckets are copied, and missing buckets are created.
     Mirror(With<MirrorArguments>),
     /// Import buckets, versions, settings and users from MinIO or any S3 service.
     ///

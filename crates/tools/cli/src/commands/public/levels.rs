@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use iam::{Action, ActionResource};
 use s3_client::Scope;
 use serde_json::Value;
 
@@ -59,11 +60,14 @@ pub(super) fn withdraw(policy: &mut Value, target: &Remote) {
             return true;
         }
         let is_unconditional = statement.get("Condition").is_none();
+        let had_objects = texts(&statement["Resource"]).contains(&objects.as_str());
         if is_unconditional && !remove(statement, "/Resource", &[&objects]) {
             return false;
         }
         if texts(&statement["Resource"]) != [&bucket] {
             true
+        } else if had_objects {
+            !target.key.is_empty() && remove_object_actions(statement)
         } else if is_unconditional {
             !target.key.is_empty() || remove(statement, "/Action", &[LIST, "s3:ListBucketMultipartUploads"])
         } else {
@@ -71,6 +75,14 @@ pub(super) fn withdraw(policy: &mut Value, target: &Remote) {
                 && remove(statement, "/Condition/StringLike/s3:prefix", &[&pattern])
         }
     });
+}
+
+/// Removes the actions that are invalid without an object resource. Returns `false` if no action remains.
+fn remove_object_actions(statement: &mut Value) -> bool {
+    let actions = statement["Action"].clone();
+    let mut invalid = texts(&actions);
+    invalid.retain(|name| Action::matching(name).iter().all(|action| action.resource() == ActionResource::Object));
+    remove(statement, "/Action", &invalid)
 }
 
 /// Removes `values` from the list at `pointer`. Returns `false` if that leaves the list empty.

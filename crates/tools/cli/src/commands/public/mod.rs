@@ -95,29 +95,19 @@ impl Shell {
 }
 
 async fn report_public(shell: &Shell, target: &Remote, policy: &Value) -> Result<()> {
-    let is_public = closing::is_public(target).await?.unwrap_or_else(|| {
+    let Grants { grants, has_status } = grants_of(target, policy).await?;
+    if !has_status {
         shell.output.notice("only the bucket policy is shown: GetBucketPolicyStatus is not available to this user");
-        false
-    });
-    let permissions = if is_public { closing::public_permissions(target).await? } else { Vec::new() };
-    let by_acl = Vec::from_iter(permissions.iter().map(|permission| format!("acl:{permission}")));
-    let arn = format!("arn:aws:s3:::{}", target.bucket);
-    let for_anybody = statements(policy).filter(|statement| is_for_anybody(statement));
-    let granted = |it| (named(it, "Action", "NotAction"), named(it, "Resource", "NotResource"));
-    let mut grants = Vec::from_iter(for_anybody.map(granted));
+    }
+
     let block = closing::Block::of(target).await?;
-    if block.restricts_policy && !grants.is_empty() {
+    if block.restricts_policy && statements(policy).any(is_for_anybody) {
         shell.output.notice("RestrictPublicBuckets is set: a public policy grants no access to anonymous users");
     }
     if block.admits_acls {
         shell
             .output
             .notice("objects with a public ACL are not shown; set `none` on the whole bucket to disable public ACLs");
-    }
-    if !by_acl.is_empty() {
-        grants.push((by_acl, vec![arn]));
-    } else if is_public && grants.is_empty() {
-        grants.push((vec!["unknown actions".to_owned()], vec![arn]));
     }
     let is_private = grants.is_empty();
     for (actions, resources) in grants {
@@ -130,6 +120,31 @@ async fn report_public(shell: &Shell, target: &Remote, policy: &Value) -> Result
         shell.output.report(&grant, || format!("{}{} is private", target.start, target.bucket))?;
     }
     Ok(())
+}
+
+/// The anonymous access that the policy and the ACL of a bucket grant.
+pub(crate) struct Grants {
+    /// The actions and the resources of each grant.
+    pub(crate) grants: Vec<(Vec<String>, Vec<String>)>,
+    /// Whether GetBucketPolicyStatus is available. Without it, the ACL is not read.
+    has_status: bool,
+}
+
+pub(crate) async fn grants_of(target: &Remote, policy: &Value) -> Result<Grants> {
+    let status = closing::is_public(target).await?;
+    let is_public = status == Some(true);
+    let permissions = if is_public { closing::public_permissions(target).await? } else { Vec::new() };
+    let by_acl = Vec::from_iter(permissions.iter().map(|permission| format!("acl:{permission}")));
+    let arn = format!("arn:aws:s3:::{}", target.bucket);
+    let for_anybody = statements(policy).filter(|statement| is_for_anybody(statement));
+    let granted = |it| (named(it, "Action", "NotAction"), named(it, "Resource", "NotResource"));
+    let mut grants = Vec::from_iter(for_anybody.map(granted));
+    if !by_acl.is_empty() {
+        grants.push((by_acl, vec![arn]));
+    } else if is_public && grants.is_empty() {
+        grants.push((vec!["unknown actions".to_owned()], vec![arn]));
+    }
+    Ok(Grants { grants, has_status: status.is_some() })
 }
 
 /// Returns the bucket policy with an array of statements, which is empty if the bucket has no policy.

@@ -1,5 +1,6 @@
 //! `mc anonymous`, formerly `mc policy`: anonymous access and bucket policies.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
@@ -8,9 +9,9 @@ use serde_json::{Value, json};
 
 use super::target::Target;
 use crate::arguments::Openness as Permission;
-use crate::commands::public::{Openness, levels, policy_of};
+use crate::commands::public::{Openness, grants_of, levels, policy_of};
 use crate::commands::settings::policy::print_links;
-use crate::mc::success;
+use crate::mc::{success, with_native};
 use crate::services::place::Remote;
 use crate::settings::policy;
 use crate::terminal::plain;
@@ -101,16 +102,16 @@ async fn set(shell: &Shell, target: &Target, permission: Permission) -> Result<(
         Permission::Public => Openness::ReadWrite,
     };
     let keys = prefix(shell, target)?;
-    let permission = permission_of(&shell.change_public(&keys, openness).await?, &keys);
+    let (permission, native) = permission_of(&shell.change_public(&keys, openness).await?, &keys).await?;
     let text = format!("Access permission for `{}` is set to `{permission}`", target.place);
-    success(shell, fields("set", target, permission), &text)
+    success(shell, with_native(fields("set", target, permission), native), &text)
 }
 
 async fn get(shell: &Shell, target: &Target, operation: &str) -> Result<(&'static str, Value)> {
     let keys = prefix(shell, target)?;
     let policy = policy_of(&keys).await?;
-    let permission = permission_of(&policy, &keys);
-    let mut fields = fields(operation, target, permission);
+    let (permission, native) = permission_of(&policy, &keys).await?;
+    let mut fields = with_native(fields(operation, target, permission), native);
     if has_statements(&policy) {
         fields["anonymous"] = policy;
     }
@@ -136,14 +137,19 @@ fn prefix(shell: &Shell, target: &Target) -> Result<Remote> {
     Remote::parse(&shell.services, target.place.trim_end_matches('*'))?.in_bucket()
 }
 
-fn permission_of(policy: &Value, keys: &Remote) -> &'static str {
-    match levels::level_of(policy, keys) {
+/// Returns the permission of `keys` in the terms of `mc`, and Stonecrop's keys for all grants of the bucket.
+async fn permission_of(policy: &Value, keys: &Remote) -> Result<(&'static str, Value)> {
+    let grants = grants_of(keys, policy).await?.grants;
+    let actions = BTreeSet::from_iter(grants.iter().flat_map(|(actions, _)| actions));
+    let resources = BTreeSet::from_iter(grants.iter().flat_map(|(_, resources)| resources));
+    let permission = match levels::level_of(policy, keys) {
         Openness::ReadOnly => "download",
         Openness::WriteOnly => "upload",
         Openness::ReadWrite => "public",
-        _ if has_statements(policy) => "custom",
+        _ if has_statements(policy) || !grants.is_empty() => "custom",
         _ => "private",
-    }
+    };
+    Ok((permission, json!({ "actions": actions, "resources": resources })))
 }
 
 fn has_statements(policy: &Value) -> bool {

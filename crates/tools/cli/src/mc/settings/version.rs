@@ -4,7 +4,7 @@ use clap::Subcommand;
 use serde_json::json;
 
 use super::target::Target;
-use crate::mc::success;
+use crate::mc::{success, with_native};
 use crate::settings::versioning::{self, Exclusions, Versioning};
 use crate::{Result, Shell};
 
@@ -29,7 +29,7 @@ pub(crate) enum Version {
 
 impl Version {
     pub(super) async fn run(self, shell: &Shell) -> Result<()> {
-        let (operation, state, Target { place }) = match self {
+        let (operation, state, target) = match self {
             Self::Enable { target, excluded_prefixes: mut prefixes, exclude_folders: has_folders } => {
                 prefixes.retain(|prefix| !prefix.is_empty());
                 versioning::enable(&target.bucket(shell)?, &Exclusions { prefixes, has_folders }).await?;
@@ -41,9 +41,10 @@ impl Version {
             }
             Self::Info(target) => return info(shell, &target).await,
         };
+        let (place, native) = (&target.place, json!({ "action": operation, "bucket": target.bucket(shell)?.bucket }));
         // `mc` fills `versioning` only for `info`.
         let fields = json!({ "Op": operation, "url": place, "versioning": { "status": "", "MFADelete": "" } });
-        success(shell, fields, &format!("{place} versioning is {state}"))
+        success(shell, with_native(fields, native), &format!("{place} versioning is {state}"))
     }
 }
 
