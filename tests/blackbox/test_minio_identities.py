@@ -105,9 +105,9 @@ def test_restrictions_and_passphrases_reach_another_cluster(own, make_server, tm
     if way == "site":
         add_site(command, "other", with_bucket(other).endpoint, "--identities")
     else:
-        command("backup", "init", "./vault")
-        command("backup", "run", "./vault", "--all", "--with-secrets")
-        command("backup", "restore", "./vault", "--endpoint", other.endpoint)
+        command("backup", "init", "./vault", "--key-file", "vault.key")
+        command("backup", "run", "./vault", "--key-file", "vault.key", "--all", "--with-secrets")
+        command("backup", "restore", "./vault", "--key-file", "vault.key", "--endpoint", other.endpoint)
     expected = {"a+b@example.org": "rw", "off": "", "member": "", "of-root": "r"}
     assert {key: rights(other, key, "data", PASSPHRASE) for key in expected} == expected
     link = Identity(other, "a+b@example.org", PASSPHRASE).s3.generate_presigned_url("get_object", {"Bucket": "data", "Key": "a"})
