@@ -89,13 +89,11 @@ def test_the_last_value_of_a_switch_applies(mc, s3, bucket, at, tmp_path):
     assert mc.keys("ls", at) == ["kept", "new"]
 
 
-def test_find_runs_no_command_for_linked_or_archived_entries(mc, s3, bucket, at, tmp_path):
+def test_find_runs_no_command_for_files_behind_links(mc, tmp_path):
     write(tmp_path, {"in/d/own": b"", "outside/kept": b""})
     (tmp_path / "in/link").symlink_to("../outside")
     mc("find", "in", "--exec", "rm {}")
     assert (tmp_path / "outside/kept").exists() and not (tmp_path / "in/d/own").exists()
-    s3.put_object(Bucket=bucket, Key="cold", StorageClass="GLACIER")
-    assert "skipped" in mc("find", at, "--exec", "false")
 
 
 @pytest.mark.parametrize(("line", "code"), [("tag set -r @ a=b", 1), ("cp missing @", 1), ("ls @", 0)])

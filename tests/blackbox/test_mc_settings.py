@@ -184,3 +184,10 @@ def test_watch_prints_the_events_of_mc(mc, s3, bucket, store):
     finally:
         watch.kill()
     assert (event["type"], event["path"], event["size"]) == ("s3:ObjectCreated:Put", f"{store.endpoint}/{bucket}/a b", 3)
+
+
+def test_find_runs_no_command_for_archived_objects(mc, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="cold", StorageClass="GLACIER")
+    s3.put_object(Bucket=bucket, Key="warm")
+    printed = mc("find @ --exec '/bin/echo ran-{base}'")
+    assert "ran-warm" in printed and "ran-cold" not in printed
