@@ -72,7 +72,7 @@ impl Anonymous {
             Action::Public(target) => set(shell, &target, Permission::Public).await,
             Action::None(target) => set(shell, &target, Permission::None).await,
             Action::SetJson { file, target } => {
-                policy::import(&target.bucket(shell)?, &file).await?;
+                policy::import_of_minio(&target.bucket(shell)?, &file).await?;
                 let text = format!("Access permission for `{}` is set from `{}`", target.place, file.display());
                 success(shell, fields("set-json", &target, &file.to_string_lossy()), &text)
             }
