@@ -116,8 +116,8 @@ def test_a_permission_replaces_a_statement_for_both_bucket_and_objects(mc, s3, b
 
 
 def test_a_policy_gets_the_dialect_of_minio_if_it_or_its_predecessor_needs_it(mc, s3, bucket, at):
-    for action, code, dialect in [("GetObject", 0, None), ("Mistyped", 1, None), ("ListBucket", 0, "MinIO"), ("GetObject", 0, "MinIO")]:
-        resource = f"arn:aws:s3:::{bucket}{'*' if action == 'ListBucket' else '/*'}"
-        statement = {"Effect": "Allow", "Principal": "*", "Action": f"s3:{action}", "Resource": resource}
-        mc("anonymous", "set-json", "-", at, stdin=json.dumps({"Version": "2012-10-17", "Statement": [statement]}), code=code)
-        assert json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"]).get("Dialect") == dialect, action
+    valid = {"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucket", "Resource": f"arn:aws:s3:::{bucket}"}
+    steps = [({}, 0, None), ({"Effect": "Maybe"}, 1, None), ({"Action": "s3:Unknown"}, 0, "MinIO"), ({}, 0, "MinIO")]
+    for change, code, dialect in steps:
+        mc("anonymous", "set-json", "-", at, stdin=json.dumps({"Version": "2012-10-17", "Statement": [valid | change]}), code=code)
+        assert json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"]).get("Dialect") == dialect, change
