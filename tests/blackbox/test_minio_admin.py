@@ -10,7 +10,7 @@ import urllib3
 from minio import Minio, MinioAdmin
 from minio.credentials import StaticProvider
 from minio.crypto import encrypt
-from minio.error import MinioAdminException
+from minio.error import MinioAdminException, S3Error
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.signed import send
@@ -235,6 +235,9 @@ def test_a_minio_client_can_set_and_rewrite_a_bucket_policy_that_only_minio_acce
     public = policy(allow(["s3:GetObject", "s3:ListAllMyBuckets", "s3:HeadBucket"], EVERYWHERE, Principal={"AWS": ["*"]}))
     closed = policy(deny("s3:GetObject", f"arn:aws:s3:::{user}/*", Principal="*"))
     assert code(s3.put_bucket_policy, Bucket=user, Policy=public) == "MalformedPolicy"
+    for without_effect in (closed.replace("GetObject", "GetObjekt"), closed.replace("/*", "")):
+        with pytest.raises(S3Error, match="MalformedPolicy"):
+            client.set_bucket_policy(user, without_effect)
     for document, anonymous, signed in [(closed, 403, "w"), (public, 200, "rw"), (closed, 403, "rw")]:
         client.set_bucket_policy(user, document)
         statuses = [urllib3.request("GET", server.endpoint + path).status for path in (f"/{user}/a", "/")]

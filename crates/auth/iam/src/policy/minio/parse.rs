@@ -9,6 +9,7 @@ use super::template::Template;
 use super::{Callers, Resources, Statement};
 use crate::policy::parse::check_length;
 use crate::policy::{Effect, Policy, PolicyError, PolicyLimit, Statements};
+use crate::{Action, ActionResource};
 
 type Result<T> = std::result::Result<T, PolicyError>;
 
@@ -96,7 +97,9 @@ fn statement(json: &Json, bucket: Option<&str>) -> Result<Statement> {
         None => (Callers::Holder, Service::of(&named)),
     };
     for action in named {
-        // MinIO accepts unknown actions in a bucket policy.
+        if bucket.is_some() && !has_resource_for(json, action)? {
+            return Err(PolicyError::ActionDoesNotApply);
+        }
         if bucket.is_none() && !service.has(action) {
             return Err(PolicyError::UnsupportedAction(action.to_owned()));
         }
@@ -106,6 +109,19 @@ fn statement(json: &Json, bucket: Option<&str>) -> Result<Statement> {
     }
     let resources = resources(json, service, bucket)?;
     Ok(Statement { sid: text(json, "Sid")?.map(str::to_owned), effect, callers, actions, resources, conditions })
+}
+
+/// Returns whether a statement of a bucket policy has a resource of the type that the action `pattern` needs. MinIO
+/// treats an unknown action as one on the bucket.
+fn has_resource_for(json: &Json, pattern: &str) -> Result<bool> {
+    let needed = match Action::ALL.iter().find(|action| action.name() == pattern) {
+        _ if !Service::S3.has(pattern) => ActionResource::Bucket,
+        Some(action) => action.resource(),
+        None => return Ok(true),
+    };
+    let suits =
+        |arn: &&str| if needed == ActionResource::Object { arn.contains(['/', '*']) } else { !arn.contains('/') };
+    Ok(texts(json, "Resource")?.iter().chain(&texts(json, "NotResource")?).any(suits))
 }
 
 /// Parses `Principal`. MinIO matches it against the empty name of an anonymous caller.
