@@ -154,6 +154,10 @@ def test_an_anonymous_upload_belongs_to_the_owner_of_the_bucket(s3, nobody, buck
     assert refused(nobody.get_object, **name) == (403, "AccessDenied")
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, "s3:GetObject"))
     assert nobody.get_object(**name)["Body"].read() == b"text"
+    s3.put_bucket_ownership_controls(Bucket=bucket, OwnershipControls={"Rules": [{"ObjectOwnership": "ObjectWriter"}]})
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(bucket, "s3:PutObject"))
+    nobody.put_object(**name, Body=b"text")
+    assert refused(s3.get_object, **name) == (403, "AccessDenied")
 
 
 def test_ownership_controls_switch_lists_off(s3, bucket):

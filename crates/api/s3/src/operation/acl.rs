@@ -113,7 +113,7 @@ fn requested_for_object(request: &Request) -> Result<Option<Acl>> {
         ObjectOwnership::BucketOwnerEnforced => return Ok(None),
         ObjectOwnership::BucketOwnerPreferred if gives_away => bucket_owner,
         // No caller could read an object of the anonymous account, because the bucket policy would not apply to it.
-        _ if request.caller.principal.is_anonymous() => bucket_owner,
+        _ if request.caller.principal.is_anonymous() && request.settings().ownership.is_none() => bucket_owner,
         ObjectOwnership::BucketOwnerPreferred | ObjectOwnership::ObjectWriter => request.caller.account.canonical_id(),
     };
     let requested = header::acl::requested(headers, owner, bucket_owner)?;
