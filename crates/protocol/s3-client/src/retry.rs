@@ -32,7 +32,7 @@ const TRANSIENT_CODES: [&str; 18] = [
     "TransactionInProgressException",
 ];
 
-/// What a truncated response lacks.
+/// The missing part of a truncated response.
 const WHOLE_DOCUMENT: &str = "a complete XML document";
 
 /// Returns whether another attempt of `call` may succeed after `error`.

@@ -11,7 +11,7 @@ use crate::commands::copy::inside;
 use crate::services::place::{Place, Remote, last_part};
 use crate::{Error, Result, Shell};
 
-/// What a listing shows.
+/// The options of a listing.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct View {
     pub(crate) is_recursive: bool,

@@ -23,7 +23,7 @@ pub(crate) struct RemoveOptions {
     /// Whether a recursive deletion also deletes the object that is named exactly like the folder, as in `mc`.
     /// A deletion that is not recursive can then name the marker object of a folder.
     pub(crate) includes_named_object: bool,
-    /// What is deleted for each selected key.
+    /// The data that is deleted for each selected key.
     pub(crate) removal: Removal,
     /// Whether a whole bucket may be emptied.
     pub(crate) is_forced: bool,
@@ -33,7 +33,7 @@ pub(crate) struct RemoveOptions {
     pub(crate) filter: Filter,
 }
 
-/// What a deletion removes from a key.
+/// The data that a deletion removes from a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Removal {
     /// The current object. A versioned bucket only adds a delete marker.
