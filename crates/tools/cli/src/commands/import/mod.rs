@@ -177,7 +177,8 @@ impl Import {
         };
         if self.refused.lock().insert(name.to_owned()) {
             let subject = self.target.with_bucket(name).shown();
-            self.report.row(Kind::Missing, &subject, &format!("the bucket is not imported: {reason}"))?;
+            let text = format!("the bucket is not imported, or only in part and without its policy: {reason}");
+            self.report.row(Kind::Missing, &subject, &text)?;
         }
         Ok(())
     }
