@@ -235,10 +235,12 @@ def test_a_minio_client_can_set_and_rewrite_a_bucket_policy_that_only_minio_acce
     public = policy(allow(["s3:GetObject", "s3:ListAllMyBuckets", "s3:HeadBucket"], EVERYWHERE, Principal={"AWS": ["*"]}))
     closed = policy(deny("s3:GetObject", f"arn:aws:s3:::{user}/*", Principal="*"))
     assert code(s3.put_bucket_policy, Bucket=user, Policy=public) == "MalformedPolicy"
-    for without_effect in (closed.replace("GetObject", "GetObjekt"), closed.replace("/*", "")):
+    marked = json.dumps(json.loads(closed) | {"Dialect": "MinIO"})
+    mistyped = public.replace("Allow", "Deny"), public.replace('"Effect"', '"Conditions": {}, "Effect"')
+    for without_effect in (marked.replace("GetObject", "GetObjekt"), marked.replace("/*", ""), *mistyped):
         with pytest.raises(S3Error, match="MalformedPolicy"):
             client.set_bucket_policy(user, without_effect)
-    for document, anonymous, signed in [(closed, 403, "w"), (public, 200, "rw"), (closed, 403, "rw")]:
+    for document, anonymous, signed in [(public, 200, "rw"), (closed, 403, "w"), (marked, 403, "rw"), (closed, 403, "rw")]:
         client.set_bucket_policy(user, document)
         statuses = [urllib3.request("GET", server.endpoint + path).status for path in (f"/{user}/a", "/")]
         assert (statuses, rights(server, user, user)) == ([anonymous, 403], signed)

@@ -16,27 +16,21 @@ pub(crate) async fn read(bucket: &Remote) -> Result<Option<Value>> {
 
 /// Replaces the policy with that of a file.
 pub(crate) async fn import(bucket: &Remote, path: &Path) -> Result<()> {
-    write(bucket, &parse_json(path, &read_text(path)?)?).await
+    write(bucket, read_file(path)?).await
 }
 
-/// Like [`import`], for a file that was written for MinIO. The policy gets MinIO's dialect if it is valid only in that
-/// dialect, or if it replaces a policy in that dialect. The server does the same for MinIO's own clients.
+/// Like [`import`], for a file that was written for MinIO. It gets the dialect that the server selects for MinIO's own
+/// clients.
 pub(crate) async fn import_of_minio(bucket: &Remote, path: &Path) -> Result<()> {
-    let plain = parse_json(path, &read_text(path)?)?;
-    let mut marked = plain.clone();
-    if let Value::Object(elements) = &mut marked {
-        elements.entry("Dialect").or_insert("MinIO".into());
-    }
+    let plain = read_file(path)?;
     let former = match read(bucket).await {
         Err(error) if has_code(&error, "AccessDenied") => None,
-        former => former?,
+        former => former?.map(|policy| policy.to_string()),
     };
-    let has_dialect = former.is_some_and(|policy| policy["Dialect"] == "MinIO");
-    let [first, second] = if has_dialect { [marked, plain] } else { [plain, marked] };
-    match write(bucket, &first).await {
-        Err(error) if has_code(&error, "MalformedPolicy") => write(bucket, &second)
-            .await
-            .map_err(|later| if has_code(&later, "MalformedPolicy") { error } else { later }),
+    let marked = iam::Policy::marked_as_minio(&plain, &bucket.bucket, former.as_deref());
+    // Another store may refuse the mark.
+    match write(bucket, marked.clone().unwrap_or_else(|| plain.clone())).await {
+        Err(error) if marked.is_some() && has_code(&error, "MalformedPolicy") => write(bucket, plain).await,
         written => written,
     }
 }
@@ -45,9 +39,12 @@ fn has_code(error: &Error, code: &str) -> bool {
     matches!(error, Error::Service { source, .. } if source.has_code(&[code]))
 }
 
-/// Stores a policy without white space, which counts towards the size limit.
-async fn write(bucket: &Remote, policy: &Value) -> Result<()> {
-    let document = policy.to_string();
+/// Returns the policy in a file without white space, which counts towards the size limit.
+fn read_file(path: &Path) -> Result<String> {
+    Ok(parse_json(path, &read_text(path)?)?.to_string())
+}
+
+async fn write(bucket: &Remote, document: String) -> Result<()> {
     bucket.service.set_bucket_document(&bucket.bucket, "policy", Some(document.into())).await.map_err(bucket.error())
 }
 

@@ -5,6 +5,7 @@
 //! values that MinIO gives to condition keys.
 
 mod action;
+mod adoption;
 mod condition;
 mod key;
 mod parse;
