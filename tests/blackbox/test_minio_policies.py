@@ -20,6 +20,7 @@ def denied(call, **arguments):
     pytest.raises(ClientError, call, **arguments).match("AccessDenied")
 
 
+@pytest.mark.timeout(1800)
 def test_the_decisions_are_those_of_minio(make_server, tmp_path):
     record = json.loads(RECORD.read_text())
     candidates, rejected = Candidates(record["seed"]), record["rejected"].split()
