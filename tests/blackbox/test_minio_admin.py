@@ -161,6 +161,7 @@ def test_a_key_expires_and_a_policy_can_limit_its_lifetime(server, admin, user):
 
 def test_only_the_primary_key_manages_its_user_without_a_permission(server, admin, user):
     key = json.loads(admin_of(server, user).add_service_account())["credentials"]
+    assert "/" not in key["secretKey"]
     derived = admin_of(server, key["accessKey"], key["secretKey"])
     assert refusal(derived.add_service_account) == refusal(derived.user_add, user, "another-secret") == "AccessDenied"
     admin.policy_set("consoleAdmin", user=user)
