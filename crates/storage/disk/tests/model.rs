@@ -172,13 +172,17 @@ impl Life {
             self.restart();
         }
         // Bit rot in a block of a sorted run and in its parity block is beyond repair. The first read of that block
-        // takes the disk out of service, and the next open rebuilds the index. A full scan reads every block.
-        if let Err(error) = self.disk.inventory(None, usize::MAX).await {
-            assert!(self.has_rot && self.disk.state() != DiskState::InService, "the scan failed: {error}");
+        // takes the disk out of service, and the next open rebuilds the index. That can also happen after a full scan.
+        let checked = async {
+            self.disk.inventory(None, usize::MAX).await?;
+            self.oracle.try_check(&self.disk, "model").await
+        };
+        if let Err(error) = checked.await {
+            assert!(self.has_rot && self.disk.state() != DiskState::InService, "the check failed: {error}");
             self.index_rebuilds += 1;
             self.restart();
+            self.oracle.check(&self.disk, "model").await;
         }
-        self.oracle.check(&self.disk, "model").await;
     }
 
     /// Runs `steps`, then checks the disk before and after a restart.

@@ -72,6 +72,11 @@ impl Oracle {
 
     /// Checks that every shard has a possible value. That value is then certain, unless the shard may be corrupt.
     pub(crate) async fn check(&mut self, disk: &Disk, context: &str) {
+        self.try_check(disk, context).await.unwrap_or_else(|error| panic!("{context}: {error}"));
+    }
+
+    /// Like [`Oracle::check`], but returns an unexpected error of the disk. A wrong value still panics.
+    pub(crate) async fn try_check(&mut self, disk: &Disk, context: &str) -> std::result::Result<(), Error> {
         for (number, possible) in &mut self.possible {
             let found = match disk.read_all(&identity(*number)).await {
                 Ok(bytes) => {
@@ -86,16 +91,17 @@ impl Oracle {
                 Err(Error::NotFound { .. }) => None,
                 // A torn record is never indexed (invariant I12), so only bit rot can cause `Corrupt`.
                 Err(Error::Corrupt { .. }) if self.rotten.contains(number) => None,
-                Err(error) => panic!("{context}: shard {number}: {error}"),
+                Err(error) => return Err(error),
             };
             assert!(possible.contains(&found), "{context}: shard {number} is {found:?}, not one of {possible:?}");
             if !self.rotten.contains(number) {
                 *possible = BTreeSet::from([found]);
             }
         }
-        let known = disk.inventory(None, usize::MAX).await.unwrap().len();
+        let known = disk.inventory(None, usize::MAX).await?.len();
         let expected = self.possible.values().filter(|possible| !possible.contains(&None)).count();
         assert!(expected <= known, "{context}: {known} shards in the inventory, at least {expected} expected");
+        Ok(())
     }
 }
 
