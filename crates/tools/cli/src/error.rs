@@ -261,6 +261,11 @@ impl Error {
         matches!(self, Self::File { .. } | Self::Unnameable { .. } | Self::Changed { .. } | Self::Damaged { .. })
     }
 
+    /// Returns whether the server refused a request with one of these error codes.
+    pub(crate) fn has_code(&self, codes: &[&str]) -> bool {
+        matches!(self, Self::Service { source, .. } if source.has_code(codes))
+    }
+
     /// Returns a function that wraps the I/O error of an `operation` on `path`.
     pub(crate) fn file(operation: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();

@@ -15,7 +15,7 @@ use s3_wire::timestamp::parse_http_date;
 use crate::bulk::content::compare_content;
 use crate::bulk::tree::Leaf;
 use crate::services::place::Place;
-use crate::{Error, Result, Shell};
+use crate::{Result, Shell};
 
 /// The millisecond part of a modification time that marks a downloaded file for comparison by content in the next
 /// `sync`.
@@ -68,7 +68,7 @@ pub(crate) fn by_dates(source: &Leaf, copy: &Leaf) -> Freshness {
 pub(crate) fn is_current(compared: &Result<Option<bool>>) -> Option<bool> {
     match compared {
         Ok(is_same) => *is_same,
-        Err(Error::Service { source, .. }) if source.has_code(&["AccessDenied", "Forbidden"]) => None,
+        Err(error) if error.has_code(&["AccessDenied", "Forbidden"]) => None,
         Err(_) => Some(false),
     }
 }

@@ -216,7 +216,7 @@ impl Shell {
         let deleted = self.remove_all(target, &RemoveOptions { is_recursive: false, ..options.clone() }).await;
         // A denied listing is no error unless the object exists: a policy for `home/alice/*` permits no listing of
         // `home/alice`.
-        let is_denied = matches!(&deleted, Err(Error::Service { source, .. }) if source.has_code(&["AccessDenied"]));
+        let is_denied = matches!(&deleted, Err(error) if error.has_code(&["AccessDenied"]));
         if is_denied && target.service.head(target.name()).await.is_err() { Ok(0) } else { deleted }
     }
 

@@ -58,7 +58,7 @@ impl RemoveBucket {
         let remains = if force || with_objects { Remains::Delete } else { Remains::Refuse };
         for bucket in buckets {
             match shell.remove_buckets(&[bucket], remains, mode(dry_run), consent_on_terminal(yes)).await {
-                Err(Error::Service { source, .. }) if force && source.has_code(&["NoSuchBucket"]) => {}
+                Err(error) if force && error.has_code(&["NoSuchBucket"]) => {}
                 removed => removed.unwrap_or_else(|error| shell.fail(&error)),
             }
         }

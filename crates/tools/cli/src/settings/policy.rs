@@ -24,19 +24,15 @@ pub(crate) async fn import(bucket: &Remote, path: &Path) -> Result<()> {
 pub(crate) async fn import_of_minio(bucket: &Remote, path: &Path) -> Result<()> {
     let plain = read_file(path)?;
     let former = match read(bucket).await {
-        Err(error) if has_code(&error, "AccessDenied") => None,
+        Err(error) if error.has_code(&["AccessDenied"]) => None,
         former => former?.map(|policy| policy.to_string()),
     };
     let marked = iam::Policy::marked_as_minio(&plain, &bucket.bucket, former.as_deref());
     // Another store may refuse the mark.
     match write(bucket, marked.clone().unwrap_or_else(|| plain.clone())).await {
-        Err(error) if marked.is_some() && has_code(&error, "MalformedPolicy") => write(bucket, plain).await,
+        Err(error) if marked.is_some() && error.has_code(&["MalformedPolicy"]) => write(bucket, plain).await,
         written => written,
     }
-}
-
-fn has_code(error: &Error, code: &str) -> bool {
-    matches!(error, Error::Service { source, .. } if source.has_code(&[code]))
 }
 
 /// Returns the policy in a file without white space, which counts towards the size limit.

@@ -6,8 +6,8 @@ use env::Env;
 use http::{HeaderMap, Method};
 
 use super::{Node, Setting, refused};
+use crate::Result;
 use crate::services::place::Remote;
-use crate::{Error, Result};
 
 const RESTORE: Setting = Setting { subresource: "restore", root: "RestoreRequest", unset_codes: &[] };
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) async fn request(object: &Remote, days: u32) -> Result<()> {
     let document = Node::new(RESTORE.root, [Node::leaf("Days", days)]).to_xml();
     match RESTORE.send(Method::POST, object, HeaderMap::new(), document).await {
-        Err(Error::Service { source, .. }) if source.has_code(&["RestoreAlreadyInProgress"]) => Ok(()),
+        Err(error) if error.has_code(&["RestoreAlreadyInProgress"]) => Ok(()),
         response => response.map(drop),
     }
 }

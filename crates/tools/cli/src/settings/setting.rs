@@ -26,7 +26,7 @@ impl Setting {
 
     pub(super) async fn read_with_headers(&self, target: &Remote) -> Result<(Node, HeaderMap)> {
         let (head, body) = match self.send(Method::GET, target, HeaderMap::new(), String::new()).await {
-            Err(Error::Service { source, .. }) if source.has_code(self.unset_codes) => {
+            Err(error) if error.has_code(self.unset_codes) => {
                 return Ok((Node::new(self.root, []), HeaderMap::new()));
             }
             response => response?.into_parts(),

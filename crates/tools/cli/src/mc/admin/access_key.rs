@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::key_attributes::{self, KeyChange, NewKey, expiry, policy_kind};
-use super::server::{Target, has_code};
+use super::server::Target;
 use super::{entries, items, labelled, report, text};
 use crate::mc::success;
 use crate::{Result, Shell};
@@ -78,7 +78,7 @@ impl Listing {
         let kind = ("listType", kinds.iter().find(|(is_chosen, _)| *is_chosen).map_or("all", |(_, kind)| kind));
         if self.users.is_empty() && !self.own {
             match self.target.read(shell, "list-access-keys-bulk", &[kind, ("all", "true")]).await {
-                Err(error) if !self.all && has_code(&error, "AccessDenied") => {}
+                Err(error) if !self.all && error.has_code(&["AccessDenied"]) => {}
                 listed => return listed,
             }
         }

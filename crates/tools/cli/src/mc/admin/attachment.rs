@@ -6,7 +6,7 @@ use clap::Args;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::server::{Target, has_code};
+use super::server::Target;
 use super::{items, report, text, texts};
 use crate::mc::success;
 use crate::{Error, Result, Shell};
@@ -67,7 +67,7 @@ impl Association {
         let (Self { target, policies, user, group }, field) = (&self, format!("policies{verb}"));
         let body = json!({ "policies": policies, "user": user, "group": group }).to_string();
         let changed = match target.send(shell, (Method::POST, route), &[], &body).await {
-            Err(error) if has_code(&error, "XMinioAdminPolicyChangeAlreadyApplied") => json!(policies),
+            Err(error) if error.has_code(&["XMinioAdminPolicyChangeAlreadyApplied"]) => json!(policies),
             response => response?[&field].clone(),
         };
         let (kind, name) = self.holder();

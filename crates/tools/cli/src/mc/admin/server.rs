@@ -63,8 +63,3 @@ impl Target {
         Error::Refused { place: self.alias.clone(), message: format!("the response is invalid: {cause}") }
     }
 }
-
-/// Returns whether the server has refused a request with `code`.
-pub(super) fn has_code(error: &Error, code: &str) -> bool {
-    matches!(error, Error::Service { source, .. } if source.has_code(&[code]))
-}
