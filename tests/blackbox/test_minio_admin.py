@@ -245,3 +245,17 @@ def test_a_minio_client_can_set_and_rewrite_a_bucket_policy_that_only_minio_acce
         client.set_bucket_policy(user, document)
         statuses = [urllib3.request("GET", server.endpoint + path).status for path in (f"/{user}/a", "/")]
         assert (statuses, rights(server, user, user)) == ([anonymous, 403], signed)
+
+
+@pytest.mark.parametrize(("correct", "mistaken"), [
+    ('"Action": "s3:GetObject"', '"NotAction": "s3:GetObjekt"'),
+    ('"Effect"', '"Condition": null, "Effect"'),
+    ('"Effect"', '"Effect": "Deny", "Effect"'),
+    ('"Statement"', '"Condition": {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}, "Statement"'),
+])
+def test_a_mistake_in_a_restriction_does_not_publish_the_bucket(server, user, correct, mistaken):
+    client = Minio(endpoint=server.host, access_key=ACCESS_KEY, secret_key=SECRET_KEY, secure=False)
+    document = policy(allow("s3:GetObject", f"arn:aws:s3:::{user}/*", Principal="*"))
+    with pytest.raises(S3Error, match="MalformedPolicy"):
+        client.set_bucket_policy(user, document.replace(correct, mistaken))
+    assert urllib3.request("GET", f"{server.endpoint}/{user}/a").status == 403

@@ -187,7 +187,8 @@ fn text<'a>(json: &'a Json, name: &str) -> Result<Option<&'a str>> {
     Ok(text.filter(|text| !text.is_empty()))
 }
 
-fn texts<'a>(json: &'a Json, name: &str) -> Result<Vec<&'a str>> {
+/// Returns the element `name`, which is a string or a list of strings.
+pub(super) fn texts<'a>(json: &'a Json, name: &str) -> Result<Vec<&'a str>> {
     field(json, name)?.into_iter().flat_map(elements).map(|value| value.as_str().ok_or(PolicyError::Syntax)).collect()
 }
 
