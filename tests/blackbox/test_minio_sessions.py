@@ -152,3 +152,8 @@ def test_a_trust_policy_sees_the_authorized_party_as_the_audience(make_server, p
     trusted = trust({"Federated": arn}, "sts:AssumeRoleWithWebIdentity", Condition={"StringEquals": {f"{provider.host}:aud": "app"}})
     role = root.iam.create_role(RoleName="web", AssumeRolePolicyDocument=trusted)["Role"]["Arn"]
     assert [code(assume, root, role, provider.token(aud="account", azp=party)) for party in ("app", "other")] == [None, "AccessDenied"]
+
+
+def test_the_secret_of_a_session_has_no_slash(server):
+    sts = Identity(server, ACCESS_KEY, SECRET_KEY).sts
+    assert all("/" not in sts.assume_role(**PLACEHOLDER)["Credentials"]["SecretAccessKey"] for _ in range(20))

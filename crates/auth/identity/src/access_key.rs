@@ -77,11 +77,13 @@ impl AccessKeyEntry {
     }
 }
 
-/// Generates a secret access key of 40 characters (240 random bits).
+/// Generates a secret access key of 40 characters (about 238 bits of entropy).
+///
+/// Like a secret of MinIO, it has no slash, because scripts put it into URLs.
 pub(crate) fn random_secret(entropy: &dyn Entropy) -> String {
     let mut random = [0; 30];
     entropy.fill(&mut random);
-    STANDARD.encode(random)
+    STANDARD.encode(random).replace('/', "+")
 }
 
 /// Builds the stored record of an active access key. The secret is encrypted with the key ID as associated data.

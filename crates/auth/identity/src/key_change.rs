@@ -82,9 +82,7 @@ impl Documents {
         attributes.check(self.now())?;
         let id = id.map_or_else(|| self.random_id("AKIA"), |id| id.to_string());
         let given = attributes.secret_key.as_ref().map(|secret| secret.expose().to_owned());
-        // Scripts for MinIO put generated secrets into URLs, because MinIO's have no slash.
-        let generate = || access_key::random_secret(self.env.entropy.as_ref()).replace('/', "+");
-        let secret_key = given.unwrap_or_else(generate);
+        let secret_key = given.unwrap_or_else(|| access_key::random_secret(self.env.entropy.as_ref()));
         let mut record = self.seal_key(&id, &secret_key).await?;
         attributes.apply(&mut record);
         let root_key = self.root_key.clone();
