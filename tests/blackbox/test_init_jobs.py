@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, free_port
-from test_mc_objects import Mc
+from support.mc import Mc
 
 DEFAULTS = {"STONECROP_ADDRESS": "0.0.0.0:9000", "STONECROP_ADMIN_ADDRESS": "0.0.0.0:9001"}
 

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from support.mc import Mc
 from test_identities import Identity, allow, code, policy
-from test_mc_objects import Mc
 
 SECRET = "secret-of-a-user"
 READING = policy(allow(["s3:GetObject"], ["arn:aws:s3:::*"]))

@@ -12,35 +12,12 @@ import pytest
 import urllib3
 
 from migration import versions
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary
+from stonecrop import ACCESS_KEY, SECRET_KEY, Server
+from support.mc import Mc
 from test_client import read, write
 from test_encryption import customer, key_file
 
 LARGE = bytes(range(256)) * (24 << 10)
-
-
-class Mc:
-    """Runs the binary as `mc` in a folder, with `server` as the alias `store`."""
-
-    def __init__(self, home, server):
-        self.home = home
-        self.variables = {
-            "HOME": home,
-            "PATH": os.defpath,
-            "MC_HOST_store": server.endpoint.replace("://", f"://{ACCESS_KEY}:{SECRET_KEY}@"),
-        }
-
-    def __call__(self, *words, code=0, stdin="", program="mc", **variables):
-        options = {"cwd": self.home, "env": self.variables | variables, "input": stdin, "capture_output": True, "text": True}
-        done = subprocess.run([program, *words], executable=binary().resolve(), check=False, **options)
-        assert done.returncode == code, done
-        return done.stdout + done.stderr
-
-    def json(self, *words, **options):
-        return [json.loads(line) for line in self(*words, "--json", **options).splitlines()]
-
-    def keys(self, *words):
-        return [entry["key"] for entry in self.json(*words)]
 
 
 @pytest.fixture(scope="module")

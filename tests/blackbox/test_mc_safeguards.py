@@ -8,8 +8,9 @@ import pytest
 
 from migration import versions
 from stonecrop import ACCESS_KEY, SECRET_KEY, binary
+from support.mc import Mc
 from test_client import read, write
-from test_mc_objects import Mc, put
+from test_mc_objects import put
 
 
 @pytest.fixture

@@ -4,38 +4,15 @@ import json
 import select
 import shlex
 import socket
-import subprocess
 
 import pytest
 import urllib3
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary
+from stonecrop import Server, admin
 from support.commands import Commands
+from support.mc import Mc
 
 ARN = "arn:minio:sqs::APP:webhook"
-
-
-class Mc:
-    """Runs command lines, in which @ stands for the alias and the bucket."""
-
-    def __init__(self, folder, server, bucket):
-        (folder / "mc").symlink_to(binary().resolve())
-        self.folder, self.target = folder, f"store/{bucket}"
-        self.environment = {"HOME": folder, "MC_HOST_store": f"http://{ACCESS_KEY}:{SECRET_KEY}@{server.host}"}
-
-    def start(self, line):
-        pipes = dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE)
-        words = shlex.split(line.replace("@", self.target))
-        return subprocess.Popen(["./mc", *words], cwd=self.folder, env=self.environment, text=True, **pipes)
-
-    def __call__(self, line, code=0, standard_input=""):
-        process = self.start(line)
-        out, error = process.communicate(standard_input, timeout=120)
-        assert process.returncode == code, (line, out, error)
-        return out.replace(self.target, "@").removesuffix("\n")
-
-    def json(self, line, **options):
-        return json.loads(self(f"--json {line}", **options))
 
 
 @pytest.fixture(scope="module")
@@ -58,13 +35,21 @@ def s3(store):
 
 @pytest.fixture
 def mc(tmp_path, store, bucket):
-    return Mc(tmp_path, store, bucket)
+    """Runs command lines, in which @ stands for the alias and the bucket."""
+    target = f"store/{bucket}"
+
+    def run(line, **options):
+        output, _ = Mc(tmp_path, store).run(*shlex.split(line.replace("@", target)), **options)
+        output = output.replace(target, "@").removesuffix("\n")
+        return json.loads(output) if "--json" in line else output
+
+    return run
 
 
 def test_ilm_accepts_old_and_new_spellings(mc, s3, bucket):
-    assert mc.json("ilm ls @", code=1)["error"]["cause"]["error"]["Code"] == "NoSuchLifecycleConfiguration"
+    assert mc("--json ilm ls @", code=1)["error"]["cause"]["error"]["Code"] == "NoSuchLifecycleConfiguration"
     mc("ilm add --id a --expiry-days 50 --transition-days 1 --storage-class glacier --disable @/logs/")
-    other = mc.json("ilm rule add --noncurrent-expire-days 2 --noncurrent-expire-newer 0 @")["id"]
+    other = mc("--json ilm rule add --noncurrent-expire-days 2 --noncurrent-expire-newer 0 @")["id"]
     mc("ilm rule edit --id a --tags 'k=v' --size-gt 1MiB --disable=false @")
     conditions = {"Prefix": "logs/", "Tags": [{"Key": "k", "Value": "v"}], "ObjectSizeGreaterThan": 1 << 20}
     actions = {"Expiration": {"Days": 50}, "Transition": {"Days": 1, "StorageClass": "GLACIER"}}
@@ -75,11 +60,11 @@ def test_ilm_accepts_old_and_new_spellings(mc, s3, bucket):
     exported = mc("ilm export @")
     assert json.loads(exported) == {"Rules": expected}
     assert "│ a  │ Enabled │ logs/  │ k=v  │             50 │ false" in mc("ilm rule ls @")
-    assert mc.json("ilm rule ls --transition @")["config"]["Rules"] == expected[:1]
+    assert mc("--json ilm rule ls --transition @")["config"]["Rules"] == expected[:1]
     mc("ilm rule rm --all @", code=1)
     assert mc("ilm rule rm --all --force @") == "Rules for `@` removed."
-    mc("ilm import @/folder", code=1, standard_input=exported)
-    mc("ilm import @", standard_input=exported)
+    mc("ilm import @/folder", code=1, stdin=exported)
+    mc("ilm import @", stdin=exported)
     mc(f"ilm rm --id {other} @")
     assert [rule["Filter"] for rule in s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]] == [{"And": conditions}]
 
@@ -87,7 +72,7 @@ def test_ilm_accepts_old_and_new_spellings(mc, s3, bucket):
 def test_ilm_restore_waits_for_the_copies(mc, s3, bucket, store, tmp_path):
     s3.put_object(Bucket=bucket, Key="cold/a", StorageClass="GLACIER")
     s3.put_object(Bucket=bucket, Key="warm")
-    assert mc.json("ilm restore -r --days 2 @/cold/") == {"status": "success", "restored": 1}
+    assert mc("--json ilm restore -r --days 2 @/cold/") == {"status": "success", "restored": 1}
     assert 'ongoing-request="false"' in s3.head_object(Bucket=bucket, Key="cold/a")["Restore"]
     mc("ilm restore @/warm", code=1)
     lines = Commands(tmp_path, store.endpoint).json("lifecycle", "restore", "--wait", f"{bucket}/cold/a")
@@ -116,7 +101,7 @@ def test_version_encrypt_and_cors(mc, s3, bucket):
     mc("version enable --exclude-folders @", code=1)
     assert mc("version info @") == "@ is un-versioned"
     mc("version suspend @")
-    assert mc.json("version info @")["versioning"]["status"] == "Suspended"
+    assert mc("--json version info @")["versioning"]["status"] == "Suspended"
     mc("encrypt set sse-kms key @")
     assert mc("encrypt info @") == "Auto encryption 'sse-kms' is enabled with KeyID: key"
     mc("encrypt set SSE-S3 @")
@@ -124,11 +109,11 @@ def test_version_encrypt_and_cors(mc, s3, bucket):
     mc("encrypt clear @")
     mc("encrypt info @", code=1)
     rule = "<CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>get</AllowedMethod></CORSRule>"
-    mc("cors set @ -", standard_input=f"<CORSConfiguration>{rule}</CORSConfiguration>")
-    mc("cors set @ -", standard_input=mc("cors get @"))
-    assert mc.json("cors get @")["cors"]["CORSRules"][0]["AllowedMethod"] == ["GET"]
+    mc("cors set @ -", stdin=f"<CORSConfiguration>{rule}</CORSConfiguration>")
+    mc("cors set @ -", stdin=mc("cors get @"))
+    assert mc("--json cors get @")["cors"]["CORSRules"][0]["AllowedMethod"] == ["GET"]
     mc("cors remove @")
-    assert mc.json("cors get @") == {"status": "not found"}
+    assert mc("--json cors get @") == {"status": "not found"}
 
 
 def test_tag_retention_and_legalhold(mc, s3, bucket):
@@ -141,14 +126,14 @@ def test_tag_retention_and_legalhold(mc, s3, bucket):
     mc("retention set --bypass governance 1d @/d/a")
     assert mc("retention info -r @") == "[     GOVERNANCE     ]  @/d/a"
     mc("retention clear @/d/a")
-    assert mc.json("retention info @/d/a")["mode"] == ""
+    assert mc("--json retention info @/d/a")["mode"] == ""
     assert mc("legalhold info @/d/a") == "[  Not set ]  a"
     mc("legalhold set -r @")
     assert mc("legalhold info @/d/a") == "[    ON    ]  a"
     mc("tag set @/d/a 'a=b+c&d=e%2Ff'")
     mc("tag set -r --exclude-folders @ top=1")
     mc("tag set -r --rewind 1d @ yesterday=1")
-    assert mc.json("tag list @/d/a")["tagset"] == {"a": "b c", "d": "e/f"}
+    assert mc("--json tag list @/d/a")["tagset"] == {"a": "b c", "d": "e/f"}
     mc("tag remove @/d/a")
     assert s3.get_object_tagging(Bucket=bucket, Key="d/a")["TagSet"] == []
     mc("tag list @", code=1)
@@ -170,12 +155,12 @@ def test_anonymous_replaces_the_levels_that_minios_mc_has_merged(mc, s3, bucket,
     assert mc("anonymous list @").splitlines() == [f"{bucket}/a/* => readonly", f"{bucket}/c/* => readwrite"]
     assert [urllib3.request("PUT", f"{store.endpoint}/{bucket}/{folder}/x").status for folder in "abc"] == [403, 403, 200]
     assert mc("anonymous --recursive links @") == f"{store.endpoint}/{bucket}/c/x"
-    assert mc.json("anonymous get @")["permission"] == "custom"
-    assert mc.json("anonymous set private @")["permission"] == "private"
+    assert mc("--json anonymous get @")["permission"] == "custom"
+    assert mc("--json anonymous set private @")["permission"] == "private"
 
 
-def test_watch_prints_the_events_of_mc(mc, s3, bucket, store):
-    watch = mc.start("watch --json --events put @")
+def test_watch_prints_the_events_of_mc(s3, bucket, store, tmp_path):
+    watch = Mc(tmp_path, store).start("watch", "--json", "--events", "put", f"store/{bucket}")
     try:
         # The command prints nothing when it starts to listen.
         while not select.select([watch.stdout], [], [], 0.2)[0]:
