@@ -49,6 +49,16 @@ def test_minios_addresses_replace_the_defaults_of_the_image(container, flags, va
     assert [passed[name] for name in DEFAULTS] == expected
 
 
+@pytest.mark.parametrize("buckets", ["", "other"])
+def test_empty_directories_with_valid_names_become_buckets(container, tmp_path, buckets):
+    (tmp_path / "script").write_text((ROOT / "packaging/container/minio").read_text().replace("/data", "./data"))
+    for name in ("photos", "1", "old-", "-old", "a..b"):
+        (tmp_path / "data" / name).mkdir(parents=True)
+    _, passed = container("sh script server ./data", STONECROP_CREATE_BUCKET=buckets)
+    assert passed["MINIO_DEFAULT_BUCKETS"] == "photos"
+    assert passed["STONECROP_CREATE_BUCKET"].split() == [*buckets.split(), "photos"]
+
+
 def test_mounted_authorities_apply_without_a_server_certificate(container, tmp_path):
     assert "SSL_CERT_DIR" not in container("start disk")[1]
     (tmp_path / ".minio/certs/CAs").mkdir(parents=True)
