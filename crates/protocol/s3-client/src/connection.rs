@@ -122,14 +122,9 @@ impl Connection {
         self.exchange(request, Keep::Body).await
     }
 
-    /// Sends a PUT like [`Connection::send`], with the `Content-MD5` that buckets with object lock require.
-    ///
-    /// # Errors
-    ///
-    /// Same as [`Connection::send`].
-    pub async fn put(&mut self, path: &str, body: Bytes, content_md5: &HeaderValue) -> Result<Response> {
-        let mut request = self.signed(&Call::new(Method::PUT, path).with_body(body), Cover::Head)?;
-        request.headers_mut().insert("content-md5", content_md5.clone());
+    /// Sends `call` and waits for the complete response, whose body is counted and discarded.
+    pub(crate) async fn transfer(&mut self, call: &Call) -> Result<Response> {
+        let request = self.signed(call, call.cover)?;
         self.exchange(request, Keep::Nothing).await
     }
 

@@ -22,7 +22,6 @@ mod keys;
 mod learned;
 mod listing;
 pub mod load;
-mod load_bodies;
 mod minio_admin;
 mod object_access;
 mod object_size;

@@ -26,6 +26,8 @@ pub enum Cover {
     Head,
     /// The signature covers the request head and the body.
     Body,
+    /// The signature covers the request head and a body with this SHA-256.
+    Digest([u8; 32]),
     /// The signature covers the request head and the body, and is for the service `iam`.
     IamCall,
     /// The signature covers the request head and the body, and is for the service `sts`.
@@ -188,7 +190,7 @@ impl Endpoint {
             .identity(&identity)
             .region(&route.region)
             .name(match call.cover {
-                Cover::Head | Cover::Body => "s3",
+                Cover::Head | Cover::Body | Cover::Digest(_) => "s3",
                 Cover::IamCall => "iam",
                 Cover::StsCall => "sts",
             })
@@ -207,6 +209,7 @@ impl Endpoint {
         let headers = std::iter::once(("host", authority)).chain(own);
         let body = match call.cover {
             Cover::Head => SignableBody::UnsignedPayload,
+            Cover::Digest(digest) => SignableBody::Precomputed(digest.map(|byte| format!("{byte:02x}")).concat()),
             Cover::Body | Cover::IamCall | Cover::StsCall => SignableBody::Bytes(&call.body),
         };
         let signable =

@@ -6,7 +6,7 @@ use super::{CONNECTION, Signing};
 
 #[derive(Debug, Args)]
 pub(crate) struct BenchArguments {
-    /// Operation to measure. `get`, `head` and `delete` use the objects that `put` wrote with the same prefix.
+    /// Operation to measure. Reads and `delete` use the objects that `put` wrote with the same prefix.
     pub(crate) operation: BenchOperation,
 
     /// Send requests to this S3 endpoint.
@@ -28,6 +28,8 @@ pub(crate) struct BenchArguments {
     pub(crate) prefix: String,
 
     /// Set the size of each object that `put` or `multipart` writes, in bytes.
+    ///
+    /// `mixed` writes objects of this size too. `range` expects the existing objects to have it.
     #[arg(long, value_name = "BYTES", default_value_t = 4096)]
     pub(crate) size: usize,
 
@@ -35,16 +37,30 @@ pub(crate) struct BenchArguments {
     #[arg(long, value_name = "BYTES", default_value_t = 16 * 1024 * 1024)]
     pub(crate) part_size: usize,
 
+    /// Set the size of each range that the operation `range` reads, in bytes [default: 65536].
+    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) range_size: Option<u64>,
+
+    /// Protect written bodies in this way [default: md5, and unsigned for `multipart`].
+    ///
+    /// All bodies are equal if one body or part for each connection exceeds 256 MiB in total.
+    #[arg(long, value_name = "KIND")]
+    pub(crate) payload: Option<BenchPayload>,
+
+    /// Read only the first N objects, and start over after the last [default: the value of --count].
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) objects: Option<u64>,
+
     /// Run this many benchmark operations in total, over all connections.
     ///
-    /// For `get` and `head`, at least this many objects must exist. With --seconds, this is the number of objects that
-    /// `get`, `head` and `delete` use, and the other operations ignore it.
+    /// Reads need this many objects, unless --objects is set. With --seconds, this is the number of objects that reads
+    /// and `delete` use, and the other operations ignore it.
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(crate) count: u64,
 
     /// Run the benchmark for this many seconds, 1 to 86400, instead of for a number of operations.
     ///
-    /// `get` and `head` read the first --count objects repeatedly. `put` and `multipart` keep writing new objects.
+    /// Reads use the same objects repeatedly. `put` and `multipart` keep writing new objects.
     /// `delete` ends early after --count objects.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(crate) seconds: Option<u64>,
@@ -75,4 +91,19 @@ pub(crate) enum BenchOperation {
     Delete,
     /// Write objects as multipart uploads.
     Multipart,
+    /// Read ranges that are spread evenly over each object.
+    Range,
+    /// Send 45% GET, 30% HEAD, 15% PUT and 10% DELETE. Only objects that this operation wrote are deleted.
+    Mixed,
+}
+
+/// The protection of the bodies that a benchmark writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum BenchPayload {
+    /// Send Content-MD5. Bodies differ in their last 8 bytes.
+    Md5,
+    /// Send no digest. Bodies differ in every 4 KiB.
+    Unsigned,
+    /// Sign each body's SHA-256, which is computed in advance unless --seconds is set. Bodies differ in every 4 KiB.
+    Signed,
 }

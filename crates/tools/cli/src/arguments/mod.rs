@@ -28,7 +28,7 @@ pub(crate) use admin::{
     AccountAction, AdminCommand, BucketAction, HealAction, RebalanceAction, ReclaimScope, ScrubAction,
     SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
 };
-pub(crate) use bench::{BenchArguments, BenchOperation};
+pub(crate) use bench::{BenchArguments, BenchOperation, BenchPayload};
 pub(crate) use classes::{ClassAction, ClassChange, ClassSettings, Survive};
 pub(crate) use client::Command;
 pub(crate) use disks::{DiskAction, NodeAction};

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use env::Env;
-use s3_client::load::{self, Load, Operation, Report};
+use s3_client::load::{self, Load, Operation, Payload, Report};
 
-use crate::arguments::{BenchArguments, BenchOperation};
+use crate::arguments::{BenchArguments, BenchOperation, BenchPayload};
 use crate::terminal::plain;
+
+const RANGE_SIZE_DEFAULT: u64 = 64 * 1024;
 
 /// Runs the workload against the endpoint and prints the report.
 pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
-    ensure!((1..=10_000).contains(&arguments.concurrency), "--concurrency must be between 1 and 10000");
-    ensure!(0 < arguments.part_size, "--part-size must be at least 1");
+    check(arguments)?;
     let endpoint = arguments.signing.endpoint(&arguments.endpoint)?;
     let load = load_of(arguments);
     let runtime =
@@ -25,6 +26,22 @@ pub(crate) fn run(arguments: &BenchArguments) -> anyhow::Result<ExitCode> {
         print_for_people(&report);
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Rejects values that are out of range, and flags that the operation does not use.
+fn check(arguments: &BenchArguments) -> anyhow::Result<()> {
+    use BenchOperation::{Get, Head, Mixed, Multipart, Put, Range};
+    let BenchArguments { operation, payload, objects, range_size, .. } = arguments;
+    ensure!((1..=10_000).contains(&arguments.concurrency), "--concurrency must be between 1 and 10000");
+    ensure!(0 < arguments.part_size, "--part-size must be at least 1");
+    let (writes, reads) =
+        (matches!(operation, Put | Multipart | Mixed), matches!(operation, Get | Head | Range | Mixed));
+    ensure!(payload.is_none() || writes, "--payload applies only to put, multipart and mixed");
+    ensure!(objects.is_none() || reads, "--objects applies only to get, head, range and mixed");
+    ensure!(range_size.is_none() || *operation == Range, "--range-size applies only to range");
+    let fits = range_size.unwrap_or(RANGE_SIZE_DEFAULT) <= arguments.size as u64;
+    ensure!(fits || *operation != Range, "--range-size exceeds --size, which must be the size of the objects");
+    Ok(())
 }
 
 /// Converts an XML error response into a readable message.
@@ -49,6 +66,13 @@ fn load_of(arguments: &BenchArguments) -> Load {
         BenchOperation::List => Operation::List,
         BenchOperation::Delete => Operation::Delete,
         BenchOperation::Multipart => Operation::Multipart { part_size: arguments.part_size },
+        BenchOperation::Range => Operation::Range { size: arguments.range_size.unwrap_or(RANGE_SIZE_DEFAULT) },
+        BenchOperation::Mixed => Operation::Mixed,
+    };
+    let payload = match (arguments.payload, arguments.operation) {
+        (Some(BenchPayload::Unsigned), _) | (None, BenchOperation::Multipart) => Payload::Unsigned,
+        (Some(BenchPayload::Md5) | None, _) => Payload::Md5,
+        (Some(BenchPayload::Signed), _) => Payload::Signed,
     };
     let is_single = operation == Operation::CreateBucket;
     Load {
@@ -57,6 +81,8 @@ fn load_of(arguments: &BenchArguments) -> Load {
         prefix: arguments.prefix.clone(),
         object_size: arguments.size,
         count: if is_single { 1 } else { arguments.count },
+        objects: arguments.objects.unwrap_or(arguments.count),
+        payload,
         duration: arguments.seconds.filter(|_| !is_single).map(Duration::from_secs),
         concurrency: if is_single { 1 } else { arguments.concurrency },
     }

@@ -9,7 +9,7 @@ use admin_wire::speed::OwnNode;
 use anyhow::{Context, bail, ensure};
 use futures_util::future::try_join_all;
 use http::{HeaderMap, Uri};
-use s3_client::load::{self, Load, Operation};
+use s3_client::load::{self, Load, Operation, Payload};
 use s3_client::{Endpoint, Scope, Service};
 
 use super::report::{Speed, Step};
@@ -117,6 +117,8 @@ impl Test<'_> {
             prefix: index.to_string(),
             object_size: self.wanted.size,
             count: 0,
+            objects: 0,
+            payload: Payload::Md5,
             duration: Some(duration),
             concurrency,
         };
@@ -131,6 +133,7 @@ impl Test<'_> {
         let get = |index: usize| Load {
             operation: Operation::Get,
             count: written[index].operations,
+            objects: written[index].operations,
             duration: None,
             ..put(index)
         };
