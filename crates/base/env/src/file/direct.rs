@@ -17,9 +17,6 @@ use crate::buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
 /// Maximum bytes per write call. A staging buffer of this size fits in a core's cache together with its source.
 const WRITE_SIZE_MAX: usize = 1024 * 1024;
 
-/// Direct writes up to this size, in bytes, use a small staging buffer.
-const WRITE_SIZE_SMALL: usize = 64 * 1024;
-
 pub(super) struct DirectFile {
     file: fs::File,
     buffers: Buffers,
@@ -92,8 +89,7 @@ impl File for DirectFile {
     fn write_all_at(&self, buffers: &[&[u8]], mut offset: u64) -> io::Result<()> {
         let mut left: usize = buffers.iter().map(|buffer| buffer.len()).sum();
         super::assert_direct(offset, left);
-        // Only two buffer sizes are used, so that the pool can reuse the buffer of an earlier write.
-        let mut staging = self.buffers.take(if left <= WRITE_SIZE_SMALL { WRITE_SIZE_SMALL } else { WRITE_SIZE_MAX });
+        let mut staging = self.buffers.take(left.min(WRITE_SIZE_MAX));
         let mut sources = buffers.iter().copied();
         let mut source: &[u8] = &[];
         while 0 < left {

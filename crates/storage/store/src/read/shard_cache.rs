@@ -82,9 +82,9 @@ impl ShardCache {
         let read_before = state.noted.put(shard, read_at);
         let newcomer = Kept { start, bytes: bytes.clone(), read_at };
         let mut dropped = Vec::from_iter(replaced);
-        if let Some(read_before) = read_before
-            && state.make_space(self.size_max, newcomer.size(), read_before, &mut dropped)
-        {
+        let is_admitted =
+            read_before.is_some_and(|before| state.make_space(self.size_max, newcomer.size(), before, &mut dropped));
+        if is_admitted {
             state.noted.pop(&shard);
             state.size += newcomer.size();
             state.kept.put(shard, newcomer);
@@ -92,6 +92,19 @@ impl ShardCache {
         drop(state);
         // Free the evicted entries outside the lock.
         drop(dropped);
+        if is_admitted {
+            self.detach(&shard, start, bytes);
+        }
+    }
+
+    /// Replaces the bytes of a new entry with a copy, so that their buffer returns to its pool.
+    fn detach(&self, shard: &ShardIdentity, start: usize, bytes: &[u8]) {
+        let copy = Bytes::copy_from_slice(bytes);
+        if let Some(kept) = self.state.lock().kept.peek_mut(shard)
+            && (kept.start, kept.bytes.len()) == (start, copy.len())
+        {
+            kept.bytes = copy;
+        }
     }
 
     /// Leaves `size` bytes of the cache's memory to the cache of members, and evicts entries as necessary.
@@ -164,6 +177,15 @@ mod tests {
         for _ in 0..times {
             read(cache, shards.clone());
         }
+    }
+
+    #[test]
+    fn an_entry_does_not_hold_the_buffer_that_it_was_read_into() {
+        let (cache, read) = (ShardCache::new(1 << 20), Bytes::from(vec![7; 1000]));
+        let shard = ShardIdentity { write_id: 1, stripe: 0, index: 0 };
+        (0..2).for_each(|_| cache.learn(shard, 0, &read));
+        assert!(read.is_unique());
+        assert_eq!(cache.find(&shard, &(0..1000)), Some(read));
     }
 
     #[test]

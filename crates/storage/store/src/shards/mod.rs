@@ -132,6 +132,8 @@ impl Shards {
         config: &StoreConfig,
         faults: mpsc::Sender<FaultyStripe>,
     ) -> Self {
+        // The last quarter of the budget buffers slow uploads, which do not use the pool.
+        env.buffers.raise_limit(config.memory_size_max / 4 * 3);
         Self {
             env,
             cluster,
