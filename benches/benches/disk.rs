@@ -10,7 +10,7 @@ use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use disk::{Disk, DiskConfig, DiskIdentity, Shard};
 use env::{Clock, Env, RealClock};
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 use futures_util::future::join_all;
 use tokio::runtime::Runtime;
 
@@ -50,7 +50,8 @@ impl Bench {
         self.next += count;
         let shards = |writer: u64| {
             let numbers = (first + writer..first + count).step_by(usize::try_from(writers).expect("few"));
-            let framed = numbers.map(|number| FramedShard::new(Self::identity(number), payload.clone()));
+            let framed =
+                numbers.map(|number| FramedShard::new(BlockHash::Xxh3, Self::identity(number), payload.clone()));
             framed.map(|framed| Shard { framed, group: 1, epoch: 1, intent_epoch: 1 }).collect::<Vec<Shard>>()
         };
         let shards: Vec<Vec<Shard>> = (0..writers).map(shards).collect();
@@ -121,7 +122,8 @@ fn open(criterion: &mut Criterion) {
     while bench.next < SHARDS {
         let numbers = bench.next..bench.next + 10_000;
         bench.next = numbers.end;
-        let framed = numbers.map(|number| FramedShard::new(Bench::identity(number), Bytes::from_static(b"small")));
+        let framed = numbers
+            .map(|number| FramedShard::new(BlockHash::Xxh3, Bench::identity(number), Bytes::from_static(b"small")));
         let shards = framed.map(|framed| Shard { framed, group: 1, epoch: 1, intent_epoch: 1 }).collect();
         bench.runtime.block_on(bench.disk.append_all(shards)).expect("the disk has space");
     }

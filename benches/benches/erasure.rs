@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use erasure::{BLOCK_SIZE, Codec, FramedShard, Geometry, Kernel, ShardIdentity};
+use erasure::{BLOCK_SIZE, BlockHash, Codec, FramedShard, Geometry, Kernel, ShardIdentity};
 use reed_solomon_erasure::galois_8::ReedSolomon;
 
 const GEOMETRIES: [(u8, u8); 3] = [(4, 2), (8, 4), (12, 4)];
@@ -82,7 +82,7 @@ fn framing(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("framing 1024 KiB");
     group.throughput(Throughput::Bytes(payload.len() as u64));
     group.bench_function("framed shard", |bencher| {
-        bencher.iter(|| FramedShard::new(black_box(identity), payload.clone()));
+        bencher.iter(|| FramedShard::new(BlockHash::Xxh3, black_box(identity), payload.clone()));
     });
     group.bench_function("BLAKE3 of each block", |bencher| {
         bencher.iter(|| payload.chunks(BLOCK_SIZE).map(blake3::hash).for_each(|hash| _ = black_box(hash)));

@@ -11,7 +11,7 @@ use std::path::Path;
 use bytes::Bytes;
 use disk::{Disk, DiskConfig, DiskIdentity, Shard};
 use env::{Clock, Env, OpenMode, RealClock};
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 
 const IDENTITY: DiskIdentity = DiskIdentity { cluster_id: 1, disk_id: 2 };
 const SHARDS: u64 = 10_000_000;
@@ -54,7 +54,8 @@ fn reads(env: &Env) -> u64 {
 
 async fn fill(disk: &Disk) {
     for first in (0..SHARDS).step_by(usize::try_from(BATCH).unwrap()) {
-        let framed = (first..first + BATCH).map(|number| FramedShard::new(identity(number), Bytes::new()));
+        let framed =
+            (first..first + BATCH).map(|number| FramedShard::new(BlockHash::Xxh3, identity(number), Bytes::new()));
         let shards = framed.map(|framed| Shard { framed, group: 1, epoch: 1, intent_epoch: 1 }).collect();
         disk.append_all(shards).await.unwrap();
     }

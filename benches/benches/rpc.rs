@@ -12,7 +12,7 @@ use bytes::Bytes;
 use cluster::{Cluster, ClusterConfig, Destination, DiskHandle, Entry, NodeConfig};
 use disk::Shard;
 use env::Env;
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -71,7 +71,7 @@ async fn append_and_read(disk: &DiskHandle, first: u128, size: usize, concurrenc
     let before = cpu();
     stream::iter((first..first + count).map(Ok))
         .try_for_each_concurrent(concurrency, |write_id| {
-            let framed = FramedShard::new(identity(write_id), payload.clone());
+            let framed = FramedShard::new(BlockHash::Xxh3, identity(write_id), payload.clone());
             disk.append(Shard { framed, group: 0, epoch: 0, intent_epoch: 0 }, Destination::Substitute)
         })
         .await

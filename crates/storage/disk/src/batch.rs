@@ -92,6 +92,8 @@ pub(crate) struct Batch {
     pub(crate) jobs: Vec<Job>,
     /// Shards changed by this batch. The index does not reflect these changes yet.
     touched: BTreeSet<ShardIdentity>,
+    /// The highest format version among the records.
+    pub(crate) version: u32,
     pub(crate) appends: u64,
     pub(crate) appended_bytes: u64,
     pub(crate) deletes: u64,
@@ -107,6 +109,7 @@ impl Batch {
             changes: Vec::new(),
             jobs: Vec::new(),
             touched: BTreeSet::new(),
+            version: 1,
             appends: 0,
             appended_bytes: 0,
             deletes: 0,
@@ -162,6 +165,7 @@ impl Batch {
         let payload = shard.framed.payload();
         let header = Header {
             kind: Kind::Shard,
+            hash: shard.framed.hash(),
             place: self.place(),
             identity: shard.framed.identity(),
             group: shard.group,
@@ -177,6 +181,7 @@ impl Batch {
             intent_epoch: header.intent_epoch,
         });
         self.touched.insert(header.identity);
+        self.version = self.version.max(header.hash.version().into());
         let layout = header.layout();
         let head = encode_head(&header, &shard.framed);
         let tail = encode_tail(&head, &layout, payload.len());

@@ -239,6 +239,7 @@ impl Writer {
     /// Writes and syncs the batch, then applies it to the index.
     fn write(&mut self, batch: &Batch) -> Result<()> {
         let device = self.device.clone();
+        device.announce_version(batch.version)?;
         let active = self.active.as_mut().expect("the batch was assembled for the open extent");
         let buffers: Vec<&[u8]> = batch.buffers.iter().map(|buffer| &buffer[..]).collect();
         let written = active.file.write_all_at(&buffers, batch.start).and_then(|()| {

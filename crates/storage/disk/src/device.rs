@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use env::{Entropy, FileLock, Files};
 use erasure::ShardIdentity;
@@ -24,6 +24,8 @@ pub(crate) struct Device {
     pub(crate) files: Arc<dyn Files>,
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) identity: DiskIdentity,
+    /// The format version in the superblock. Only the writer changes it.
+    pub(crate) version: AtomicU32,
     pub(crate) path: PathBuf,
     /// The directory that contains the extents.
     pub(crate) directory: PathBuf,
@@ -68,6 +70,20 @@ impl Device {
                     return Err(self.health.fail(&format!("{} is not accessible: {error}", witness.display())));
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Makes the superblock announce records of `version`. Older releases then refuse the disk, instead of discarding
+    /// those records as damage. A failure takes the disk out of service.
+    pub(crate) fn announce_version(&self, version: u32) -> Result<()> {
+        if self.version.load(Ordering::Relaxed) < version {
+            self.check()?;
+            superblock::raise(&*self.files, &self.path, self.identity, version).map_err(|error| {
+                self.counters.io_errors.add(1);
+                self.health.fail(&format!("the superblock cannot be written: {error}"))
+            })?;
+            self.version.store(version, Ordering::Relaxed);
         }
         Ok(())
     }

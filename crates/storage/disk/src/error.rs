@@ -61,7 +61,7 @@ pub enum Error {
         path: PathBuf,
         /// Version found.
         found: u32,
-        /// The format version that this release reads and writes.
+        /// The highest format version that this release reads.
         supported: u32,
     },
     /// The disk is in use: another process holds the lock on its directory.

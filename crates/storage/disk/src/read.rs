@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use env::{Bug, File};
-use erasure::{BLOCK_SIZE, FramedShard, ShardIdentity, verify_block};
+use erasure::{BLOCK_SIZE, FramedShard, ShardIdentity};
 
 use crate::device::Device;
 use crate::extent::Access;
@@ -126,7 +126,8 @@ fn read_verified(
         let blocks_offset = offset + (layout.head_size + blocks_start) as u64;
         (file.read_at(offset, layout.head_size)?, file.read_at(blocks_offset, blocks_size)?)
     };
-    let is_intact = is_head_of(&head, identity, entry) && are_blocks_intact(&head, identity, first_block, &blocks)
+    let is_intact = header_of(&head, identity, entry)
+        .is_some_and(|header| are_blocks_intact(&header, &head, first_block, &blocks))
         || Bug::ReadsUnverified.is_injected();
     if !is_intact {
         return Ok(None);
@@ -137,19 +138,19 @@ fn read_verified(
     Ok(Some(blocks.slice(start - blocks_start..end - blocks_start)))
 }
 
-/// Returns whether `head` starts with a header that matches the index entry.
-fn is_head_of(head: &[u8], identity: &ShardIdentity, entry: &Entry) -> bool {
+/// Returns the header at the start of `head`, if it matches the index entry.
+fn header_of(head: &[u8], identity: &ShardIdentity, entry: &Entry) -> Option<Header> {
     let header = Header::decode(&head[..crate::record::HEADER_SIZE]);
-    header.is_some_and(|header| {
+    header.filter(|header| {
         let is_same = header.identity == *identity && header.payload_size == entry.size;
         header.kind == Kind::Shard && is_same && header.place.offset == entry.position.offset
     })
 }
 
-fn are_blocks_intact(head: &[u8], identity: &ShardIdentity, first_block: usize, blocks: &[u8]) -> bool {
+fn are_blocks_intact(header: &Header, head: &[u8], first_block: usize, blocks: &[u8]) -> bool {
     blocks.chunks(BLOCK_SIZE).zip(first_block..).all(|(block, number)| {
         let block_number = u32::try_from(number).expect("payloads have at most 1024 blocks");
-        verify_block(*identity, block_number, block, &checksum_of(head, number)).is_ok()
+        header.hash.verify(header.identity, block_number, block, &checksum_of(head, number)).is_ok()
     })
 }
 
@@ -173,7 +174,7 @@ pub(crate) fn read_whole(file: &dyn File, header: &Header) -> io::Result<Option<
         return Ok(None);
     }
     let payload = buffer.slice(layout.head_size..layout.head_size + header.payload_size as usize);
-    let shard = FramedShard::new(header.identity, payload);
+    let shard = FramedShard::new(header.hash, header.identity, payload);
     let is_intact =
         shard.checksums().iter().enumerate().all(|(number, checksum)| *checksum == checksum_of(head, number));
     Ok(is_intact.then_some(shard))

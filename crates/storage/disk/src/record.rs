@@ -1,6 +1,6 @@
 //! The record format of extents. A record is a shard with its checksums, or a tombstone. See `docs/formats/disk.md`.
 
-use erasure::{BlockChecksum, FramedShard, ShardIdentity, block_count};
+use erasure::{BlockChecksum, BlockHash, FramedShard, ShardIdentity, block_count};
 
 use crate::frame::{Frame, crc};
 
@@ -18,7 +18,6 @@ pub(crate) const PAYLOAD_SIZE_MAX: usize = 1 << 26;
 
 const MAGIC: &[u8; 4] = b"SREC";
 const FOOTER_MAGIC: &[u8; 4] = b"SEND";
-const VERSION: u8 = 1;
 const CHECKSUM_SIZE: usize = size_of::<BlockChecksum>();
 
 /// The type of a record in an extent: a shard or a tombstone.
@@ -43,6 +42,8 @@ pub(crate) struct Place {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) kind: Kind,
+    /// The hash function of the block checksums, which determines the record's version. Tombstones have version 1.
+    pub(crate) hash: BlockHash,
     pub(crate) place: Place,
     pub(crate) identity: ShardIdentity,
     pub(crate) group: u32,
@@ -53,7 +54,16 @@ pub(crate) struct Header {
 
 impl Header {
     pub(crate) fn tombstone(identity: ShardIdentity, place: Place) -> Self {
-        Self { kind: Kind::Tombstone, place, identity, group: 0, epoch: 0, intent_epoch: 0, payload_size: 0 }
+        Self {
+            kind: Kind::Tombstone,
+            hash: BlockHash::Blake3,
+            place,
+            identity,
+            group: 0,
+            epoch: 0,
+            intent_epoch: 0,
+            payload_size: 0,
+        }
     }
 
     pub(crate) fn encode(&self) -> [u8; HEADER_SIZE] {
@@ -62,7 +72,7 @@ impl Header {
             Kind::Tombstone => 2,
         };
         let mut frame = Frame::new(MAGIC);
-        frame.put(4, &[VERSION, kind]);
+        frame.put(4, &[self.hash.version(), kind]);
         frame.put(8, &self.place.nonce.to_le_bytes());
         frame.put(16, &to_units(self.place.offset).to_le_bytes());
         frame.put(20, &to_units(self.place.batch).to_le_bytes());
@@ -74,12 +84,13 @@ impl Header {
         frame.seal()
     }
 
-    /// Decodes the header of a record. Returns `None` if it is invalid or has another format version.
+    /// Decodes the header of a record. Returns `None` if it is invalid or has an unknown format version.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let frame = Frame::<HEADER_SIZE>::check(bytes, MAGIC)?;
-        let kind = match (frame.u8(4), frame.u8(5)) {
-            (VERSION, 1) => Kind::Shard,
-            (VERSION, 2) => Kind::Tombstone,
+        let hash = BlockHash::of_version(frame.u8(4))?;
+        let kind = match frame.u8(5) {
+            1 => Kind::Shard,
+            2 => Kind::Tombstone,
             _ => return None,
         };
         let place = Place { nonce: frame.u64(8), offset: from_units(frame.u32(16)), batch: from_units(frame.u32(20)) };
@@ -89,6 +100,7 @@ impl Header {
             && place.batch <= place.offset;
         sound.then(|| Self {
             kind,
+            hash,
             place,
             identity: ShardIdentity::decode(&frame.array(24)),
             group: frame.u32(48),
@@ -198,6 +210,7 @@ mod tests {
     fn header(kind: Kind, payload_size: u32) -> Header {
         Header {
             kind,
+            hash: BlockHash::Xxh3,
             place: Place { nonce: 7, offset: 8192 + 104, batch: 8192 },
             identity: ShardIdentity { write_id: 0x1234, stripe: 5, index: 6 },
             group: 9,

@@ -8,7 +8,7 @@ use crate::frame::Frame;
 use crate::{Error, Result};
 
 const MAGIC: &[u8; 8] = b"STCNDISK";
-const VERSION: u32 = 1;
+const VERSION_MAX: u32 = 2;
 const SIZE: usize = 64;
 const FLAG_MOUNT_POINT: u32 = 1;
 const COPIES: [&str; 2] = ["superblock-0", "superblock-1"];
@@ -28,6 +28,8 @@ pub struct DiskIdentity {
 /// The contents of a disk's superblock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Superblock {
+    /// The format version. No record on the disk has a higher one.
+    pub version: u32,
     /// The cluster ID and the disk ID.
     pub identity: DiskIdentity,
     /// The superblock's generation, which starts at 1 and is incremented each time the superblock changes.
@@ -40,7 +42,7 @@ pub struct Superblock {
 impl Superblock {
     fn encode(&self) -> [u8; SIZE] {
         let mut frame = Frame::new(MAGIC);
-        frame.put(8, &VERSION.to_le_bytes());
+        frame.put(8, &self.version.to_le_bytes());
         frame.put(12, &if self.is_mount_point { FLAG_MOUNT_POINT } else { 0 }.to_le_bytes());
         frame.put(16, &self.identity.cluster_id.to_le_bytes());
         frame.put(32, &self.identity.disk_id.to_le_bytes());
@@ -53,12 +55,12 @@ impl Superblock {
     fn decode(bytes: &[u8]) -> Option<std::result::Result<Self, u32>> {
         let frame = Frame::<SIZE>::check(bytes, MAGIC)?;
         let version = frame.u32(8);
-        if version != VERSION {
+        if !(1..=VERSION_MAX).contains(&version) {
             return Some(Err(version));
         }
         let identity = DiskIdentity { cluster_id: frame.u128(16), disk_id: frame.u128(32) };
         let is_mount_point = frame.u32(12) & FLAG_MOUNT_POINT != 0;
-        Some(Ok(Self { identity, generation: frame.u64(48), is_mount_point }))
+        Some(Ok(Self { version, identity, generation: frame.u64(48), is_mount_point }))
     }
 }
 
@@ -77,7 +79,7 @@ pub(crate) fn format(files: &dyn Files, path: &Path, identity: DiskIdentity) -> 
     create_durably(files, &extents)?;
 
     let id = files.directory_id(path).map_err(|error| Error::io("stat", path, error))?;
-    let superblock = Superblock { identity, generation: 1, is_mount_point: id.is_mount_point };
+    let superblock = Superblock { version: 1, identity, generation: 1, is_mount_point: id.is_mount_point };
     for name in COPIES {
         write(files, path, name, &superblock)?;
     }
@@ -128,7 +130,7 @@ pub(crate) fn read(files: &dyn Files, path: &Path) -> Result<Superblock> {
         seen = true;
         match Superblock::decode(&bytes) {
             Some(Err(found)) => {
-                return Err(Error::UnknownVersion { path: file_path, found, supported: VERSION });
+                return Err(Error::UnknownVersion { path: file_path, found, supported: VERSION_MAX });
             }
             Some(Ok(copy)) if best.is_none_or(|other| other.generation < copy.generation) => best = Some(copy),
             _ => {}
@@ -188,6 +190,18 @@ pub(crate) fn settle(files: &dyn Files, path: &Path, superblock: &Superblock) ->
     COPIES.iter().try_for_each(|name| write(files, path, name, &settled))
 }
 
+/// Raises the format version in both copies. The caller must hold the disk lock. Durable on return.
+pub(crate) fn raise(files: &dyn Files, path: &Path, identity: DiskIdentity, version: u32) -> Result<()> {
+    let current = read(files, path)?;
+    if current.identity != identity {
+        return Err(Error::Missing { path: path.to_path_buf() });
+    }
+    // A copy may be overwritten only while the other one is intact.
+    repair(files, path, &current)?;
+    let raised = Superblock { version, generation: current.generation + 1, ..current };
+    COPIES.iter().try_for_each(|name| write(files, path, name, &raised))
+}
+
 /// Returns the extent directory, and recreates it if it is missing. Its shards are then lost, but the disk is usable.
 pub(crate) fn require_extents(files: &dyn Files, path: &Path) -> Result<PathBuf> {
     let extents = path.join(EXTENTS);
@@ -217,7 +231,7 @@ mod tests {
     #[test]
     fn the_encoding_survives_a_round_trip_and_no_flipped_bit_does() {
         let identity = DiskIdentity { cluster_id: 1 << 100, disk_id: 77 };
-        let superblock = Superblock { identity, generation: 3, is_mount_point: true };
+        let superblock = Superblock { version: 2, identity, generation: 3, is_mount_point: true };
         let bytes = superblock.encode();
         assert_eq!(Superblock::decode(&bytes), Some(Ok(superblock)));
         for bit in 0..bytes.len() * 8 {

@@ -8,9 +8,9 @@
 mod support;
 
 use disk::{Disk, DiskConfig};
-use env::{Failure, SimFiles};
+use env::{Failure, Files, OpenMode, SimFiles};
 use support::oracle::{Oracle, case_factor};
-use support::{config, env, formatted, open_as, path, run, spilling};
+use support::{config, env, extents, formatted, open_as, path, run, spilling};
 
 /// Runs the test workload: appends, overwrites, deletes and compacts over a few extents, with a restart in between.
 async fn work(files: &SimFiles, config: &DiskConfig, oracle: &mut Oracle) -> disk::Result<()> {
@@ -52,8 +52,20 @@ fn count_calls(config: &DiskConfig) -> u64 {
     files.calls() - before
 }
 
+/// Checks that a release which knows only version 1 either refuses the disk or finds no record of version 2.
+fn check_records_are_announced(files: &SimFiles, context: &str) {
+    if Disk::inspect(&env(files), path()).unwrap().version == 1 {
+        for extent in extents(files) {
+            let file = files.open(&extent, OpenMode::Read).unwrap();
+            let bytes = file.read_at(0, file.size().unwrap().try_into().unwrap()).unwrap();
+            assert!(!bytes.chunks(8).any(|unit| unit.starts_with(b"SREC\x02")), "{context}: {extent:?}");
+        }
+    }
+}
+
 /// Opens the disk after a crash, verifies its contents, and checks that it still accepts writes.
 async fn check_survivors(files: &SimFiles, config: &DiskConfig, oracle: &mut Oracle, context: &str) {
+    check_records_are_announced(files, context);
     let (disk, recovery) = open_as(files, config);
     assert_eq!(recovery.findings, [], "{context}: damage where there was none");
     oracle.check(&disk, context).await;

@@ -1,4 +1,4 @@
-//! Golden disks of every released format. The current code must open each, and must write the newest byte for byte.
+//! Golden disks of every released format. The current code must open each, and must write each byte for byte.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 
 use disk::{Disk, Error};
 use env::{Files, OpenMode, RealFiles, SimFiles};
-use support::{IDENTITY, formatted, identity, open, path, payload, run, shard};
+use erasure::BlockHash;
+use support::{IDENTITY, formatted, identity, open, path, payload, run, shard_with};
 
 const NAMES: [&str; 8] = [
     "superblock-0",
@@ -37,7 +38,8 @@ fn content(files: &dyn Files, path: &Path) -> Vec<u8> {
 
 /// Writes a disk in two sessions of two extents each. It has shards of one and of two blocks, and an empty, an
 /// overwritten and a deleted shard.
-fn write_newest() -> SimFiles {
+fn write(hash: BlockHash) -> SimFiles {
+    let shard = |number, version, size| shard_with(hash, number, version, size);
     let files = formatted(1);
     for versions in [[1, 2], [3, 4]] {
         let (disk, _) = open(&files);
@@ -70,9 +72,13 @@ fn open_golden(version: u32, left_out: &[&str]) -> (Disk, disk::Recovery) {
 }
 
 #[test]
-fn version_1_opens_with_and_without_its_checkpoint() {
+fn each_version_opens_with_and_without_its_checkpoint() {
+    (1..=2).for_each(check_opens);
+}
+
+fn check_opens(version: u32) {
     for left_out in [&[][..], &["extents/checkpoint"], &["superblock-0"], &["superblock-1", "extents/roots"]] {
-        let (disk, recovery) = open_golden(1, left_out);
+        let (disk, recovery) = open_golden(version, left_out);
         assert_eq!(recovery.findings, [], "without {left_out:?}");
         assert_eq!((recovery.shards, disk.identity()), (7, IDENTITY));
         assert_eq!(recovery.used_checkpoint, !left_out.contains(&"extents/checkpoint"));
@@ -86,11 +92,16 @@ fn version_1_opens_with_and_without_its_checkpoint() {
 }
 
 #[test]
-fn version_1_is_written_as_ever() {
-    let files = write_newest();
+fn each_version_is_written_as_ever() {
+    check_written(1, BlockHash::Blake3);
+    check_written(2, BlockHash::Xxh3);
+}
+
+fn check_written(version: u32, hash: BlockHash) {
+    let files = write(hash);
     for name in NAMES {
         let mut written = content(&files, &path().join(name));
-        let expected = content(&RealFiles::default(), &golden(1).join(name));
+        let expected = content(&RealFiles::default(), &golden(version).join(name));
         if name == "extents/roots" {
             assert_eq!(written.len() as u64, EXTENT_LOG_SIZE);
             let used = written.iter().rposition(|byte| *byte != 0).unwrap() + 1;

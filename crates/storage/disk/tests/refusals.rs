@@ -107,13 +107,13 @@ fn another_version_is_refused() {
         let file = files.open(&path().join(name), OpenMode::ReadWrite).unwrap();
         let mut bytes = [0; 64];
         file.read_exact_at(&mut bytes, 0).unwrap();
-        bytes[8] = 2;
+        bytes[8] = 3;
         let crc = crc_fast::crc32_iscsi(&bytes[..60]).to_le_bytes();
         bytes[60..].copy_from_slice(&crc);
         file.write_all_at(&[&bytes], 0).unwrap();
     }
     let error = open_error(&files);
-    assert!(matches!(error, Error::UnknownVersion { found: 2, supported: 1, .. }));
+    assert!(matches!(error, Error::UnknownVersion { found: 3, supported: 2, .. }));
     assert_helps(&error, "run the release that wrote it");
     assert!(matches!(format(&files).unwrap_err(), Error::AlreadyFormatted { .. }));
 }

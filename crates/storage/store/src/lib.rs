@@ -1,7 +1,7 @@
 //! Object operations (put, get, copy, multipart, delete and list) on erasure-coded shards and metadata.
 //!
 //! The write path is in `write`. A PUT streams its [`Body`] through `write::put`, which cuts it into stripes.
-//! `write::stripe_writer` encodes each stripe and appends its shards to the disks of one placement group in parallel.
+//! `write::stripe_encoder` encodes each stripe. `write::stripe_writer` appends its shards to one placement group.
 //! Once a write quorum is durable, one metadata command references the shards (`write::commit`;
 //! `docs/internals/design.md`, *A write*). Encryption runs after hashing and before striping (`write::encrypt`).
 //!

@@ -77,11 +77,13 @@ pub(crate) enum Method {
     /// Requests the size and the free space of the node's metadata, and whether the node is stalled. Not supported by
     /// releases up to 0.6.1.
     Metadata,
+    /// As [`Method::ShardAppend`], for a shard with XXH3 block checksums. Used from feature level 7 on.
+    ShardAppendXxh3,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 26] = [
+    pub(crate) const ALL: [Self; 27] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -108,6 +110,7 @@ impl Method {
         Self::Layouts,
         Self::AddDiskOfKind,
         Self::Metadata,
+        Self::ShardAppendXxh3,
     ];
 
     /// Returns the method's name in the request path.
@@ -139,6 +142,7 @@ impl Method {
             Self::Layouts => "node/layouts",
             Self::AddDiskOfKind => "node/add-disk-of-kind",
             Self::Metadata => "node/metadata",
+            Self::ShardAppendXxh3 => "shard/append-xxh3",
         }
     }
 
@@ -169,7 +173,7 @@ impl Method {
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
             Self::Work | Self::RootSecret | Self::Layouts => Class::Metadata,
-            Self::Measure => Class::Bulk,
+            Self::Measure | Self::ShardAppendXxh3 => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk
             }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use disk::{Shard, ShardEntry};
 use env::Env;
-use erasure::ShardIdentity;
+use erasure::{BlockHash, ShardIdentity};
 use parking_lot::Mutex;
 use placement::{DiskId, Epoch, GroupId, NodeId};
 use serde::de::DeserializeOwned;
@@ -103,7 +103,11 @@ impl RemoteDisk {
             intent_epoch,
             destination,
         };
-        let mut call = Call::new(Method::ShardAppend, &head, DEADLINE);
+        let method = match framed.hash() {
+            BlockHash::Blake3 => Method::ShardAppend,
+            BlockHash::Xxh3 => Method::ShardAppendXxh3,
+        };
+        let mut call = Call::new(method, &head, DEADLINE);
         call.body = vec![encode_checksums(framed.checksums()).into(), framed.payload().clone()];
         let response = self.link.call(call, self.admission).await?;
         self.link.outcome(&response)

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use disk::{Disk, Shard};
 use env::Env;
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId, StripeId};
@@ -28,8 +28,8 @@ const CALLS_PER_DISK: usize = 64;
 /// response, and sees that the node is alive.
 const TIMEOUT_PERCENT: u32 = 90;
 
-/// Shards up to this size are verified on the reactor, which takes less than 50 µs.
-const INLINE_VERIFY_SIZE_MAX: usize = 256 << 10;
+/// Shards up to this size are verified on the reactor, which takes 20 µs with XXH3 and 170 µs with BLAKE3.
+const INLINE_VERIFY_SIZE_MAX: usize = 600 << 10;
 
 /// Maximum size of a shard read that another node may request, in bytes: a whole shard.
 const READ_SIZE_MAX: u64 = 64 << 20;
@@ -46,20 +46,20 @@ type Handled = Option<Response>;
 
 impl ShardService {
     /// The RPC methods that the shard service handles.
-    pub(crate) const METHODS: [Method; 4] =
-        [Method::ShardAppend, Method::ShardRead, Method::ShardLookup, Method::ShardDelete];
+    pub(crate) const METHODS: [Method; 5] =
+        [Method::ShardAppend, Method::ShardAppendXxh3, Method::ShardRead, Method::ShardLookup, Method::ShardDelete];
 
     /// Creates the shard service for the local disks in the topology of `publisher`.
     pub(crate) fn new(env: Env, publisher: Arc<Publisher>) -> Self {
         Self { env, publisher, gates: Mutex::default() }
     }
 
-    async fn append(&self, head: Append, mut body: Bytes) -> Handled {
+    async fn append(&self, hash: BlockHash, head: Append, mut body: Bytes) -> Handled {
         let payload = body.split_off(payload_offset(body.len())?);
         let work = async {
             let (disk, _turn) = self.enter(head.disk).await?;
             check_epoch(&self.publisher.current(), &head)?;
-            let framed = self.frame(head.shard.into(), payload, body).await?;
+            let framed = self.frame(hash, head.shard.into(), payload, body).await?;
             let Append { group, epoch, intent_epoch, .. } = head;
             let shard = Shard { framed, group: group.0, epoch: epoch.0, intent_epoch };
             handle::append(&disk, shard, head.destination).await
@@ -122,11 +122,17 @@ impl ShardService {
     }
 
     /// Verifies `payload` and `identity` against `checksums`, and returns the framed shard.
-    async fn frame(&self, identity: ShardIdentity, payload: Bytes, checksums: Bytes) -> Outcome<FramedShard> {
+    async fn frame(
+        &self,
+        hash: BlockHash,
+        identity: ShardIdentity,
+        payload: Bytes,
+        checksums: Bytes,
+    ) -> Outcome<FramedShard> {
         let framed = if payload.len() <= INLINE_VERIFY_SIZE_MAX {
-            FramedShard::new(identity, payload)
+            FramedShard::new(hash, identity, payload)
         } else {
-            self.env.blocking(move || FramedShard::new(identity, payload)).await
+            self.env.blocking(move || FramedShard::new(hash, identity, payload)).await
         };
         if encode_checksums(framed.checksums()) == *checksums {
             Ok(framed)
@@ -139,7 +145,8 @@ impl ShardService {
     async fn respond(&self, call: Call) -> Handled {
         let body = call.body.first().cloned().unwrap_or_default();
         match call.method {
-            Method::ShardAppend => self.append(call.parse()?, body).await,
+            Method::ShardAppend => self.append(BlockHash::Blake3, call.parse()?, body).await,
+            Method::ShardAppendXxh3 => self.append(BlockHash::Xxh3, call.parse()?, body).await,
             Method::ShardRead => self.read(call.parse()?).await,
             Method::ShardLookup => self.lookup(call.parse()?).await,
             Method::ShardDelete => self.delete(call.parse()?).await,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use disk::{Disk, DiskConfig, DiskIdentity, Shard};
 use env::{Env, SimFiles};
-use erasure::{BLOCK_SIZE, FramedShard, ShardIdentity};
+use erasure::{BLOCK_SIZE, BlockHash, FramedShard, ShardIdentity};
 use placement::{DiskId, Epoch, GroupId, NodeId, Plan, Profile, Slot, Table};
 
 use super::message::{Append, Lookup, Outcome, Read, ShardName};
@@ -81,7 +81,8 @@ fn payload(size: usize) -> Bytes {
 }
 
 fn shard(write_id: u128, size: usize) -> Shard {
-    let framed = FramedShard::new(identity(write_id), payload(size));
+    let hash = if write_id.is_multiple_of(2) { BlockHash::Blake3 } else { BlockHash::Xxh3 };
+    let framed = FramedShard::new(hash, identity(write_id), payload(size));
     Shard { framed, group: 5, epoch: 1, intent_epoch: 9 }
 }
 
@@ -137,7 +138,7 @@ async fn a_shard_for_a_slot_that_the_disk_has_lost_is_refused() {
 #[tokio::test]
 async fn what_arrives_damaged_or_makes_no_sense_is_refused_and_stored_nowhere() {
     let pair = Pair::start().await;
-    let framed = FramedShard::new(identity(1), payload(BLOCK_SIZE + 5));
+    let framed = FramedShard::new(BlockHash::Xxh3, identity(1), payload(BLOCK_SIZE + 5));
     let checksums = framed.checksums().concat();
     let head = |shard: ShardIdentity| Append {
         disk: DISK,
@@ -148,7 +149,7 @@ async fn what_arrives_damaged_or_makes_no_sense_is_refused_and_stored_nowhere() 
         destination: Destination::Slot,
     };
     let send = |head: Append, body: Vec<Bytes>| {
-        let call = Call { body, ..Call::new(Method::ShardAppend, &head, DEADLINE) };
+        let call = Call { body, ..Call::new(Method::ShardAppendXxh3, &head, DEADLINE) };
         let peers = pair.peers.clone();
         async move { peers.call(OWNER, call).await?.parse::<Outcome<()>>(OWNER) }
     };

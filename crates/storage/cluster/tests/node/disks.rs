@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::{Cluster, ClusterConfig, DiskCommand, NoGroup, ObservedState, SlotSeen, Topology};
 use disk::Shard;
 use env::Failure;
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 use placement::{DiskId, Epoch, PoolId, Slot, StripeId};
 
 use crate::machines::wait_until;
@@ -59,7 +59,7 @@ async fn full_disks_take_no_new_stripes_until_space_returns() {
         world.files.set_capacity(&cluster_disk.path, 0);
         let disk = cluster_disk.local().unwrap();
         let identity = ShardIdentity { write_id: 7, stripe: 0, index: 0 };
-        let framed = FramedShard::new(identity, vec![1; 2 << 20].into());
+        let framed = FramedShard::new(BlockHash::Xxh3, identity, vec![1; 2 << 20].into());
         let error = disk.append(Shard { framed, group: 0, epoch: 1, intent_epoch: 0 }).await.unwrap_err();
         assert!(matches!(error, disk::Error::Full { .. }), "{error:?}");
     }
@@ -323,7 +323,7 @@ async fn an_idle_disk_frees_the_deleted_shards_of_its_open_extent() {
     let node = world.try_open(&ClusterConfig { extent_size_max: 64 << 20, ..config(1) }).await.unwrap();
     let disk = node.topology().local_disks().next().unwrap().clone();
     let identity = ShardIdentity { write_id: 7, stripe: 0, index: 0 };
-    let framed = FramedShard::new(identity, vec![1; 3 << 20].into());
+    let framed = FramedShard::new(BlockHash::Xxh3, identity, vec![1; 3 << 20].into());
     disk.append(Shard { framed, group: 0, epoch: 1, intent_epoch: 0 }).await.unwrap();
     disk.delete(vec![identity]).await.unwrap();
     for _ in 0..100 {

@@ -112,6 +112,7 @@ impl Disk {
             files: env.files.clone(),
             entropy: env.entropy.clone(),
             identity: superblock.identity,
+            version: superblock.version.into(),
             path: path.to_path_buf(),
             directory,
             sizes: Sizes::new(config, space),

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use disk::{Disk, DiskConfig, DiskIdentity, Maintenance, Recovery, Shard};
 use env::{Entropy, Env, Files, SeededEntropy, SimFiles};
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 
 pub(crate) const CLUSTER: u128 = 0xc1;
 pub(crate) const IDENTITY: DiskIdentity = DiskIdentity { cluster_id: CLUSTER, disk_id: 0xd1 };
@@ -72,8 +72,14 @@ pub(crate) fn payload(number: u64, version: u64, size: usize) -> Bytes {
     bytes.into()
 }
 
+/// Returns a shard. The record formats alternate, so that the tests run on disks that hold both.
 pub(crate) fn shard(number: u64, version: u64, size: usize) -> Shard {
-    let framed = FramedShard::new(identity(number), payload(number, version, size));
+    let hash = if (number ^ version).is_multiple_of(2) { BlockHash::Xxh3 } else { BlockHash::Blake3 };
+    shard_with(hash, number, version, size)
+}
+
+pub(crate) fn shard_with(hash: BlockHash, number: u64, version: u64, size: usize) -> Shard {
+    let framed = FramedShard::new(hash, identity(number), payload(number, version, size));
     Shard { framed, group: 5, epoch: 6, intent_epoch: 7 }
 }
 

@@ -370,11 +370,12 @@ impl Repairer {
     async fn frame_lost(&self, stripe: &Stripe, size: usize, sources: Sources) -> Result<Vec<FramedShard>> {
         let is_short = (sources.payloads.len() + sources.absent.len()) * size <= INLINE_SIZE_MAX;
         let (codec, buffers) = (self.store.shards().codec(stripe.geometry), self.store.env().buffers.clone());
-        let identities = stripe.clone();
+        let (hash, identities) = (self.store.shards().block_hash(), stripe.clone());
         let framed = move || {
             let payloads = sources.compute(&codec, &buffers, size)?;
-            let framed =
-                payloads.into_iter().map(|(index, payload)| FramedShard::new(identities.identity(index), payload));
+            let framed = payloads
+                .into_iter()
+                .map(|(index, payload)| FramedShard::new(hash, identities.identity(index), payload));
             Ok(framed.collect())
         };
         if is_short { framed() } else { self.store.env().blocking(framed).await }

@@ -31,7 +31,7 @@ use crate::shards::{ShardFault, Stripe};
 use crate::tier;
 use crate::write::encrypt::SegmentEncryptor;
 use crate::write::stripe_data::StripeData;
-use crate::write::stripe_writer::frame;
+use crate::write::stripe_encoder::StripeEncoder;
 
 /// The verified bytes of a body or an annotation, stored in a temporary write as the source for a repair.
 struct GoodCopy {
@@ -160,7 +160,8 @@ impl Records<'_> {
         let range = plain.start + offset..plain.end.min(plain.start + offset + capacity);
         let ending = if range.end == plain.end { Ending::Final } else { Ending::More };
         let bytes = self.read_copy(copy, range).await?;
-        let (codec, buffers) = (self.store.shards().codec(stripe.geometry), self.store.env().buffers.clone());
+        let (encoder, buffers) =
+            (StripeEncoder::new(self.store.shards(), stripe.geometry), self.store.env().buffers.clone());
         let (encryptor, write_id, number) = (encryptor.clone(), stripe.write_id.0, stripe.number);
         let data_count = stripe.geometry.data_count();
         let compressed_size = is_compressed(layout, number).then(|| Layout::of(layout).stored_size(number));
@@ -178,7 +179,7 @@ impl Records<'_> {
                     return Err(MISMATCH);
                 }
             }
-            frame(&codec, &buffers, write_id, number, &data.padded)
+            encoder.frame(write_id, number, &data.padded)
         };
         self.store.env().blocking(encode).await
     }

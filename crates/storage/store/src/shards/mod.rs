@@ -14,7 +14,8 @@ use bytes::Bytes;
 use cluster::{Cluster, Destination, DiskHandle, NoGroup, ShardError, Topology};
 use disk::Shard;
 use env::{CoveragePoint, Env};
-use erasure::{Codec, FramedShard, Geometry};
+use erasure::{BlockHash, Codec, FramedShard, Geometry};
+use meta::level;
 use meta::record::{IntentEpoch, WriteId};
 use parking_lot::Mutex;
 use placement::{DiskId, Epoch, GroupId, PoolId, StripeId};
@@ -159,6 +160,12 @@ impl Shards {
     /// Returns the cached codec of a geometry.
     pub(crate) fn codec(&self, geometry: Geometry) -> Codec {
         self.codecs.lock().entry(geometry).or_insert_with(|| Codec::new(geometry)).clone()
+    }
+
+    /// Returns the hash function for the block checksums of new shards.
+    pub(crate) fn block_hash(&self) -> BlockHash {
+        let is_known_to_all = level::XXH3_BLOCKS <= self.cluster.consensus().newest().view.level();
+        if is_known_to_all { BlockHash::Xxh3 } else { BlockHash::Blake3 }
     }
 
     /// Returns a timer for the timeout of a stripe, which is longer than any working disk needs.

@@ -18,7 +18,8 @@ use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 use crate::write::manifest::manifest;
 use crate::write::shard_targets::ShardTargets;
 use crate::write::stripe_data::StripeData;
-use crate::write::stripe_writer::{ATTEMPTS_MAX, FramedStripe, WrittenStripe, wait_for_table, write_stripe};
+use crate::write::stripe_encoder::FramedStripe;
+use crate::write::stripe_writer::{ATTEMPTS_MAX, WrittenStripe, wait_for_table, write_stripe};
 
 /// Up to this size in bytes, a stripe is hashed on the reactor, in less than 100 µs.
 const INLINE_HASH_SIZE_MAX: usize = 1 << 20;

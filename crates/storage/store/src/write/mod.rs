@@ -23,5 +23,6 @@ pub(crate) mod retarget;
 pub(crate) mod shard_targets;
 pub(crate) mod spill;
 pub(crate) mod stripe_data;
+pub(crate) mod stripe_encoder;
 pub(crate) mod stripe_receiver;
 pub(crate) mod stripe_writer;

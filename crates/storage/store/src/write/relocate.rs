@@ -32,8 +32,8 @@ impl Shards {
 
     async fn copy_to_slot(&self, stripe: &Stripe, index: u8, size: usize, intent_epoch: IntentEpoch) -> bool {
         let Ok(payload) = self.read(stripe, index, 0..size).await else { return false };
-        let identity = stripe.identity(index);
-        let framed = self.env().blocking(move || FramedShard::new(identity, payload)).await;
+        let (hash, identity) = (self.block_hash(), stripe.identity(index));
+        let framed = self.env().blocking(move || FramedShard::new(hash, identity, payload)).await;
         self.place(stripe, framed, intent_epoch).await.is_ok()
     }
 }

@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use cluster::{Destination, Topology};
-use env::{Buffers, Bug, CoveragePoint};
-use erasure::{Codec, FramedShard, ShardIdentity};
+use env::{Bug, CoveragePoint};
+use erasure::FramedShard;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -15,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 use crate::write::shard_targets::ShardTargets;
 use crate::write::stripe_data::StripeData;
+use crate::write::stripe_encoder::FramedStripe;
 
 /// Maximum number of attempts to write a stripe. A write is retried when the placement changes, and once as a last
 /// resort on nodes that appear unreachable.
@@ -74,96 +74,6 @@ pub(crate) async fn write_stripe(
 pub(crate) async fn wait_for_table(shards: &Shards, ticket: &WriteTicket, version: Epoch) {
     let has_version = |topology: &Topology| topology.table_of(ticket.pool).is_some_and(|it| version <= it.version());
     shards.wait_for_topology(has_version).await;
-}
-
-/// The data and parity shards of a stripe, ready to be written.
-pub(crate) struct FramedStripe {
-    pub(crate) shards: Vec<FramedShard>,
-    /// The number of bytes in the data shards, without the padding.
-    pub(crate) stored_size: u32,
-}
-
-impl FramedStripe {
-    /// Encodes stripe `number` of a write off the reactor. `data` is called there too, and returns the stripe's bytes.
-    ///
-    /// # Errors
-    ///
-    /// `Unavailable` if the self-check of the erasure code fails.
-    pub(crate) async fn encode(
-        shards: &Shards,
-        ticket: &WriteTicket,
-        number: u32,
-        data: impl FnOnce() -> StripeData + Send + 'static,
-    ) -> Result<Self> {
-        let (codec, buffers, write_id) = (shards.codec(ticket.geometry), shards.env().buffers.clone(), ticket.write_id);
-        let encode = move || {
-            let StripeData { padded, size } = data();
-            let stored_size = u32::try_from(size).expect("a stripe has at most 255 data shards of a few MiB");
-            frame(&codec, &buffers, write_id.0, number, &padded).map(|shards| Self { shards, stored_size })
-        };
-        shards.env().blocking(encode).await
-    }
-}
-
-/// Computes the parity of a stripe and the checksums of all its shards.
-pub(crate) fn frame(
-    codec: &Codec,
-    buffers: &Buffers,
-    write_id: u128,
-    stripe: u32,
-    data: &Bytes,
-) -> Result<Vec<FramedShard>> {
-    let geometry = codec.geometry();
-    let shard_size = data.len() / geometry.data_count();
-    assert!(shard_size * geometry.data_count() == data.len(), "the caller padded the stripe");
-    let data_shards: Vec<Bytes> =
-        (0..geometry.data_count()).map(|index| data.slice(index * shard_size..(index + 1) * shard_size)).collect();
-    let parity_size = shard_size * geometry.parity_count();
-    let mut parity = buffers.take(parity_size);
-    {
-        let sources: Vec<&[u8]> = data_shards.iter().map(AsRef::as_ref).collect();
-        let mut targets: Vec<&mut [u8]> = parity.as_mut().chunks_exact_mut(shard_size).collect();
-        codec.encode(&sources, &mut targets).map_err(|error| Error::Unavailable { reason: error.to_string() })?;
-    }
-    if is_sampled(write_id, stripe) {
-        check_decodes(codec, &data_shards, &parity.as_ref().chunks_exact(shard_size).collect::<Vec<_>>())?;
-    }
-    let parity = parity.into_bytes(0..parity_size);
-    let parity_shards =
-        (0..geometry.parity_count()).map(|index| parity.slice(index * shard_size..(index + 1) * shard_size));
-    let payloads = data_shards.into_iter().chain(parity_shards);
-    let framed =
-        payloads.zip(0..).map(|(payload, index)| FramedShard::new(ShardIdentity { write_id, stripe, index }, payload));
-    Ok(framed.collect())
-}
-
-/// One in this many stripes is decoded again as a check before it is written.
-const SAMPLE_PERIOD: u128 = 64;
-
-fn is_sampled(write_id: u128, stripe: u32) -> bool {
-    (write_id ^ u128::from(stripe)).is_multiple_of(SAMPLE_PERIOD)
-}
-
-/// Checks an encoded stripe: reconstructs the data from as many parity shards as possible, and compares it with the
-/// original. A faulty CPU or SIMD kernel would otherwise be noticed only after a disk is lost.
-fn check_decodes(codec: &Codec, data: &[Bytes], parity: &[&[u8]]) -> Result<()> {
-    let replaced = data.len().min(parity.len());
-    let data_present = data.iter().zip(0..).skip(replaced).map(|(shard, index)| (index, shard.as_ref()));
-    let parity_indices = (data.len()..).map(|index| u8::try_from(index).expect("at most 256 shards"));
-    let parity_present = parity.iter().zip(parity_indices).take(replaced).map(|(shard, index)| (index, *shard));
-    let present: Vec<(u8, &[u8])> = data_present.chain(parity_present).collect();
-    let mut decoded: Vec<Vec<u8>> = data[..replaced].iter().map(|shard| vec![0; shard.len()]).collect();
-    let mut wanted: Vec<(u8, &mut [u8])> = (0..).zip(decoded.iter_mut().map(Vec::as_mut_slice)).collect();
-    codec.reconstruct(&present, &mut wanted).map_err(|error| Error::Unavailable { reason: error.to_string() })?;
-    let equal = decoded.iter().zip(data).all(|(decoded, shard)| decoded == shard);
-    if equal {
-        Ok(())
-    } else {
-        tracing::error!("erasure coding self-check failed: check this machine's CPU and memory");
-        Err(Error::Unavailable {
-            reason: "erasure coding self-check failed: the decoded data differs from the original".to_owned(),
-        })
-    }
 }
 
 /// The outcome of writing one shard.

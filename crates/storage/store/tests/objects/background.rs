@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::{Cluster, DiskCommand};
 use disk::{Disk, Shard};
 use env::{Env, Failure, SimFiles};
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 use meta::command::ReportMissing;
 use meta::record::WriteId;
 use meta::{Command, query};
@@ -52,7 +52,7 @@ async fn plant_orphan(disk: &Disk, minutes: u64) -> ShardIdentity {
     let env = Env::real();
     let write_id = u128::from(env.clock.now().0 - minutes * MINUTE_MILLIS) << 80 | env.random_u128() >> 48;
     let identity = ShardIdentity { write_id, stripe: 0, index: 0 };
-    let framed = FramedShard::new(identity, bytes(2, 1000).into());
+    let framed = FramedShard::new(BlockHash::Xxh3, identity, bytes(2, 1000).into());
     disk.append(Shard { framed, group: 0, epoch: u32::MAX, intent_epoch: 0 }).await.unwrap();
     identity
 }

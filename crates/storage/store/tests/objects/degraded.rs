@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::Work;
 use env::SimFiles;
-use erasure::FramedShard;
+use erasure::{BlockHash, FramedShard};
 use futures_util::{StreamExt, stream};
 use store::bucket::NewBucket;
 use store::{ByteRange, Error, GetRequest, PutRequest, StoreConfig, StreamBody};
@@ -209,7 +209,7 @@ async fn shards_on_disks_that_nobody_expects_them_on_are_found_when_too_few_are_
     for (disk, other) in with[..3].iter().zip(without.iter().cycle()) {
         let entry = held_by(disk)[0];
         let payload = disk.read(&entry.identity, 0..u64::from(entry.entry.size)).await.unwrap();
-        let framed = FramedShard::new(entry.identity, payload);
+        let framed = FramedShard::new(BlockHash::Xxh3, entry.identity, payload);
         let (group, intent_epoch) = (entry.entry.group, entry.entry.intent_epoch);
         other.append(disk::Shard { framed, group, epoch: 0, intent_epoch }).await.unwrap();
         disk.delete(vec![entry.identity]).await.unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster::{DiskCommand, Topology};
 use disk::Shard;
-use erasure::FramedShard;
+use erasure::{BlockHash, FramedShard};
 use futures_util::{Stream, StreamExt, stream};
 use placement::{DiskId, PoolId};
 use store::{BodyError, Deletion, GetRequest, PutRequest, StreamBody};
@@ -188,7 +188,7 @@ async fn a_shard_of_an_attempt_in_another_group_is_deleted_unless_it_is_the_only
     let body = bytes(1, 100_000);
     let (node, holders, others) = Node::with_one_stripe("key", &body).await;
     let (home, other, held) = (&holders[0], &others[0], held_by(&holders[0])[0]);
-    let framed = FramedShard::new(held.identity, home.read_all(&held.identity).await.unwrap());
+    let framed = FramedShard::new(BlockHash::Xxh3, held.identity, home.read_all(&held.identity).await.unwrap());
     // The earlier attempt chose a group in which the shard's slot is on the other disk.
     let (topology, slot) = (node.cluster.topology(), usize::from(held.identity.index));
     let mut groups = topology.table_of(PoolId::FIRST).unwrap().groups();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use erasure::FramedShard;
+use erasure::{BlockHash, FramedShard};
 use futures_util::future::join_all;
 use store::write::delete::Deletion;
 
@@ -68,7 +68,7 @@ async fn a_stripe_that_no_disk_can_be_filled_from_is_named_until_its_shards_retu
     assert!(0 < node.maintenance.status().open_slots, "a slot that lacks a shard is not settled");
 
     let (entry, payload) = taken.pop().unwrap();
-    let framed = FramedShard::new(entry.identity, payload);
+    let framed = FramedShard::new(BlockHash::Xxh3, entry.identity, payload);
     let (group, intent_epoch) = (entry.entry.group, entry.entry.intent_epoch);
     holders[1].append(disk::Shard { framed, group, epoch: 0, intent_epoch }).await.unwrap();
     assert_eq!(node.maintenance.repairer().run().await.unwrap().waiting_stripes, 0);

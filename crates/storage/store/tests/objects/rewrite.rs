@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cluster::{FileSystemSpace, NodeCommand, Work};
 use disk::{InventoryEntry, Shard};
 use env::{Env, SimFiles};
-use erasure::{FramedShard, ShardIdentity};
+use erasure::{BlockHash, FramedShard, ShardIdentity};
 use store::bucket::NewBucket;
 use store::class::{DiskRequest, StorageClass};
 use store::write::append::Append;
@@ -169,7 +169,7 @@ async fn an_object_that_cannot_be_decompressed_is_unreadable_although_its_shards
     node.put("damaged", text(60_000)).await.unwrap();
     let disk = node.cluster.topology().local_disks().find(|disk| !held_by(disk).is_empty()).unwrap().clone();
     let InventoryEntry { identity, entry } = held_by(&disk).remove(0);
-    let framed = FramedShard::new(identity, vec![0xff; entry.size as usize].into());
+    let framed = FramedShard::new(BlockHash::Xxh3, identity, vec![0xff; entry.size as usize].into());
     disk.append(Shard { framed, group: entry.group, epoch: 0, intent_epoch: entry.intent_epoch }).await.unwrap();
     node.set_profile("4+2").await;
 
