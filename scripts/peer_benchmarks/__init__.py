@@ -1,0 +1,1 @@
+"""The parts of scripts/bench-peers, which compares Stonecrop with other S3 servers."""
