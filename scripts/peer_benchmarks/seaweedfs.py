@@ -1,0 +1,49 @@
+"""Starts SeaweedFS. It applies erasure coding only to full volumes, so a cluster uses replication."""
+
+import json
+import os
+import urllib.request
+
+import stonecrop
+
+from .deployment import Deployment, Server
+
+
+class SeaweedFs(Server):
+    name, program = "seaweedfs", "weed"
+
+    def start(self, deployment: Deployment) -> str:
+        layout = deployment.layout
+        port, grpc_port = stonecrop.free_port(), stonecrop.free_port()
+        master = [f"-master.port={port}", f"-master.port.grpc={grpc_port}", "-master.peers=none", "-master.telemetry=false"]
+        master += ["-master.volumeSizeLimitMB=1024", f"-master.defaultReplication={'000' if layout.nodes == 1 else '001'}"]
+        follower = ["-master=false", f"-master.peers={layout.host}:{port}.{grpc_port}"]
+        for node in deployment.ports:
+            flags = [f"-ip={layout.host}", f"-dir={','.join(map(str, deployment.directories(node)))}", *ports("volume")]
+            if node <= 2:
+                flags += ["-filer", f"-filer.localSocket=filer{node}.sock", *ports("filer")]
+            flags += [*master, *self.gateway_flags(deployment)] if node == 1 else follower
+            deployment.spawn(node, self.program, "-logtostderr", "server", *flags, WEED_S3_SSE_KEK=os.urandom(32).hex())
+        deployment.wait_for("all volume servers", lambda: count_volume_servers(f"{layout.host}:{port}") == layout.nodes)
+        copies = "1 copy" if layout.nodes == 1 else "2 copies on different nodes; 2 filers with asynchronous replication; 1 master"
+        return f"{deployment.run(self.program, 'version').splitlines()[0]}; {copies}; does not sync (its default)"
+
+    def gateway_flags(self, deployment: Deployment) -> list[str]:
+        identity = {"name": "root", "credentials": [{"accessKey": self.keys[0], "secretKey": self.keys[1]}], "actions": ["Admin"]}
+        config = deployment.root / "s3.json"
+        config.write_text(json.dumps({"identities": [identity]}))
+        flags = ["-s3", f"-s3.config={config}", f"-s3.port={deployment.ports[1]}", f"-s3.port.grpc={stonecrop.free_port()}"]
+        flags += ["-s3.port.iceberg=0", "-s3.localSocket=s3.sock"]
+        if deployment.feature == "tls":
+            flags += [f"-s3.cert.file={deployment.certificate}", f"-s3.key.file={deployment.private_key}"]
+        return flags
+
+
+def ports(service: str) -> list[str]:
+    return [f"-{service}.port={stonecrop.free_port()}", f"-{service}.port.grpc={stonecrop.free_port()}"]
+
+
+def count_volume_servers(master: str) -> int:
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{master}/dir/status", timeout=5) as response:
+        centers = json.load(response)["Topology"]["DataCenters"] or []
+    return sum(len(rack["DataNodes"] or []) for center in centers for rack in center["Racks"] or [])
