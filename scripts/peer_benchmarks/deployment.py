@@ -19,6 +19,7 @@ import stonecrop
 from .rows import Feature
 
 T = TypeVar("T")
+BUCKET = "stonecrop-bench"
 START_SECONDS_MAX, COMMAND_SECONDS_MAX = 90, 900
 
 
@@ -51,6 +52,8 @@ class Deployment:
         self.root, self.layout, self.feature, self.keys = root, layout, feature, keys
         self.ports = {node: stonecrop.free_port() for node in range(1, layout.nodes + 1)}
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
+        # Files that the server creates outside of `root`.
+        self.stray_files: list[pathlib.Path] = []
         self.certificate, self.private_key = root / "public.crt", root / "private.key"
         is_inherited = lambda name: not name.startswith(("STONECROP_", "AWS_")) and not name.lower().endswith("_proxy")
         self.environment = {name: value for name, value in os.environ.items() if is_inherited(name)}
@@ -145,6 +148,8 @@ class Deployment:
             except subprocess.TimeoutExpired:
                 os.killpg(process.pid, signal.SIGKILL)
                 process.wait()
+        for path in self.stray_files:
+            path.unlink(missing_ok=True)
 
 
 class Server(abc.ABC):

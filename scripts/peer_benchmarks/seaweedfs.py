@@ -1,12 +1,16 @@
 """Starts SeaweedFS. It applies erasure coding only to full volumes, so a cluster uses replication."""
 
 import json
-import os
+import pathlib
 import urllib.request
+from typing import Any
 
 import stonecrop
 
-from .deployment import Deployment, Server
+from .deployment import BUCKET, START_SECONDS_MAX, Deployment, Server
+
+# The number of volumes that SeaweedFS creates for a new bucket by default.
+VOLUMES = 7
 
 
 class SeaweedFs(Server):
@@ -14,17 +18,19 @@ class SeaweedFs(Server):
 
     def start(self, deployment: Deployment) -> str:
         layout = deployment.layout
-        port, grpc_port = stonecrop.free_port(), stonecrop.free_port()
+        port, grpc_port = stonecrop.free_port(), free_grpc_port(deployment, "master")
         master = [f"-master.port={port}", f"-master.port.grpc={grpc_port}", "-master.peers=none", "-master.telemetry=false"]
         master += ["-master.volumeSizeLimitMB=1024", f"-master.defaultReplication={'000' if layout.nodes == 1 else '001'}"]
         follower = ["-master=false", f"-master.peers={layout.host}:{port}.{grpc_port}"]
         for node in deployment.ports:
-            flags = [f"-ip={layout.host}", f"-dir={','.join(map(str, deployment.directories(node)))}", *ports("volume")]
+            flags = [f"-ip={layout.host}", f"-dir={','.join(map(str, deployment.directories(node)))}", *ports(deployment, "volume")]
             if node <= 2:
-                flags += ["-filer", f"-filer.localSocket=filer{node}.sock", *ports("filer")]
+                flags += ["-filer", f"-filer.localSocket=filer{node}.sock", *ports(deployment, "filer")]
             flags += [*master, *self.gateway_flags(deployment)] if node == 1 else follower
-            deployment.spawn(node, self.program, "-logtostderr", "server", *flags, WEED_S3_SSE_KEK=os.urandom(32).hex())
+            deployment.spawn(node, self.program, "-logtostderr", "server", *flags)
         deployment.wait_for("all volume servers", lambda: count_volume_servers(f"{layout.host}:{port}") == layout.nodes)
+        # A new master delays the creation of volumes by about 15 seconds, and concurrent uploads fail during that time.
+        deployment.wait_for("volumes", lambda: ask(f"{layout.host}:{port}", f"vol/grow?collection={BUCKET}&count={VOLUMES}"))
         copies = "1 copy" if layout.nodes == 1 else "2 copies on different nodes; 2 filers with asynchronous replication; 1 master"
         return f"{deployment.run(self.program, 'version').splitlines()[0]}; {copies}; does not sync (its default)"
 
@@ -32,18 +38,30 @@ class SeaweedFs(Server):
         identity = {"name": "root", "credentials": [{"accessKey": self.keys[0], "secretKey": self.keys[1]}], "actions": ["Admin"]}
         config = deployment.root / "s3.json"
         config.write_text(json.dumps({"identities": [identity]}))
-        flags = ["-s3", f"-s3.config={config}", f"-s3.port={deployment.ports[1]}", f"-s3.port.grpc={stonecrop.free_port()}"]
+        flags = ["-s3", f"-s3.config={config}", f"-s3.port={deployment.ports[1]}", f"-s3.port.grpc={free_grpc_port(deployment, 's3')}"]
         flags += ["-s3.port.iceberg=0", "-s3.localSocket=s3.sock"]
         if deployment.feature == "tls":
             flags += [f"-s3.cert.file={deployment.certificate}", f"-s3.key.file={deployment.private_key}"]
         return flags
 
 
-def ports(service: str) -> list[str]:
-    return [f"-{service}.port={stonecrop.free_port()}", f"-{service}.port.grpc={stonecrop.free_port()}"]
+def free_grpc_port(deployment: Deployment, service: str) -> int:
+    """SeaweedFS also creates a Unix socket for each gRPC port, at a path that cannot be configured."""
+    port = stonecrop.free_port()
+    deployment.stray_files.append(pathlib.Path(f"/tmp/seaweedfs-{service}-grpc-{port}.sock"))
+    return port
+
+
+def ports(deployment: Deployment, service: str) -> list[str]:
+    return [f"-{service}.port={stonecrop.free_port()}", f"-{service}.port.grpc={free_grpc_port(deployment, service)}"]
+
+
+def ask(master: str, path: str) -> Any:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(f"http://{master}/{path}", timeout=START_SECONDS_MAX) as response:
+        return json.load(response)
 
 
 def count_volume_servers(master: str) -> int:
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{master}/dir/status", timeout=5) as response:
-        centers = json.load(response)["Topology"]["DataCenters"] or []
+    centers = ask(master, "dir/status")["Topology"]["DataCenters"] or []
     return sum(len(rack["DataNodes"] or []) for center in centers for rack in center["Racks"] or [])

@@ -10,11 +10,10 @@ import stonecrop
 from measure import MIB
 
 from . import page_cache, usage
-from .deployment import Deployment, Failure
+from .deployment import BUCKET, Deployment, Failure
 from .results import Sample
 from .rows import PART_SIZE, RANGE_SIZE, Objects, Row
 
-BUCKET = "stonecrop-bench"
 HOT_SIZE_MAX, WARMING_PASSES = 256 * MIB, 3
 # With one range per this many bytes of an object, ranges do not overlap and no shard is read a third time.
 RANGE_SPACING = MIB
