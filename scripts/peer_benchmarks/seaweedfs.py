@@ -28,6 +28,9 @@ class SeaweedFs(Server):
                 flags += ["-filer", f"-filer.localSocket=filer{node}.sock", *ports(deployment, "filer")]
             flags += [*master, *self.gateway_flags(deployment)] if node == 1 else follower
             deployment.spawn(node, self.program, "-logtostderr", "server", *flags)
+            if node == 1:
+                # The second filer exits if the first is registered but not yet listening.
+                deployment.wait_for("the first node", deployment.client().list_buckets)
         deployment.wait_for("all volume servers", lambda: count_volume_servers(f"{layout.host}:{port}") == layout.nodes)
         # A new master delays the creation of volumes by about 15 seconds, and concurrent uploads fail during that time.
         deployment.wait_for("volumes", lambda: ask(f"{layout.host}:{port}", f"vol/grow?collection={BUCKET}&count={VOLUMES}"))
