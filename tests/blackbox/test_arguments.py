@@ -161,7 +161,7 @@ def test_another_versions_directory_is_refused(make_server):
     server.stop()
     change_superblocks(server.disks[0], offset=8, value=9999)
     path = server.disks[0] / "superblock-0"
-    assert refusal(server) == f'"{path}" has format version 9999, but this release supports version 1: run the release that wrote it'
+    assert refusal(server) == f'"{path}" has format version 9999, but this release supports up to version 2: run the release that wrote it'
 
 
 def test_damaged_superblocks_are_refused(make_server):

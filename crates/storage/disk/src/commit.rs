@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use env::{Bug, File};
 
@@ -18,7 +19,7 @@ use crate::index::Position;
 use crate::maintenance::Wakeup;
 use crate::queue::{EndWithWorker, Queue};
 use crate::record::BATCH_ALIGNMENT;
-use crate::{Error, Result};
+use crate::{Error, Result, superblock};
 
 /// Maximum size of a batch in bytes, which bounds the commit latency. A single job may exceed it.
 const BATCH_SIZE_MAX: u64 = 16 << 20;
@@ -140,15 +141,7 @@ impl Writer {
             Err(Error::Io { source, .. }) if is_full(&source) && purpose != Purpose::Shard => create(modest),
             result => result,
         };
-        let (file, allocated) = match created {
-            Ok(created) => created,
-            Err(Error::Io { source, .. }) if is_full(&source) => return Err(device.refuse()),
-            Err(error) => {
-                device.counters.io_errors.add(1);
-                device.check()?;
-                return Err(device.trouble(error));
-            }
-        };
+        let (file, allocated) = created.map_err(|error| device.failed_write(error))?;
         device
             .extent_log
             .lock()
@@ -294,6 +287,26 @@ impl Device {
         }
         self.set_full(space.available < growth + self.reserve());
         Ok(())
+    }
+
+    /// Makes the superblock announce records of `version`. Older releases then refuse the disk, instead of discarding
+    /// those records as damage.
+    fn announce_version(&self, version: u32) -> Result<()> {
+        if self.version.load(Ordering::Relaxed) < version {
+            superblock::raise(&*self.files, &self.path, self.identity, version)
+                .map_err(|error| self.failed_write(error))?;
+            self.version.store(version, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Records the failure to write a file other than the open extent, and returns the error for the caller.
+    fn failed_write(&self, error: Error) -> Error {
+        if matches!(&error, Error::Io { source, .. } if is_full(source)) {
+            return self.refuse();
+        }
+        self.counters.io_errors.add(1);
+        self.check().err().unwrap_or_else(|| self.trouble(error))
     }
 
     fn refuse(&self) -> Error {

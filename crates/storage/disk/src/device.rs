@@ -74,20 +74,6 @@ impl Device {
         Ok(())
     }
 
-    /// Makes the superblock announce records of `version`. Older releases then refuse the disk, instead of discarding
-    /// those records as damage. A failure takes the disk out of service.
-    pub(crate) fn announce_version(&self, version: u32) -> Result<()> {
-        if self.version.load(Ordering::Relaxed) < version {
-            self.check()?;
-            superblock::raise(&*self.files, &self.path, self.identity, version).map_err(|error| {
-                self.counters.io_errors.add(1);
-                self.health.fail(&format!("the superblock cannot be written: {error}"))
-            })?;
-            self.version.store(version, Ordering::Relaxed);
-        }
-        Ok(())
-    }
-
     /// Takes the disk out of service because its files are gone.
     pub(crate) fn disappeared(&self) -> Error {
         self.health.fail("the storage directory has disappeared")

@@ -53,8 +53,8 @@ pub enum Error {
     },
     /// The disk's format version is unsupported. Run the release that wrote the directory, or a newer one.
     #[error(
-        "{path:?} has format version {found}, but this release supports version {supported}: run the release that \
-         wrote it"
+        "{path:?} has format version {found}, but this release supports up to version {supported}: run the release \
+         that wrote it"
     )]
     UnknownVersion {
         /// The file that has the unsupported format version.

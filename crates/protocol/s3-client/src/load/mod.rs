@@ -25,8 +25,8 @@ const PREPARED_MAX: usize = 1 << 20;
 
 /// The operation that a benchmark repeats. Object `n` has the key `prefix/n`, zero-padded.
 ///
-/// Objects are used in order, starting at 0. With a duration, the load runs until that has elapsed: writes continue with
-/// further objects, and reads pick existing objects repeatedly.
+/// Objects are used in order, starting at 0. With a duration, the load runs until that has elapsed: writes continue
+/// with further objects, and reads pick existing objects repeatedly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Creates the benchmark's bucket, with one request.
@@ -58,8 +58,8 @@ pub enum Operation {
 /// The protection of the bodies that a benchmark sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payload {
-    /// `Content-MD5`, which buckets with object lock require. Bodies differ in their last bytes only, so that the rest is
-    /// hashed once.
+    /// `Content-MD5`, which buckets with object lock require. Bodies differ in their last bytes only, so that the rest
+    /// is hashed once.
     Md5,
     /// No digest. Bodies differ in every 4 KiB.
     Unsigned,

@@ -95,6 +95,8 @@ impl Disk {
             return Err(Error::AnotherCluster { path: path.to_path_buf(), found, expected });
         }
         let lock = superblock::lock(&*env.files, path)?;
+        // The previous holder of the lock may have raised the version since the first read.
+        let superblock = superblock::read(&*env.files, path)?;
         superblock::repair(&*env.files, path, &superblock)?;
         superblock::settle(&*env.files, path, &superblock)?;
         let directory = superblock::require_extents(&*env.files, path)?;

@@ -93,7 +93,7 @@ pub(crate) enum BenchOperation {
     Multipart,
     /// Read ranges that are spread evenly over each object.
     Range,
-    /// Send 45% GET, 30% HEAD, 15% PUT and 10% DELETE. Only objects that this operation wrote are deleted.
+    /// Send 45% GET, 30% HEAD, 15% PUT and 10% DELETE. A third of the objects that it writes remain.
     Mixed,
 }
 
