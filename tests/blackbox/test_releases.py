@@ -75,6 +75,27 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, is_reencoded, tmp_pa
             store.kill()
 
 
+def test_disks_keep_their_format_until_the_upgrade_is_finished(tmp_path):
+    store = KeptStore(tmp_path, "six", []).unpack(RELEASES / "level-4/six-killed.tar.xz")
+    node, body = store.nodes[0], bytes(range(251)) * 1000
+
+    def versions_after_put(key):
+        root(node).s3.put_object(Bucket="formats", Key=key, Body=body)
+        return {(disk / "superblock-0").read_bytes()[8] for disk in node.disks}
+
+    try:
+        store.start()
+        root(node).s3.create_bucket(Bucket="formats")
+        assert versions_after_put("before") == {1}
+        Operator(node)("admin", "upgrade", "finish")
+        assert 2 in versions_after_put("after")
+        store.stop()
+        store.start()
+        assert {read(node, "formats", key) for key in ("before", "after")} == {hashlib.sha256(body).hexdigest()}
+    finally:
+        store.kill()
+
+
 def reencode(node):
     """Finishes the upgrade, and rewrites all data twice: with another erasure code, and then with compression."""
     operator = Operator(node)
