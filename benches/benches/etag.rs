@@ -1,4 +1,4 @@
-//! Compares the ETag computation for concurrent uploads with single-threaded `md-5`.
+//! Compares the ETag computation for concurrent uploads with single-threaded `md-5`, and measures each hash kernel.
 //!
 //! The benchmark measures process CPU time instead of wall time, because the PUT budget is in CPU seconds per GiB and
 //! the hashing lanes exist to reduce it. Throughput is the bytes of all streams per CPU second.
@@ -11,8 +11,9 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use env::Env;
 use futures_util::future::join_all;
 use md5::{Digest, Md5};
+use multibuffer::{Algorithm, Hasher, Kernel};
 use rustix::time::{ClockId, clock_gettime};
-use store::EtagHasher;
+use store::HashPool;
 
 /// CPU time of all threads so far.
 fn cpu_time() -> Duration {
@@ -26,7 +27,7 @@ fn measure(count: u64, mut work: impl FnMut()) -> Duration {
 }
 
 /// Uploads bodies one after the other, as a client does.
-async fn upload(hasher: &EtagHasher, bodies: &[Vec<Bytes>]) {
+async fn upload(hasher: &HashPool, bodies: &[Vec<Bytes>]) {
     for chunks in bodies {
         let mut stream = hasher.stream();
         for chunk in chunks {
@@ -34,7 +35,7 @@ async fn upload(hasher: &EtagHasher, bodies: &[Vec<Bytes>]) {
             // Yield to the other uploads, as a socket read would.
             tokio::task::yield_now().await;
         }
-        black_box(stream.digest().await);
+        black_box(stream.digest::<16>().await);
     }
 }
 
@@ -57,7 +58,7 @@ fn uneven(client: usize) -> Vec<Vec<Bytes>> {
 }
 
 fn etag(criterion: &mut Criterion) {
-    let hasher = EtagHasher::new(&*Env::real().spawn, 1);
+    let hasher = HashPool::md5(&*Env::real().spawn, 1);
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     let mut group = criterion.benchmark_group("etag, CPU time");
     for (name, bodies_of) in [("4 MiB, even", even as fn(usize) -> Vec<Vec<Bytes>>), ("1 MiB, uneven", uneven)] {
@@ -89,9 +90,24 @@ fn etag(criterion: &mut Criterion) {
     runtime.block_on(hasher.close());
 }
 
+/// Measures each kernel with all its lanes in use. Throughput is the bytes of one lane.
+fn kernels(criterion: &mut Criterion) {
+    const SIZE: usize = 2 << 20;
+    let mut group = criterion.benchmark_group("hash kernels");
+    group.throughput(Throughput::Bytes(SIZE as u64));
+    for kernel in [Algorithm::Md5, Algorithm::Sha256].into_iter().flat_map(Kernel::available) {
+        let bodies: Vec<_> = (0..kernel.lane_count()).flat_map(|lane| body(lane, [SIZE].into_iter())).collect();
+        let mut hashers = vec![Hasher::new(kernel.algorithm()); bodies.len()];
+        let mut messages: Vec<_> = hashers.iter_mut().zip(bodies.iter().map(|body| &body[..])).collect();
+        let name = format!("{:?}, {}, {} lanes", kernel.algorithm(), kernel.name(), kernel.lane_count());
+        group.bench_function(name, |bencher| bencher.iter(|| Hasher::update_with(kernel, &mut messages)));
+    }
+    group.finish();
+}
+
 criterion_group! {
     name = benches;
     config = Criterion::default().warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(2));
-    targets = etag
+    targets = etag, kernels
 }
 criterion_main!(benches);

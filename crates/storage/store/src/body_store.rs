@@ -21,7 +21,7 @@ use crate::read::member_cache::MemberCache;
 use crate::read::sources::Sources;
 use crate::shards::Shards;
 use crate::tier::Tiers;
-use crate::write::etag_hasher::EtagHasher;
+use crate::write::hash_pool::HashPool;
 
 /// Stores and reads bodies within a shared memory budget. It knows nothing of keys and buckets. `write::body_writer`
 /// writes a body, `write::commit` commits it, and `read::download` reads it.
@@ -31,7 +31,7 @@ pub(crate) struct BodyStore {
     pub(crate) tiers: Tiers,
     pub(crate) members: MemberCache,
     pub(crate) budget: MemoryBudget,
-    pub(crate) etags: EtagHasher,
+    pub(crate) md5: HashPool,
     /// Size of the data shards of a full stripe, in bytes.
     pub(crate) shard_unit: usize,
     /// Writes whose shards are to be deleted.

@@ -91,5 +91,5 @@ pub use store::{Store, StoreConfig};
 pub use version::{DeleteMarker, Deleted, VersionName};
 pub use write::body::{Body, BodyError, StreamBody};
 pub use write::delete::Deletion;
-pub use write::etag_hasher::{EtagHasher, EtagStream};
+pub use write::hash_pool::{HashPool, HashStream};
 pub use write::put::{PutRequest, PutResult};

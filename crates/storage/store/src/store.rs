@@ -28,7 +28,7 @@ use crate::shadow::{ShadowState, Shadows};
 use crate::shards::Shards;
 use crate::snapshot::{HeldCache, Schedule, Snapshots};
 use crate::tier::Tiers;
-use crate::write::etag_hasher::EtagHasher;
+use crate::write::hash_pool::HashPool;
 
 /// Capacity of the repair and discard queues. The shard audit and orphan collection find whatever overflows.
 const QUEUE_SIZE: usize = 4096;
@@ -156,7 +156,7 @@ impl Store {
         let bodies = BodyStore {
             metadata: metadata.clone(),
             budget: MemoryBudget::new(memory_size, STRIPES_MIN * stripe_size, config.timeout, env.clock.clone()),
-            etags: EtagHasher::new(env.spawn.as_ref(), config.etag_threads),
+            md5: HashPool::md5(env.spawn.as_ref(), config.etag_threads),
             tiers: Tiers::new(&env, cluster.clone(), &config, keys.clone()),
             shards: Shards::new(env, cluster.clone(), &config, fault_sender),
             members: MemberCache::new(config.cache_size_max),

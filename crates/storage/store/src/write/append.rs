@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 use encryption::{Method, Protection, SegmentName};
+use md5::{Digest, Md5};
 use meta::command::{AppendObject, ObjectBase, StripeBody};
 use meta::record::{Body as RecordBody, ObjectRecord, PART_NUMBER_MAX, PartRecord};
 use meta::{BucketId, Command, Refusal};
@@ -211,7 +212,7 @@ fn is_whole(record: &ObjectRecord) -> bool {
 fn appended_etag(record: &ObjectRecord, part: &Etag) -> Etag {
     let part_count = record.parts.len() + usize::from(is_whole(record)) + 1;
     let part_count = u16::try_from(part_count).expect("at most 10,000 parts");
-    Etag::Multipart { md5: md5_many::md5(format!("{} {part}", record.etag).as_bytes()), part_count }
+    Etag::Multipart { md5: Md5::digest(format!("{} {part}", record.etag)).into(), part_count }
 }
 
 /// Returns the checksum of an object after an append: a full-object checksum if it can be derived from the previous

@@ -25,7 +25,7 @@ use crate::shards::WriteTicket;
 use crate::write::body::{Body, BodyError, BodyReader};
 use crate::write::digests::{BodyDigests, Digests};
 use crate::write::encrypt::{ObjectEncryptor, SegmentEncryptor};
-use crate::write::etag_hasher::EtagStream;
+use crate::write::hash_pool::HashStream;
 use crate::write::manifest::manifest;
 use crate::write::pool::WritePool;
 use crate::write::put::ExpectedBody;
@@ -122,7 +122,7 @@ struct BodyWriter<'a> {
     unit: usize,
     /// Whether the pool compresses stripes. Encrypted stripes are never compressed.
     is_compressed: bool,
-    md5: EtagStream,
+    md5: HashStream,
     /// The running digests of the body. `None` while a stripe is being hashed.
     digests: Option<BodyDigests>,
     steps: FuturesUnordered<BoxFuture<'a, Result<Step>>>,
@@ -150,7 +150,7 @@ impl<'a> BodyWriter<'a> {
             plain_unit,
             unit,
             is_compressed,
-            md5: store.etags.stream(),
+            md5: store.md5.stream(),
             digests: Some(BodyDigests::new(plan.algorithms)),
             steps: FuturesUnordered::new(),
             writing: 0,
@@ -241,7 +241,7 @@ impl<'a> BodyWriter<'a> {
         }
     }
 
-    /// Adds `bytes` to all digests. The future is that of [`EtagStream::push`].
+    /// Adds `bytes` to all digests. The future is that of [`HashStream::push`].
     fn hash(&mut self, bytes: Bytes) -> impl Future<Output = ()> + Send + use<> {
         let hashed = self.md5.push(bytes.clone());
         let digests = self.digests.take().expect("the caller waited for the previous stripe");

@@ -13,7 +13,7 @@ pub(crate) mod copy_record;
 pub mod delete;
 pub(crate) mod digests;
 pub(crate) mod encrypt;
-pub(crate) mod etag_hasher;
+pub(crate) mod hash_pool;
 pub(crate) mod manifest;
 pub(crate) mod pool;
 pub mod put;

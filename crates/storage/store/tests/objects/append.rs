@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use encryption::Protection;
+use md5::{Digest, Md5};
 use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
 use store::multipart::upload::CreateUploadRequest;
 use store::write::append::Append;
@@ -37,7 +38,7 @@ async fn objects_grow_from_nothing_and_from_any_size() {
         let key = format!("from {first}");
         let mut whole = bytes(seed, first);
         let created = append(&node, &key, 0, &whole).await.unwrap();
-        assert_eq!((created.size, created.etag), (first as u64, Etag::Md5(md5_many::md5(&whole))));
+        assert_eq!((created.size, created.etag), (first as u64, Etag::Md5(Md5::digest(&whole).into())));
         for (added, seed) in [0, 100, STRIPE + 1, INLINE].into_iter().zip(100..) {
             let bytes = bytes(seed, added);
             let appended = append(&node, &key, whole.len(), &bytes).await.unwrap();

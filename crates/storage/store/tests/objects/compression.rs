@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use encryption::Protection;
+use md5::{Digest, Md5};
 use store::class::{DiskRequest, StorageClass};
 use store::{ByteRange, ChecksumAlgorithm, Error, Etag, GetRequest, PutRequest, Result, checksum_of};
 
@@ -54,7 +55,7 @@ async fn text_of_every_border_size_shrinks_and_keeps_its_size_and_checksums() {
         let (body, key, before) = (text(size), size.to_string(), stored_bytes(&node));
         let put = node.put(&key, body.clone()).await.unwrap();
         assert!(stored_bytes(&node) - before < size * 6 / 4 / 2, "{size} bytes");
-        assert_eq!((put.size, put.etag), (size as u64, Etag::Md5(md5_many::md5(&body))));
+        assert_eq!((put.size, put.etag), (size as u64, Etag::Md5(Md5::digest(&body).into())));
         assert_eq!(put.checksum, Some(checksum_of(ChecksumAlgorithm::Crc64Nvme, &body)));
         assert!(node.get(&key).await.unwrap() == body, "{size} bytes");
     }

@@ -1,25 +1,38 @@
-//! Tracks the MD5 streams that have queued body chunks, and decides when to hash a batch of them.
+//! Tracks the hash streams that have queued body chunks, and decides when to hash a batch of them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use md5_many::Md5State;
+use multibuffer::{Hasher, LANES_MAX};
 use tokio::sync::Notify;
 
-use super::batch::{LANES_MAX, LANES_STEP, Lane};
+use super::batch::{LANES_STEP, Lane};
 
-/// A stream with at most this many queued bytes is hashed by its own task. That takes 40 µs, which is no more than the
-/// wakeups of a round trip to a worker.
+/// A stream with at most this many queued bytes is hashed by its own task. Their MD5 takes 40 µs, which is no more
+/// than the wakeups of a round trip to a worker.
 const SHORT_SIZE: usize = 32 * 1024;
 
-/// Identifies the MD5 stream of one upload body. Ids are never reused.
+/// Identifies the hash stream of one upload body. Ids are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct StreamId(u64);
 
+/// The way in which streams are assigned to workers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Policy {
+    /// A chunk waits until the lanes are full or its upload is blocked on it. The wait costs nothing, because a stripe
+    /// stays in memory until it is written anyway. This suits MD5, whose lanes are as fast as a single stream.
+    Gather,
+    /// A chunk is hashed at once, and streams share a worker only if no other is idle. This suits SHA-256, which limits
+    /// the speed of an upload and is slower in lanes.
+    Spread,
+}
+
 /// All open streams.
-#[derive(Default)]
 pub(super) struct Queue {
+    policy: Policy,
+    /// The number of workers without a batch.
+    idle_count: usize,
     streams: BTreeMap<StreamId, Stream>,
     opened_count: u64,
     demand_count: u64,
@@ -29,9 +42,9 @@ pub(super) struct Queue {
 
 /// An open stream.
 pub(super) struct Stream {
-    state: Md5State,
+    state: Hasher,
     chunks: VecDeque<Bytes>,
-    /// Whether the stream's chunks have been taken for hashing. Meanwhile `state` is the MD5 state from before that.
+    /// Whether the stream's chunks have been taken for hashing. Meanwhile `state` is the hash state from before that.
     is_taken: bool,
     demand: Option<Demand>,
     /// Notified when the stream is hashed up to the position that a task waits for.
@@ -49,7 +62,7 @@ struct Demand {
 /// The queue's response to a request to hash a stream up to a position.
 pub(super) enum Progress {
     /// The stream is hashed at least up to the requested position.
-    Reached(Md5State),
+    Reached(Hasher),
     /// Few bytes remain to be hashed, so the caller must hash them itself and return the lane to the queue.
     Short(Lane),
     /// A worker will hash the stream. The caller must repeat its request after the next notification.
@@ -57,10 +70,27 @@ pub(super) enum Progress {
 }
 
 impl Queue {
-    pub(super) fn open(&mut self, changed: Arc<Notify>) -> StreamId {
+    pub(super) fn new(policy: Policy, worker_count: usize) -> Self {
+        Self {
+            policy,
+            idle_count: worker_count,
+            streams: BTreeMap::new(),
+            opened_count: 0,
+            demand_count: 0,
+            is_closed: false,
+            has_failed: false,
+        }
+    }
+
+    /// Returns the number of workers without a batch.
+    pub(super) fn idle_count(&self) -> usize {
+        self.idle_count
+    }
+
+    pub(super) fn open(&mut self, state: Hasher, changed: Arc<Notify>) -> StreamId {
         self.opened_count += 1;
         let id = StreamId(self.opened_count);
-        let stream = Stream { state: Md5State::new(), chunks: VecDeque::new(), is_taken: false, demand: None, changed };
+        let stream = Stream { state, chunks: VecDeque::new(), is_taken: false, demand: None, changed };
         self.streams.insert(id, stream);
         id
     }
@@ -69,7 +99,7 @@ impl Queue {
     pub(super) fn push(&mut self, id: StreamId, chunk: Bytes) -> bool {
         let stream = self.stream(id);
         stream.chunks.push_back(chunk);
-        stream.is_long() && self.are_lanes_full()
+        stream.is_long() && self.needs_worker()
     }
 
     /// Requests that a stream be hashed up to `position`, which must not exceed the bytes pushed.
@@ -77,7 +107,7 @@ impl Queue {
         self.demand_count += 1;
         let turn = self.demand_count;
         let stream = self.stream(id);
-        if position <= stream.state.bytes_hashed() {
+        if position <= stream.state.size() {
             return Progress::Reached(stream.state);
         }
         if !stream.is_taken && !stream.is_long() {
@@ -95,28 +125,42 @@ impl Queue {
 
     /// Takes a batch of streams to hash, the longest-awaited first. Returns an empty batch if it is better to wait.
     pub(super) fn take_batch(&mut self) -> Vec<Lane> {
-        let are_lanes_full = self.are_lanes_full();
-        let mut waiting: Vec<_> =
-            self.streams.iter_mut().filter(|(_, stream)| !stream.is_taken && !stream.chunks.is_empty()).collect();
-        waiting.sort_by_key(|(_, stream)| stream.demand.map_or(u64::MAX, |demand| demand.turn));
-        let is_due = waiting.first().is_some_and(|(_, stream)| are_lanes_full || stream.demand.is_some());
-        if !is_due {
+        if !self.needs_worker() {
             return Vec::new();
         }
-        let mut lanes: Vec<Lane> = waiting.into_iter().take(LANES_MAX).map(|(id, stream)| stream.take(*id)).collect();
+        let mut waiting: Vec<_> = self.streams.iter_mut().filter(|(_, stream)| stream.is_waiting()).collect();
+        waiting.sort_by_key(|(_, stream)| stream.demand.map_or(u64::MAX, |demand| demand.turn));
+        let count = match self.policy {
+            Policy::Gather => LANES_MAX,
+            Policy::Spread => LANES_MAX.min(waiting.len().div_ceil(self.idle_count)),
+        };
+        self.idle_count -= 1;
+        let mut lanes: Vec<Lane> = waiting.into_iter().take(count).map(|(id, stream)| stream.take(*id)).collect();
         // Mark one lane as urgent, so that the batch is hashed even if no task waits for it.
         lanes[0].is_urgent = true;
         lanes
     }
 
-    /// Returns the lanes of a hashed batch to their streams. Lanes of streams that were dropped in the meantime are
-    /// discarded.
-    pub(super) fn give_back(&mut self, lanes: impl IntoIterator<Item = Lane>) {
-        for lane in lanes {
-            if let Some(stream) = self.streams.get_mut(&lane.stream) {
-                stream.give_back(lane);
-            }
+    /// Returns the lanes of a worker's batch to their streams.
+    pub(super) fn end_batch(&mut self, lanes: Vec<Lane>) {
+        self.idle_count += 1;
+        lanes.into_iter().for_each(|lane| self.give_back(lane));
+    }
+
+    /// Returns a lane to its stream. The lane is discarded if the stream was dropped in the meantime.
+    pub(super) fn give_back(&mut self, lane: Lane) {
+        if let Some(stream) = self.streams.get_mut(&lane.stream) {
+            stream.give_back(lane);
         }
+    }
+
+    /// Returns whether a batch is due and a worker is idle.
+    pub(super) fn needs_worker(&self) -> bool {
+        // Waiting cannot make a batch cheaper if it fills a SIMD register or contains all open streams.
+        let wanted = if self.policy == Policy::Gather { self.streams.len().clamp(1, LANES_STEP) } else { 1 };
+        let waiting = || self.streams.values().filter(|stream| stream.is_waiting());
+        let is_full = || waiting().filter(|stream| stream.is_long()).take(wanted).count() == wanted;
+        0 < self.idle_count && (is_full() || waiting().any(|stream| stream.demand.is_some()))
     }
 
     /// Records that no more streams will be opened.
@@ -129,26 +173,23 @@ impl Queue {
         self.is_closed && self.streams.is_empty()
     }
 
-    /// Records a hash worker's panic, so that all MD5 streams panic too.
+    /// Records a hash worker's panic, so that all streams panic too.
     pub(super) fn fail(&mut self) {
         self.has_failed = true;
         self.streams.values().for_each(|stream| stream.changed.notify_waiters());
     }
 
-    /// Returns whether waiting cannot make a hash batch cheaper, because it fills a SIMD register or contains all open
-    /// streams.
-    fn are_lanes_full(&self) -> bool {
-        let wanted = LANES_STEP.min(self.streams.len());
-        self.streams.values().filter(|stream| !stream.is_taken && stream.is_long()).take(wanted).count() == wanted
-    }
-
     fn stream(&mut self, id: StreamId) -> &mut Stream {
-        assert!(!self.has_failed, "an ETag hash worker panicked");
+        assert!(!self.has_failed, "a hash worker panicked");
         self.streams.get_mut(&id).expect("a stream stays open until its handle is dropped")
     }
 }
 
 impl Stream {
+    fn is_waiting(&self) -> bool {
+        !self.is_taken && !self.chunks.is_empty()
+    }
+
     /// Returns whether the stream has enough queued bytes to justify handing it to a hash worker.
     fn is_long(&self) -> bool {
         SHORT_SIZE < self.chunks.iter().map(Bytes::len).sum()
@@ -172,7 +213,7 @@ impl Stream {
         self.chunks.extend(newer);
         // Wake the task whose hash position is reached. A task that waits for a later position repeats its request. So
         // does one that arrived while the lane was taken and not urgent, because no worker may have seen its request.
-        let is_met = |demand: &mut Demand| demand.position <= lane.state.bytes_hashed() || !lane.is_urgent;
+        let is_met = |demand: &mut Demand| demand.position <= lane.state.size() || !lane.is_urgent;
         if self.demand.take_if(is_met).is_some() {
             self.changed.notify_waiters();
         }
@@ -181,14 +222,19 @@ impl Stream {
 
 #[cfg(test)]
 mod tests {
+    use multibuffer::Algorithm;
+
     use super::*;
 
     const LONG_SIZE: usize = SHORT_SIZE + 1;
 
     /// Returns a queue with one stream for each size, with that many bytes queued.
     fn queue(sizes: &[usize]) -> (Queue, Vec<StreamId>) {
-        let mut queue = Queue::default();
-        let ids: Vec<StreamId> = sizes.iter().map(|_| queue.open(Arc::default())).collect();
+        fill(Queue::new(Policy::Gather, 2), sizes)
+    }
+
+    fn fill(mut queue: Queue, sizes: &[usize]) -> (Queue, Vec<StreamId>) {
+        let ids: Vec<_> = sizes.iter().map(|_| queue.open(Hasher::new(Algorithm::Md5), Arc::default())).collect();
         for (&id, &size) in ids.iter().zip(sizes) {
             queue.push(id, Bytes::from(vec![1; size]));
         }
@@ -215,6 +261,18 @@ mod tests {
     }
 
     #[test]
+    fn spread_streams_wait_for_no_others_and_share_a_worker_only_if_none_is_idle() {
+        let (mut queue, ids) = fill(Queue::new(Policy::Spread, 3), &[LONG_SIZE, LONG_SIZE, LONG_SIZE, LONG_SIZE, 0]);
+        queue.stream(ids[4]).chunks.clear();
+        assert_eq!(taken(&mut queue), ids[..2]);
+        assert!(queue.needs_worker());
+        assert_eq!([taken(&mut queue), taken(&mut queue)], [[ids[2]], [ids[3]]]);
+        assert!(!queue.push(ids[4], Bytes::from(vec![1; LONG_SIZE])), "all workers are busy");
+        queue.end_batch(Vec::new());
+        assert_eq!(taken(&mut queue), [ids[4]]);
+    }
+
+    #[test]
     fn demands_wait_for_nobody_and_are_served_in_order() {
         let (mut queue, ids) = queue(&[1, LONG_SIZE, LONG_SIZE]);
         for id in [ids[2], ids[1]] {
@@ -229,7 +287,7 @@ mod tests {
         let mut lanes = queue.take_batch();
         queue.push(ids[0], Bytes::from_static(b"new"));
         lanes[0].chunks = [Bytes::from_static(b"left")].into();
-        queue.give_back(lanes);
+        queue.end_batch(lanes);
         assert!(matches!(queue.demand(ids[0], 7), Progress::Short(lane) if lane.chunks == ["left", "new"]));
     }
 
@@ -238,7 +296,7 @@ mod tests {
         let (mut queue, ids) = queue(&[LONG_SIZE]);
         let lanes = queue.take_batch();
         assert!(queue.remove(ids[0]).is_some());
-        queue.give_back(lanes);
+        queue.end_batch(lanes);
         assert!(queue.streams.is_empty());
     }
 }

@@ -1,9 +1,8 @@
-//! Multi-buffer MD5 for ETags, computed off the reactor in SIMD lanes.
+//! [`HashPool`]: computes the MD5 or the SHA-256 of concurrent uploads off the reactor, in SIMD lanes.
 //!
-//! MD5 is sequential, so one message uses only one lane, however wide the registers are. Concurrent uploads therefore
-//! pass their chunks to a few workers (`queue`), and each worker hashes up to 16 uploads in lockstep (`batch`). This
-//! pays off only when the lanes are filled. A chunk therefore waits until enough other chunks are queued, or until its
-//! upload is blocked on it. The wait costs nothing, because a stripe stays in memory until it is written anyway.
+//! Both functions are sequential, so one message uses only one lane, however wide the registers are. Concurrent uploads
+//! therefore pass their chunks to a few workers (`queue`), and each worker hashes up to 16 uploads in lockstep
+//! (`batch`). The queue's [`Policy`] decides whether a chunk waits for other chunks to fill the lanes.
 //!
 //! This module does not bound the queued chunks: an upload keeps its memory reservation until they are hashed.
 
@@ -17,52 +16,66 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use env::{Spawn, Worker};
-use md5_many::{Md5Many, Md5State};
+use multibuffer::{Algorithm, Hasher};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use batch::Lane;
-use queue::{Progress, Queue, StreamId};
+use queue::{Policy, Progress, Queue, StreamId};
 
-/// Computes the MD5 ETags of concurrent uploads on dedicated workers.
-pub struct EtagHasher {
+/// Computes one hash function of concurrent uploads on dedicated workers.
+pub struct HashPool {
+    algorithm: Algorithm,
     shared: Arc<Shared>,
     workers: Vec<Worker>,
 }
 
-/// The state that the MD5 streams of uploads share with the hash workers.
+/// The state that the hash streams of uploads share with the hash workers.
 struct Shared {
     queue: Mutex<Queue>,
     /// Wakes the hash workers when there may be a batch to hash, or when they may exit.
     work: Notify,
 }
 
-impl EtagHasher {
-    /// Starts `worker_count` workers. One worker hashes 7 GB/s with 16 uploads in lockstep, but 0.7 GB/s with a single
-    /// one.
+impl HashPool {
+    /// Starts `worker_count` workers for MD5.
     ///
     /// # Panics
     ///
     /// Panics if `worker_count` is 0.
-    pub fn new(spawn: &dyn Spawn, worker_count: usize) -> Self {
+    pub fn md5(spawn: &dyn Spawn, worker_count: usize) -> Self {
+        Self::start(spawn, "etag", Algorithm::Md5, Queue::new(Policy::Gather, worker_count))
+    }
+
+    /// Starts `worker_count` workers for SHA-256.
+    ///
+    /// # Panics
+    ///
+    /// Panics if `worker_count` is 0.
+    pub fn sha256(spawn: &dyn Spawn, worker_count: usize) -> Self {
+        Self::start(spawn, "sha256", Algorithm::Sha256, Queue::new(Policy::Spread, worker_count))
+    }
+
+    fn start(spawn: &dyn Spawn, name: &str, algorithm: Algorithm, queue: Queue) -> Self {
+        let worker_count = queue.idle_count();
         assert!(0 < worker_count, "at least one hash worker is required");
-        let shared = Arc::new(Shared { queue: Mutex::default(), work: Notify::new() });
+        let shared = Arc::new(Shared { queue: Mutex::new(queue), work: Notify::new() });
         let start = |number| {
             let shared = Arc::clone(&shared);
-            spawn.worker(format!("etag-{number}"), Box::pin(async move { shared.run_worker().await }))
+            spawn.worker(format!("{name}-{number}"), Box::pin(async move { shared.run_worker().await }))
         };
         let workers = (0..worker_count).map(start).collect();
-        Self { shared, workers }
+        Self { algorithm, shared, workers }
     }
 
-    /// Starts the MD5 computation of one upload body.
-    pub fn stream(&self) -> EtagStream {
+    /// Starts to hash one upload body.
+    pub fn stream(&self) -> HashStream {
         let changed = Arc::new(Notify::new());
-        let id = self.shared.queue.lock().open(Arc::clone(&changed));
-        EtagStream { open: Arc::new(OpenStream { shared: Arc::clone(&self.shared), id, changed }), size: 0 }
+        let id = self.shared.queue.lock().open(Hasher::new(self.algorithm), Arc::clone(&changed));
+        HashStream { open: Arc::new(OpenStream { shared: Arc::clone(&self.shared), id, changed }), size: 0 }
     }
 
-    /// Waits until all MD5 streams have ended, then until the hash workers have exited.
+    /// Waits until all streams have ended, then until the hash workers have exited.
     ///
     /// # Panics
     ///
@@ -76,8 +89,8 @@ impl EtagHasher {
     }
 }
 
-impl Drop for EtagHasher {
-    /// Lets the hash workers exit when the last MD5 stream ends.
+impl Drop for HashPool {
+    /// Lets the hash workers exit when the last stream ends.
     fn drop(&mut self) {
         self.shared.queue.lock().close();
         self.shared.work.notify_waiters();
@@ -86,11 +99,10 @@ impl Drop for EtagHasher {
 
 impl Shared {
     async fn run_worker(&self) {
-        let engine = Md5Many::new();
         let _alarm = FailureAlarm { shared: self };
         while let Some(mut lanes) = self.next_batch().await {
-            batch::hash(engine, &mut lanes);
-            self.queue.lock().give_back(lanes);
+            batch::hash(&mut lanes);
+            self.queue.lock().end_batch(lanes);
         }
     }
 
@@ -104,6 +116,9 @@ impl Shared {
                 let mut queue = self.queue.lock();
                 let lanes = queue.take_batch();
                 if !lanes.is_empty() {
+                    if queue.needs_worker() {
+                        self.work.notify_one();
+                    }
                     return Some(lanes);
                 }
                 if queue.is_done() {
@@ -128,20 +143,20 @@ impl Drop for FailureAlarm<'_> {
     }
 }
 
-/// The running MD5 of one body. Dropping it early releases all its chunks.
-pub struct EtagStream {
+/// The running hash of one body. Dropping it early releases all its chunks.
+pub struct HashStream {
     open: Arc<OpenStream>,
     size: u64,
 }
 
-/// An MD5 stream's registration in the queue of the hash workers.
+/// A stream's registration in the queue of the hash workers.
 struct OpenStream {
     shared: Arc<Shared>,
     id: StreamId,
     changed: Arc<Notify>,
 }
 
-impl EtagStream {
+impl HashStream {
     /// Queues the next bytes of the body, of any length. They are hashed when that is cheapest.
     ///
     /// Awaiting the returned future forces them to be hashed now. It resolves when the hasher has released them.
@@ -160,19 +175,19 @@ impl EtagStream {
         }
     }
 
-    /// Returns the MD5 of all bytes added.
+    /// Returns the digest of all bytes added.
     ///
     /// # Panics
     ///
-    /// Panics if a worker panicked.
-    pub async fn digest(&self) -> [u8; 16] {
-        self.open.reach(self.size).await.finalize()
+    /// Panics if a worker panicked, or if the digest does not have `SIZE` bytes.
+    pub async fn digest<const SIZE: usize>(&self) -> [u8; SIZE] {
+        self.open.reach(self.size).await.digest().try_into().expect("the caller knows the pool's algorithm")
     }
 }
 
 impl OpenStream {
-    /// Waits until at least `position` bytes of the body are hashed, and returns the MD5 state.
-    async fn reach(&self, position: u64) -> Md5State {
+    /// Waits until at least `position` bytes of the body are hashed, and returns the hash state.
+    async fn reach(&self, position: u64) -> Hasher {
         loop {
             // Create the notification future before checking the hash queue, to avoid a lost wakeup.
             let changed = self.changed.notified();
@@ -181,7 +196,7 @@ impl OpenStream {
                 Progress::Reached(state) => return state,
                 Progress::Short(mut lane) => {
                     lane.hash_alone();
-                    self.shared.queue.lock().give_back([lane]);
+                    self.shared.queue.lock().give_back(lane);
                 }
                 Progress::Pending => {
                     self.shared.work.notify_one();

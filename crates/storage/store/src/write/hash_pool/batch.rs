@@ -1,38 +1,27 @@
-//! Computes the MD5 of several upload bodies in lockstep, one per SIMD lane.
+//! Hashes several upload bodies in lockstep, one per SIMD lane.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use md5_many::{Md5Many, Md5State};
+use multibuffer::{BLOCK_SIZE, Hasher};
 
 use super::queue::StreamId;
 
-/// Maximum number of MD5 streams that are hashed at once: the number of AVX-512 lanes. Interleaving more is no faster.
-pub(super) const LANES_MAX: usize = 16;
-
-/// The number of lanes is padded to a multiple of this, with copies of the first lane.
-///
-/// Total throughput of `md5-many` on one core of an Intel Xeon (Sapphire Rapids), in GB/s: 0.76 with 1 stream, 3.7 with
-/// 8 and 8.2 with 16. Other widths have no kernel: 1.0 with 4 streams, 0.3 with 7 and 3.0 with 15. With padding, N
-/// streams run at N/8 or N/16 of the full width's speed: 0.9 with 2 streams and 1.7 with 4
-/// (`docs/internals/component-benchmarks.md`).
+/// The number of lanes of the narrowest SIMD kernel. A batch of fewer streams takes the same time.
 pub(super) const LANES_STEP: usize = 8;
 
-/// Bytes of each SIMD lane that are hashed before the MD5 worker checks for new streams. A stream that joins a running
+/// Bytes of each SIMD lane that are hashed before the worker checks for new streams. A stream that joins a running
 /// batch costs almost nothing, whereas one that waits for the end of a long body is hashed alone. The size is a
-/// multiple of the block size. It takes 90 µs in a single lane, and the check takes about 2 µs.
+/// multiple of the block size. Its MD5 takes 90 µs in a single lane, and the check takes about 2 µs.
 pub(super) const SLICE_SIZE: usize = 64 * 1024;
 
 /// Chunks shorter than this are hashed alone, because in lockstep the shortest chunk limits the step of all SIMD lanes.
 const ALONE_SIZE_MAX: usize = 512;
 
-/// The MD5 block size in bytes.
-const BLOCK_SIZE: usize = 64;
-
-/// The MD5 state and queued chunks of one upload body, while they are being hashed.
+/// The hash state and queued chunks of one upload body, while they are being hashed.
 pub(super) struct Lane {
     pub(super) stream: StreamId,
-    pub(super) state: Md5State,
+    pub(super) state: Hasher,
     /// The body chunks that are not hashed yet. None of them is empty.
     pub(super) chunks: VecDeque<Bytes>,
     /// Whether an upload task is waiting for this lane's data to be hashed. Other lanes are hashed opportunistically.
@@ -43,7 +32,7 @@ pub(super) struct Lane {
 /// are busy.
 ///
 /// The remaining data is cheaper to hash in a later, fuller batch.
-pub(super) fn hash(engine: Md5Many, lanes: &mut [Lane]) {
+pub(super) fn hash(lanes: &mut [Lane]) {
     let mut slice_left = SLICE_SIZE;
     loop {
         lanes.iter_mut().for_each(Lane::align);
@@ -53,44 +42,28 @@ pub(super) fn hash(engine: Md5Many, lanes: &mut [Lane]) {
         if !is_worth_it || slice_left == 0 {
             return;
         }
-        slice_left -= step(engine, lanes, slice_left);
+        slice_left -= step(lanes, slice_left);
     }
 }
 
 /// Hashes the same number of whole blocks in each lane, limited by the shortest first chunk and by `size_max`. Returns
 /// the bytes hashed per lane. All lanes must be aligned, and at least one must have data.
-fn step(engine: Md5Many, lanes: &mut [Lane], size_max: usize) -> usize {
-    let mut busy: Vec<(&mut Md5State, &mut VecDeque<Bytes>)> = lanes
-        .iter_mut()
-        .filter(|lane| !lane.chunks.is_empty())
-        .map(|lane| (&mut lane.state, &mut lane.chunks))
-        .collect();
-    let size = busy.iter().map(|(_, chunks)| chunks[0].len()).min().expect("a lane is busy");
+fn step(lanes: &mut [Lane], size_max: usize) -> usize {
+    let size = lanes.iter().filter_map(|lane| lane.chunks.front()).map(Bytes::len).min().expect("a lane is busy");
     let size = size.min(size_max) / BLOCK_SIZE * BLOCK_SIZE;
-    let width = if busy.len() == 1 { 1 } else { busy.len().next_multiple_of(LANES_STEP) };
-    // Unused SIMD lanes hash the first stream's bytes again, and their MD5 states are discarded.
-    let mut states = [*busy[0].0; LANES_MAX];
-    let mut inputs = [&busy[0].1[0][..size]; LANES_MAX];
-    for (lane, (state, chunks)) in busy.iter().enumerate() {
-        states[lane] = **state;
-        inputs[lane] = &chunks[0][..size];
-    }
-    engine.update_many(&mut states[..width], &inputs[..width]);
-    for ((state, chunks), hashed) in busy.iter_mut().zip(states) {
-        **state = hashed;
-        skip(chunks, size);
-    }
+    let mut messages: Vec<(&mut Hasher, &[u8])> =
+        lanes.iter_mut().filter_map(|lane| Some((&mut lane.state, &lane.chunks.front()?[..size]))).collect();
+    Hasher::update_all(&mut messages);
+    lanes.iter_mut().filter(|lane| !lane.chunks.is_empty()).for_each(|lane| skip(&mut lane.chunks, size));
     size
 }
 
 impl Lane {
-    /// Hashes the lane up to an MD5 block boundary, so that SIMD lockstep needs no buffering. Also hashes chunks that
-    /// are too short for lockstep.
+    /// Hashes the lane up to a block boundary, so that SIMD lockstep needs no buffering. Also hashes chunks that are
+    /// too short for lockstep.
     fn align(&mut self) {
         while let Some(first) = self.chunks.front() {
-            let buffered_size = usize::try_from(self.state.bytes_hashed() % BLOCK_SIZE as u64).expect("below 64");
-            let missing_size = (BLOCK_SIZE - buffered_size) % BLOCK_SIZE;
-            let size = if first.len() < ALONE_SIZE_MAX { first.len() } else { missing_size };
+            let size = if first.len() < ALONE_SIZE_MAX { first.len() } else { self.state.missing_size() };
             if size == 0 {
                 return;
             }
@@ -119,15 +92,17 @@ fn skip(chunks: &mut VecDeque<Bytes>, size: usize) {
 #[cfg(test)]
 mod tests {
     use md5::{Digest, Md5};
+    use multibuffer::{Algorithm, LANES_MAX};
 
-    use super::super::queue::Queue;
+    use super::super::queue::{Policy, Queue};
     use super::*;
 
     /// Returns a lane with chunks of the given sizes, whose bytes depend on `seed`.
     fn lane(seed: usize, is_urgent: bool, chunk_sizes: &[usize]) -> Lane {
         let mut bytes = (0..251_u8).cycle().skip(seed * 31);
         let chunks = chunk_sizes.iter().map(|&size| bytes.by_ref().take(size).collect()).collect();
-        Lane { stream: Queue::default().open(Default::default()), state: Md5State::new(), chunks, is_urgent }
+        let state = Hasher::new(Algorithm::Md5);
+        Lane { stream: Queue::new(Policy::Gather, 1).open(state, Default::default()), state, chunks, is_urgent }
     }
 
     /// Hashes slices until there is no more progress, like a worker that receives no new streams.
@@ -136,13 +111,13 @@ mod tests {
         let mut before = usize::MAX;
         while left(lanes) < before {
             before = left(lanes);
-            hash(Md5Many::new(), lanes);
+            hash(lanes);
         }
     }
 
     fn finish(lane: &mut Lane) -> [u8; 16] {
         lane.hash_alone();
-        lane.state.finalize()
+        lane.state.digest().try_into().unwrap()
     }
 
     fn digest_of_all(lane: &Lane) -> [u8; 16] {
@@ -166,7 +141,7 @@ mod tests {
     fn other_lanes_ride_along_and_keep_what_is_left() {
         let mut lanes = vec![lane(0, true, &[6400]), lane(1, false, &[64_000]), lane(2, false, &[100, 700])];
         let expected: Vec<_> = lanes.iter().map(digest_of_all).collect();
-        hash(Md5Many::new(), &mut lanes);
+        hash(&mut lanes);
         let left: Vec<usize> = lanes.iter().map(|lane| lane.chunks.iter().map(Bytes::len).sum()).collect();
         assert_eq!(left, [0, 64_000 - 6400, 0]);
         assert_eq!(lanes.iter_mut().map(finish).collect::<Vec<_>>(), expected);
@@ -176,7 +151,7 @@ mod tests {
     fn a_long_chunk_is_hashed_a_slice_at_a_time() {
         let mut lanes = vec![lane(0, true, &[3 * SLICE_SIZE]), lane(1, true, &[SLICE_SIZE + 700])];
         let expected: Vec<_> = lanes.iter().map(digest_of_all).collect();
-        hash(Md5Many::new(), &mut lanes);
+        hash(&mut lanes);
         let left: Vec<usize> = lanes.iter().map(|lane| lane.chunks[0].len()).collect();
         assert_eq!(left, [2 * SLICE_SIZE, 700]);
         assert_eq!(lanes.iter_mut().map(finish).collect::<Vec<_>>(), expected);

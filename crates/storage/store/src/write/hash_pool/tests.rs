@@ -1,4 +1,4 @@
-//! Compares the digests of interleaved MD5 streams with the `md-5` crate, and checks the cleanup of cancelled streams.
+//! Compares the digests of interleaved streams with `md-5` and `sha2`, and checks the cleanup of cancelled streams.
 
 use std::sync::Arc;
 
@@ -7,11 +7,12 @@ use futures_util::FutureExt;
 use futures_util::future::join_all;
 use md5::{Digest, Md5};
 use proptest::prelude::*;
+use sha2::Sha256;
 
 use super::*;
 
-fn hasher(worker_count: usize) -> EtagHasher {
-    EtagHasher::new(&*Env::real().spawn, worker_count)
+fn hasher(worker_count: usize) -> HashPool {
+    HashPool::md5(&*Env::real().spawn, worker_count)
 }
 
 fn run<T>(future: impl Future<Output = T>) -> T {
@@ -29,7 +30,7 @@ fn expected(chunks: &[Bytes]) -> [u8; 16] {
 }
 
 /// Hashes one body, and awaits its chunks as the body writer does: three at a time, in any order.
-async fn upload(hasher: &EtagHasher, chunks: &[Bytes]) -> [u8; 16] {
+async fn upload<const SIZE: usize>(hasher: &HashPool, chunks: &[Bytes]) -> [u8; SIZE] {
     let mut stream = hasher.stream();
     for some in chunks.chunks(3) {
         let hashed: Vec<_> = some.iter().map(|chunk| stream.push(chunk.clone())).collect();
@@ -40,7 +41,7 @@ async fn upload(hasher: &EtagHasher, chunks: &[Bytes]) -> [u8; 16] {
     stream.digest().await
 }
 
-/// Hashes all bodies concurrently and compares each digest with that of the `md-5` crate.
+/// Hashes all bodies concurrently and compares each digest with that of an independent implementation.
 fn check(worker_count: usize, bodies: &[Vec<Bytes>]) {
     let hasher = hasher(worker_count);
     let digests = run(join_all(bodies.iter().map(|chunks| upload(&hasher, chunks))));
@@ -48,10 +49,17 @@ fn check(worker_count: usize, bodies: &[Vec<Bytes>]) {
         assert_eq!(digest, expected(chunks), "stream {number} of {}", bodies.len());
     }
     run(hasher.close());
+
+    let hasher = HashPool::sha256(&*Env::real().spawn, worker_count);
+    let digests = run(join_all(bodies.iter().map(|chunks| upload::<32>(&hasher, chunks))));
+    for (number, (digest, chunks)) in digests.into_iter().zip(bodies).enumerate() {
+        assert_eq!(digest, *Sha256::digest(chunks.concat()), "stream {number} of {}", bodies.len());
+    }
+    run(hasher.close());
 }
 
 #[test]
-fn a_body_of_any_length_around_a_block_has_its_md5() {
+fn a_body_of_any_length_around_a_block_has_its_digest() {
     let bodies: Vec<_> = (0..200).map(|size| body(size, &[size])).collect();
     check(1, &bodies);
 }
@@ -117,19 +125,19 @@ fn streams_outlive_the_hasher() {
 }
 
 #[test]
-#[should_panic(expected = "an ETag hash worker panicked")]
+#[should_panic(expected = "a hash worker panicked")]
 fn a_panic_of_a_worker_reaches_the_streams() {
     let hasher = hasher(1);
     let stream = hasher.stream();
     hasher.shared.queue.lock().fail();
-    run(stream.digest());
+    run(stream.digest::<16>());
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn interleaved_streams_have_the_md5_of_the_oracle(
+    fn interleaved_streams_have_the_digests_of_the_oracle(
         sizes in prop::collection::vec(
             prop::collection::vec(prop_oneof![0..200_usize, Just(64), Just(65536), 0..5_000_usize, 0..400_000_usize], 0..8),
             1..24,
