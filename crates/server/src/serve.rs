@@ -421,9 +421,10 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let usual = config.store.memory_size_max;
     let memory_size_max = config.memory.bodies.unwrap_or_else(|| resources.memory.share(usual));
     let cache_size_max = resources.memory.shard_cache();
-    // Few threads suffice for ETags: with all SIMD lanes in use, MD5 is about an eighth of the CPU time of uploads.
-    let etag_threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(8));
-    let store = StoreConfig { memory_size_max, cache_size_max, etag_threads, ..config.store.clone() };
+    // With all SIMD lanes in use, MD5 is about an eighth of the CPU time of uploads, and SHA-256 up to half.
+    let core_count = std::thread::available_parallelism().map_or(1, usize::from);
+    let (etag_threads, sha256_threads) = (core_count.div_ceil(8), core_count.div_ceil(2));
+    let store = StoreConfig { memory_size_max, cache_size_max, etag_threads, sha256_threads, ..config.store.clone() };
     StackConfig { cluster, store, work: Work::Background }
 }
 

@@ -32,6 +32,7 @@ pub(crate) struct BodyStore {
     pub(crate) members: MemberCache,
     pub(crate) budget: MemoryBudget,
     pub(crate) md5: HashPool,
+    pub(crate) sha256: HashPool,
     /// Size of the data shards of a full stripe, in bytes.
     pub(crate) shard_unit: usize,
     /// Writes whose shards are to be deleted.

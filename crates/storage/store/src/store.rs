@@ -52,6 +52,8 @@ pub struct StoreConfig {
     /// Number of threads that compute ETags. One serves 16 uploads at 8 GB/s. More threads divide the uploads among
     /// them and leave SIMD lanes empty, at several times the CPU time.
     pub etag_threads: usize,
+    /// Number of threads that compute the SHA-256 of signed payloads and of checksums.
+    pub sha256_threads: usize,
     /// Duration of an intent epoch. The shards of failed writes are collected after two epochs.
     pub epoch_period: Duration,
     /// Maximum interval between two searches of all shards for orphans.
@@ -99,6 +101,7 @@ impl Default for StoreConfig {
             timeout: Duration::from_secs(20),
             shard_timeout: Duration::from_millis(50),
             etag_threads: 1,
+            sha256_threads: 1,
             epoch_period: Duration::from_secs(600),
             orphan_period_max: DAY,
             scrub_period: 14 * DAY,
@@ -157,6 +160,7 @@ impl Store {
             metadata: metadata.clone(),
             budget: MemoryBudget::new(memory_size, STRIPES_MIN * stripe_size, config.timeout, env.clock.clone()),
             md5: HashPool::md5(env.spawn.as_ref(), config.etag_threads),
+            sha256: HashPool::sha256(env.spawn.as_ref(), config.sha256_threads),
             tiers: Tiers::new(&env, cluster.clone(), &config, keys.clone()),
             shards: Shards::new(env, cluster.clone(), &config, fault_sender),
             members: MemberCache::new(config.cache_size_max),

@@ -27,6 +27,10 @@ pub(crate) use buffered::{BufferedBodies, BufferedBody};
 use chunk_decoder::{ChunkDecoder, Trailers};
 use progress::ProgressBody;
 
+/// The SHA-256 of a signed body up to this size, in bytes, is always checked on the reactor. That is no slower than a
+/// round trip to the store's hash workers.
+const INLINE_SHA256_SIZE_MAX: u64 = 32 * 1024;
+
 /// The decoded body of a request. The stream ends with an error unless all checks of its [`Payload`] pass. After an
 /// error, nothing may be stored.
 pub(crate) struct RequestBody {
@@ -228,6 +232,16 @@ impl Body for RequestBody {
         let header = checksum::header_name(algorithm);
         let (_, value) = self.trailers.iter().find(|(name, _)| name == header)?;
         checksum::parse_value(algorithm, value)
+    }
+
+    fn delegate_sha256(&mut self) -> Option<[u8; 32]> {
+        let Decoding::Sha256 { expected, .. } = self.decoding else { return None };
+        let is_small = self.remaining_size.is_some_and(|size| size <= INLINE_SHA256_SIZE_MAX);
+        if is_small || 0 < self.received.bytes() {
+            return None;
+        }
+        self.decoding = Decoding::Plain;
+        Some(expected)
     }
 }
 

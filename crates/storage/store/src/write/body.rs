@@ -19,6 +19,12 @@ pub trait Body: Send + Unpin {
     fn trailer(&mut self) -> Option<Checksum> {
         None
     }
+
+    /// Returns the SHA-256 that the whole body must have, if the body leaves that check to the caller. The caller must
+    /// then fail with [`BodyError::ContentSha256Mismatch`] if it differs. A body that is never asked checks itself.
+    fn delegate_sha256(&mut self) -> Option<[u8; 32]> {
+        None
+    }
 }
 
 /// The reason why a body failed. The store stores nothing and returns it as [`crate::Error::Body`].

@@ -23,9 +23,8 @@ use crate::etag::Etag;
 use crate::layout;
 use crate::shards::WriteTicket;
 use crate::write::body::{Body, BodyError, BodyReader};
-use crate::write::digests::{BodyDigests, Digests};
+use crate::write::digests::{BodyDigests, Digests, PooledDigests};
 use crate::write::encrypt::{ObjectEncryptor, SegmentEncryptor};
-use crate::write::hash_pool::HashStream;
 use crate::write::manifest::manifest;
 use crate::write::pool::WritePool;
 use crate::write::put::ExpectedBody;
@@ -85,16 +84,17 @@ pub(crate) async fn store_body(
     store: &BodyStore,
     write: &ActiveWrite,
     plan: &BodyPlan<'_>,
-    body: Box<dyn Body>,
+    mut body: Box<dyn Body>,
 ) -> Result<StoredBody> {
     if let Some(size) = plan.expected.size.filter(|size| plan.size_max < *size) {
         return Err(Error::EntityTooLarge { size, limit: plan.size_max });
     }
+    let pooled = PooledDigests::new(store, plan.algorithms, body.delegate_sha256());
     let mut reader = BodyReader::new(body, plan.size_max);
-    let mut writer = BodyWriter::new(store, WritePool::choose(store, write, plan.class)?, plan);
+    let mut writer = BodyWriter::new(store, WritePool::choose(store, write, plan.class)?, plan, pooled);
     let inline = writer.write(&mut reader).await?;
     let trailer = reader.finish().await?;
-    let digests = writer.digests.take().expect("all stripes are hashed").finish(writer.md5.digest().await);
+    let digests = writer.pooled.finish(writer.digests.take().expect("all stripes are hashed")).await?;
     digests.check(plan.expected, trailer)?;
     let content = match inline {
         Some(bytes) => Content::Inline(bytes),
@@ -122,8 +122,8 @@ struct BodyWriter<'a> {
     unit: usize,
     /// Whether the pool compresses stripes. Encrypted stripes are never compressed.
     is_compressed: bool,
-    md5: HashStream,
-    /// The running digests of the body. `None` while a stripe is being hashed.
+    pooled: PooledDigests,
+    /// The other running digests of the body. `None` while a stripe is being hashed.
     digests: Option<BodyDigests>,
     steps: FuturesUnordered<BoxFuture<'a, Result<Step>>>,
     writing: usize,
@@ -134,7 +134,7 @@ struct BodyWriter<'a> {
 }
 
 impl<'a> BodyWriter<'a> {
-    fn new(store: &'a BodyStore, pool: WritePool, plan: &'a BodyPlan<'a>) -> Self {
+    fn new(store: &'a BodyStore, pool: WritePool, plan: &'a BodyPlan<'a>, pooled: PooledDigests) -> Self {
         let WritePool { ticket, shard_unit: unit, is_compressed } = pool;
         let (plain_unit, unit) = match &plan.segment_encryptor {
             Some(encryptor) => {
@@ -150,7 +150,7 @@ impl<'a> BodyWriter<'a> {
             plain_unit,
             unit,
             is_compressed,
-            md5: store.md5.stream(),
+            pooled,
             digests: Some(BodyDigests::new(plan.algorithms)),
             steps: FuturesUnordered::new(),
             writing: 0,
@@ -219,8 +219,8 @@ impl<'a> BodyWriter<'a> {
                 break;
             }
         }
-        // The body is complete, so MD5 must not wait for the disk writes.
-        let hashed = self.md5.push(Bytes::new());
+        // The body is complete, so hashing must not wait for the disk writes.
+        let hashed = self.pooled.push(&Bytes::new());
         self.meanwhile(hashed).await?;
         self.finish_steps().await?;
         // An empty body that must not be inline is a segment without stripes.
@@ -241,9 +241,9 @@ impl<'a> BodyWriter<'a> {
         }
     }
 
-    /// Adds `bytes` to all digests. The future is that of [`HashStream::push`].
+    /// Adds `bytes` to all digests. The future is that of [`PooledDigests::push`].
     fn hash(&mut self, bytes: Bytes) -> impl Future<Output = ()> + Send + use<> {
-        let hashed = self.md5.push(bytes.clone());
+        let hashed = self.pooled.push(&bytes);
         let digests = self.digests.take().expect("the caller waited for the previous stripe");
         let env = self.store.env();
         self.steps.push(Box::pin(async move { Ok(Step::Hashed(digests.update(env, bytes).await)) }));

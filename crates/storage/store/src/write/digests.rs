@@ -2,20 +2,31 @@
 
 use bytes::Bytes;
 use env::Env;
+use futures_util::future::{OptionFuture, join};
 
+use crate::body_store::BodyStore;
 use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest, Hasher};
 use crate::error::{Error, Result};
 use crate::write::body::BodyError;
+use crate::write::hash_pool::HashStream;
 use crate::write::put::ExpectedBody;
 
-/// Body chunks larger than this many bytes are hashed off the async reactor. In 100 µs, SHA-256 processes 128 KiB and a
+/// Body chunks larger than this many bytes are hashed off the async reactor. In 100 µs, SHA-1 processes 128 KiB and a
 /// CRC processes 2 MiB.
 const INLINE_SIZE_MAX: usize = 128 * 1024;
 const INLINE_CRC_SIZE_MAX: usize = 2 * 1024 * 1024;
 
-/// The running checksums of a body.
+/// The running digests of a body that the hash pools compute.
+pub(crate) struct PooledDigests {
+    md5: HashStream,
+    /// Present if the signature or a checksum needs the SHA-256. One stream serves both.
+    sha256: Option<HashStream>,
+    /// The SHA-256 that the request's signature covers.
+    signed: Option<[u8; 32]>,
+}
+
+/// The running checksums of a body that no hash pool computes.
 pub(crate) struct BodyDigests {
-    /// One hasher for each requested checksum algorithm except MD5, which is always computed separately.
     checksums: Vec<(ChecksumAlgorithm, Hasher)>,
 }
 
@@ -26,13 +37,51 @@ pub(crate) struct Digests {
     checksums: Vec<Checksum>,
 }
 
+impl PooledDigests {
+    /// Starts to compute the MD5, and the SHA-256 if it is `signed` or among the `algorithms`.
+    pub(crate) fn new(store: &BodyStore, algorithms: &[ChecksumAlgorithm], signed: Option<[u8; 32]>) -> Self {
+        let needs_sha256 = signed.is_some() || algorithms.contains(&ChecksumAlgorithm::Sha256);
+        Self { md5: store.md5.stream(), sha256: needs_sha256.then(|| store.sha256.stream()), signed }
+    }
+
+    /// Queues the next bytes of the body. The future behaves like that of [`HashStream::push`].
+    pub(crate) fn push(&mut self, bytes: &Bytes) -> impl Future<Output = ()> + Send + use<> {
+        let sha256 = OptionFuture::from(self.sha256.as_mut().map(|stream| stream.push(bytes.clone())));
+        let both = join(sha256, self.md5.push(bytes.clone()));
+        async move {
+            both.await;
+        }
+    }
+
+    /// Returns the final digests, together with the `others`.
+    ///
+    /// # Errors
+    ///
+    /// `Body` if the SHA-256 is not the signed one.
+    pub(crate) async fn finish(&self, others: BodyDigests) -> Result<Digests> {
+        let mut values: Vec<_> = others.checksums.into_iter().map(|(name, hasher)| (name, hasher.finish())).collect();
+        if let Some(stream) = &self.sha256 {
+            let sha256: [u8; 32] = stream.digest().await;
+            if self.signed.is_some_and(|signed| signed != sha256) {
+                return Err(BodyError::ContentSha256Mismatch.into());
+            }
+            values.push((ChecksumAlgorithm::Sha256, Bytes::copy_from_slice(&sha256)));
+        }
+        let checksum = |(algorithm, value)| {
+            Checksum::new(algorithm, ChecksumKind::FullObject, value)
+                .expect("a hasher returns a digest of the algorithm's length")
+        };
+        Ok(Digests { md5: self.md5.digest().await, checksums: values.into_iter().map(checksum).collect() })
+    }
+}
+
 impl BodyDigests {
     /// Starts to compute the checksums of `algorithms`, each once.
     pub(crate) fn new(algorithms: &[ChecksumAlgorithm]) -> Self {
         let mut algorithms = algorithms.to_vec();
         algorithms.sort_unstable();
         algorithms.dedup();
-        algorithms.retain(|algorithm| *algorithm != ChecksumAlgorithm::Md5);
+        algorithms.retain(|algorithm| !matches!(algorithm, ChecksumAlgorithm::Md5 | ChecksumAlgorithm::Sha256));
         let checksums = algorithms.into_iter().map(|algorithm| (algorithm, Hasher::new(algorithm))).collect();
         Self { checksums }
     }
@@ -48,16 +97,6 @@ impl BodyDigests {
         };
         self.checksums = if few { sum() } else { env.blocking(sum).await };
         self
-    }
-
-    /// Returns the final digests, together with the separately computed `md5`.
-    pub(crate) fn finish(self, md5: [u8; 16]) -> Digests {
-        let checksum = |(algorithm, hasher): (ChecksumAlgorithm, Hasher)| {
-            Checksum::new(algorithm, ChecksumKind::FullObject, hasher.finish())
-                .expect("a hasher returns a digest of the algorithm's length")
-        };
-        let checksums = self.checksums.into_iter().map(checksum).collect();
-        Digests { md5, checksums }
     }
 }
 
