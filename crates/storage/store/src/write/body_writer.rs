@@ -219,8 +219,7 @@ impl<'a> BodyWriter<'a> {
                 break;
             }
         }
-        // The body is complete, so hashing must not wait for the disk writes.
-        let hashed = self.pooled.push(&Bytes::new());
+        let hashed = self.pooled.hasten();
         self.meanwhile(hashed).await?;
         self.finish_steps().await?;
         // An empty body that must not be inline is a segment without stripes.

@@ -53,6 +53,15 @@ impl PooledDigests {
         }
     }
 
+    /// Hashes the end of the body while the disks write it, unless the MD5 workers serve other uploads. In that case it
+    /// waits for the disks like any other stripe, so that it shares a batch.
+    pub(crate) fn hasten(&mut self) -> impl Future<Output = ()> + Send + use<> {
+        let hashed = OptionFuture::from((!self.md5.has_others()).then(|| self.md5.push(Bytes::new())));
+        async move {
+            hashed.await;
+        }
+    }
+
     /// Returns the final digests, together with the `others`.
     ///
     /// # Errors

@@ -175,6 +175,11 @@ impl HashStream {
         }
     }
 
+    /// Returns whether other uploads have queued bytes, with which those of this stream could share a batch.
+    pub(crate) fn has_others(&self) -> bool {
+        self.open.shared.queue.lock().has_others(self.open.id)
+    }
+
     /// Returns the digest of all bytes added.
     ///
     /// # Panics

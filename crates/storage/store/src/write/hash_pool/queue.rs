@@ -163,6 +163,11 @@ impl Queue {
         0 < self.idle_count && (is_full() || waiting().any(|stream| stream.demand.is_some()))
     }
 
+    /// Returns whether a stream other than `id` has chunks that a worker is hashing or will hash.
+    pub(super) fn has_others(&self, id: StreamId) -> bool {
+        self.streams.iter().any(|(other, stream)| *other != id && (stream.is_taken || stream.is_long()))
+    }
+
     /// Records that no more streams will be opened.
     pub(super) fn close(&mut self) {
         self.is_closed = true;
@@ -270,6 +275,15 @@ mod tests {
         assert!(!queue.push(ids[4], Bytes::from(vec![1; LONG_SIZE])), "all workers are busy");
         queue.end_batch(Vec::new());
         assert_eq!(taken(&mut queue), [ids[4]]);
+    }
+
+    #[test]
+    fn only_streams_with_work_for_a_worker_count_as_others() {
+        let (mut queue, ids) = queue(&[LONG_SIZE, SHORT_SIZE]);
+        assert_eq!([queue.has_others(ids[0]), queue.has_others(ids[1])], [false, true]);
+        assert!(matches!(queue.demand(ids[0], 1), Progress::Pending));
+        assert_eq!(taken(&mut queue), ids);
+        assert!(queue.has_others(ids[1]));
     }
 
     #[test]
