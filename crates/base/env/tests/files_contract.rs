@@ -91,6 +91,21 @@ fn direct_transfers_and_others_see_the_same_bytes() {
 }
 
 #[test]
+fn a_direct_write_takes_aligned_and_unaligned_buffers_together() {
+    check(|files, root| {
+        let file = files.open(&root.join("file"), OpenMode::CreateNewDirect).unwrap();
+        let mut payload = env::Buffers::default().take_at(208, 68 << 10);
+        payload.as_mut().iter_mut().zip((0..251).cycle()).for_each(|(byte, value)| *byte = value);
+        let mut buffers = [&[1; 208], payload.as_ref(), &[2; 4096 - 208]].repeat(3);
+        // These aligned buffers are more than one system call takes.
+        buffers.extend([&payload.as_ref()[4096 - 208..][..64 << 10]; 1030]);
+        file.write_all_at(&buffers, 4096).unwrap();
+        let expected = buffers.concat();
+        assert!(file.read_at(4096, expected.len()).unwrap() == expected);
+    });
+}
+
+#[test]
 fn sizes_change_by_cutting_extending_and_allocating() {
     check(|files, root| {
         let file = files.open(&root.join("file"), OpenMode::CreateNew).unwrap();

@@ -11,7 +11,9 @@ use crate::device::Device;
 use crate::disk::Shard;
 use crate::extent::Extent;
 use crate::index::{Change, Position, State};
-use crate::record::{BATCH_ALIGNMENT, BATCH_UNIT, HEADER_SIZE, Header, Kind, Layout, Place, encode_head, encode_tail};
+use crate::record::{
+    BATCH_ALIGNMENT, BATCH_UNIT, HEADER_SIZE, Header, Kind, Layout, Place, encode_head, encode_tail, is_aligned,
+};
 
 static ZEROS: [u8; BATCH_UNIT] = [0; BATCH_UNIT];
 
@@ -66,12 +68,13 @@ pub(crate) enum Purpose {
 }
 
 impl Task {
-    /// Returns the maximum size of the task's records in bytes, and their purpose. Returns `None` for a task that
-    /// writes no records.
+    /// Returns the maximum size of the task's records and their padding in bytes, and their purpose. Returns `None`
+    /// for a task that writes no records.
     pub(crate) fn need(&self) -> Option<(u64, Purpose)> {
         let shard_size = |shard: &Shard| Layout::shard(shard.framed.payload().len()).size as u64;
         let tombstone_size = Layout::tombstone().size as u64;
         match self {
+            Self::Put(shard) if self.is_aligned() => Some((BATCH_ALIGNMENT + shard_size(shard), Purpose::Shard)),
             Self::Put(shard) => Some((shard_size(shard), Purpose::Shard)),
             Self::PutInReserve(shard, allowance) => Some((shard_size(shard), Purpose::ShardInReserve(*allowance))),
             Self::Move { shard, .. } => Some((shard_size(shard), Purpose::Copy)),
@@ -79,6 +82,11 @@ impl Task {
             Self::MoveTombstone { .. } => Some((tombstone_size, Purpose::Tombstone)),
             Self::Seal { .. } | Self::Close => None,
         }
+    }
+
+    /// Returns whether the task's record starts at a sector boundary. Tasks that may use the reserve stay dense.
+    fn is_aligned(&self) -> bool {
+        matches!(self, Self::Put(shard) if is_aligned(shard.framed.payload().len()))
     }
 }
 
@@ -122,6 +130,10 @@ impl Batch {
             let entry = device.find(identity)?;
             Ok(entry.is_some_and(|entry| entry.state == state && entry.position == source))
         };
+        if task.is_aligned() {
+            self.pad();
+            self.end = self.end.next_multiple_of(BATCH_ALIGNMENT);
+        }
         match task {
             Task::Put(shard) | Task::PutInReserve(shard, _) => {
                 self.add_shard(shard);

@@ -35,6 +35,7 @@ pub use batch::Allowance;
 pub use config::{DiskConfig, Maintenance};
 pub use disk::{Disk, Shard};
 pub use error::{Error, Result};
+pub use record::{CHECKSUM_TABLE_OFFSET, payload_offset};
 pub use report::{
     Damage, DiskState, Finding, InventoryEntry, Recovery, ScrubCursor, ScrubStep, ShardEntry, Stats, Usage,
 };

@@ -16,6 +16,11 @@ const _: () = assert!(BATCH_UNIT.is_multiple_of(env::DIRECT_ALIGNMENT), "batches
 /// Largest payload of a record, in bytes.
 pub(crate) const PAYLOAD_SIZE_MAX: usize = 1 << 26;
 
+/// The offset of the block checksums in a record, in bytes. The payload follows them.
+pub const CHECKSUM_TABLE_OFFSET: usize = HEADER_SIZE;
+/// Smallest payload whose record is aligned, in bytes. The padding then takes at most 1.6 % of the payload's size.
+const ALIGNED_SIZE_MIN: usize = 256 << 10;
+
 const MAGIC: &[u8; 4] = b"SREC";
 const FOOTER_MAGIC: &[u8; 4] = b"SEND";
 const CHECKSUM_SIZE: usize = size_of::<BlockChecksum>();
@@ -139,6 +144,18 @@ impl Layout {
     pub(crate) fn tombstone() -> Self {
         Self { head_size: HEADER_SIZE, footer_offset: HEADER_SIZE, size: HEADER_SIZE }
     }
+}
+
+/// Returns whether a new shard's record starts at a multiple of [`BATCH_ALIGNMENT`], also inside a batch. The offset of
+/// its payload in a sector is then known in advance. Consecutive payloads of such a size share that offset in memory.
+pub(crate) fn is_aligned(payload_size: usize) -> bool {
+    ALIGNED_SIZE_MIN <= payload_size && payload_size.is_multiple_of(BATCH_UNIT)
+}
+
+/// Returns the offset for [`env::Buffers::take_at`] that lets a disk write payloads of this size without a copy.
+/// Returns 0 if they are copied in any case.
+pub fn payload_offset(payload_size: usize) -> usize {
+    if is_aligned(payload_size) { Layout::shard(payload_size).head_size } else { 0 }
 }
 
 /// Encodes the header and the checksum table of a shard record.

@@ -92,7 +92,7 @@ impl Scanner {
         Ok(Some(Item::Damage { range: start..resume, header }))
     }
 
-    /// Skips the zero padding before the next batch.
+    /// Skips the zero padding before the next batch or aligned record.
     fn skip_padding(&mut self) -> io::Result<()> {
         let boundary = self.next.next_multiple_of(BATCH_ALIGNMENT).min(self.end);
         let gap = usize::try_from(boundary - self.next).expect("below the alignment");

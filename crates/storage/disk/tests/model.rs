@@ -221,3 +221,18 @@ proptest! {
         run(async { Life::new(if spills { spilling() } else { config() }).play(&steps).await });
     }
 }
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(u32::try_from(12 * case_factor()).unwrap()))]
+
+    #[test]
+    fn a_disk_is_a_map_also_with_padding_inside_its_batches(mut steps in steps()) {
+        for step in &mut steps {
+            if let Step::AppendMany { count, size, .. } = step {
+                // Records of this size are aligned.
+                (*count, *size) = (4.min(*count), 256 << 10);
+            }
+        }
+        run(async { Life::new(DiskConfig { extent_size_max: 4 << 20, ..config() }).play(&steps).await });
+    }
+}

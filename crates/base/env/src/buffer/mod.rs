@@ -27,7 +27,8 @@ pub struct Buffers {
 /// The caller must overwrite every byte that is later read.
 pub struct Buffer {
     memory: BytesMut,
-    size: usize,
+    /// The part of `memory` that the owner sees.
+    range: Range<usize>,
     /// The pool and the buffer's place in its arena. `None` for a buffer from the allocator.
     home: Option<(Buffers, Place)>,
 }
@@ -41,11 +42,19 @@ impl Buffers {
     /// Returns a buffer of `size` bytes whose address is a multiple of [`DIRECT_ALIGNMENT`]. It comes from the
     /// allocator if the pool has no room for it.
     pub fn take(&self, size: usize) -> Buffer {
-        let capacity = size.max(1).next_multiple_of(DIRECT_ALIGNMENT);
+        self.take_at(0, size)
+    }
+
+    /// Works like [`Buffers::take`], but the address is congruent to `offset` modulo [`DIRECT_ALIGNMENT`]. A direct
+    /// write needs no copy of bytes whose address is congruent to their file offset.
+    pub fn take_at(&self, offset: usize, size: usize) -> Buffer {
+        let start = offset % DIRECT_ALIGNMENT;
+        let range = start..start + size;
+        let capacity = range.end.max(1).next_multiple_of(DIRECT_ALIGNMENT);
         let taken = self.arena.lock().take(capacity);
         match taken {
-            Some((place, memory)) => Buffer { memory, size, home: Some((self.clone(), place)) },
-            None => Buffer { memory: aligned(capacity, DIRECT_ALIGNMENT), size, home: None },
+            Some((place, memory)) => Buffer { memory, range, home: Some((self.clone(), place)) },
+            None => Buffer { memory: aligned(capacity, DIRECT_ALIGNMENT), range, home: None },
         }
     }
 }
@@ -64,13 +73,13 @@ impl Buffer {
 
 impl AsRef<[u8]> for Buffer {
     fn as_ref(&self) -> &[u8] {
-        &self.memory[..self.size]
+        &self.memory[self.range.clone()]
     }
 }
 
 impl AsMut<[u8]> for Buffer {
     fn as_mut(&mut self) -> &mut [u8] {
-        &mut self.memory[..self.size]
+        &mut self.memory[self.range.clone()]
     }
 }
 
@@ -93,6 +102,15 @@ mod tests {
         for (mut buffer, size) in sizes.map(|size| (buffers.take(size), size)) {
             assert_eq!(buffer.as_ref().len(), size);
             assert_eq!(buffer.as_mut().as_ptr().addr() % DIRECT_ALIGNMENT, 0);
+        }
+    }
+
+    #[test]
+    fn a_buffer_starts_at_the_requested_offset_in_its_sector() {
+        for (offset, size) in [(208, 0), (208, 4096), (4095, 2), (4096 + 80, 100_000_000)] {
+            let buffer = Buffers::default().take_at(offset, size);
+            let start = buffer.as_ref().as_ptr().addr() % DIRECT_ALIGNMENT;
+            assert_eq!((start, buffer.as_ref().len()), (offset % DIRECT_ALIGNMENT, size));
         }
     }
 

@@ -4,18 +4,16 @@
 //! bookkeeping, and evicts other pages (`docs/decisions/0003-direct-io.md`).
 
 use std::fs::{self, OpenOptions};
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
 use bytes::Bytes;
 use rustix::fs::OFlags;
 
+use super::gather::Gather;
 use super::{File, real};
 use crate::buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
-
-/// Maximum bytes per write call. A staging buffer of this size fits in a core's cache together with its source.
-const WRITE_SIZE_MAX: usize = 1024 * 1024;
 
 pub(super) struct DirectFile {
     file: fs::File,
@@ -57,17 +55,18 @@ impl DirectFile {
         Ok((buffer, skipped))
     }
 
-    fn write_aligned(&self, mut bytes: &[u8], mut offset: u64) -> io::Result<()> {
-        while !bytes.is_empty() {
-            match self.file.write_at(bytes, offset) {
+    /// Writes `slices`, whose addresses and sizes are aligned.
+    fn write_aligned(&self, mut slices: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+        while !slices.is_empty() {
+            match rustix::io::pwritev(&self.file, &slices[..slices.len().min(real::VECTORED_BUFFERS_MAX)], offset) {
                 Ok(written) if written < DIRECT_ALIGNMENT => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(written) => {
                     let written = written / DIRECT_ALIGNMENT * DIRECT_ALIGNMENT;
-                    bytes = &bytes[written..];
+                    IoSlice::advance_slices(&mut slices, written);
                     offset += written as u64;
                 }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
+                Err(rustix::io::Errno::INTR) => {}
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(())
@@ -87,25 +86,11 @@ impl File for DirectFile {
     }
 
     fn write_all_at(&self, buffers: &[&[u8]], mut offset: u64) -> io::Result<()> {
-        let mut left: usize = buffers.iter().map(|buffer| buffer.len()).sum();
-        super::assert_direct(offset, left);
-        let mut staging = self.buffers.take(left.min(WRITE_SIZE_MAX));
-        let mut sources = buffers.iter().copied();
-        let mut source: &[u8] = &[];
-        while 0 < left {
-            let size = left.min(WRITE_SIZE_MAX);
-            let mut target = &mut staging.as_mut()[..size];
-            while !target.is_empty() {
-                if source.is_empty() {
-                    source = sources.next().expect("the sources contain the counted number of bytes");
-                }
-                let count = source.len().min(target.len());
-                let (now, later) = target.split_at_mut(count);
-                now.copy_from_slice(&source[..count]);
-                (source, target) = (&source[count..], later);
-            }
-            self.write_aligned(&staging.as_ref()[..size], offset)?;
-            left -= size;
+        super::assert_direct(offset, buffers.iter().map(|buffer| buffer.len()).sum());
+        let mut gather = Gather::new(&self.buffers, buffers);
+        while let Some(mut slices) = gather.next_write() {
+            let size: usize = slices.iter().map(|slice| slice.len()).sum();
+            self.write_aligned(&mut slices, offset)?;
             offset += size as u64;
         }
         Ok(())

@@ -5,6 +5,7 @@
 
 mod counted;
 mod direct;
+mod gather;
 pub(crate) mod huge_pages;
 mod real;
 mod rotational;

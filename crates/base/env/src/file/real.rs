@@ -14,7 +14,7 @@ use super::{DirectoryId, File, FileLock, Files, OpenMode, Space, rotational};
 use crate::buffer::Buffers;
 
 /// The most buffers one `pwritev(2)` takes (Linux `IOV_MAX`).
-const VECTORED_BUFFERS_MAX: usize = 1024;
+pub(super) const VECTORED_BUFFERS_MAX: usize = 1024;
 
 /// The size assumed for a file system that reports none, in bytes.
 const UNKNOWN_SIZE: u64 = 1 << 40;

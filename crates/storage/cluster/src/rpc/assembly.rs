@@ -19,11 +19,12 @@ pub(super) enum Assembly {
 }
 
 impl Assembly {
-    /// Creates a buffer for a message of the size that the sender has `declared`, if any.
-    pub(super) fn new(buffers: &Buffers, declared: Option<u64>) -> Self {
+    /// Creates a buffer for a message of the size that the sender has `declared`, if any. `offset` is that of
+    /// [`Buffers::take_at`].
+    pub(super) fn new(buffers: &Buffers, offset: usize, declared: Option<u64>) -> Self {
         let declared = declared.and_then(|size| usize::try_from(size).ok()).unwrap_or(0);
         if POOLED_SIZES.contains(&declared) {
-            Self::Pooled { buffer: buffers.take(declared), size: 0 }
+            Self::Pooled { buffer: buffers.take_at(offset, declared), size: 0 }
         } else {
             Self::Growing(Vec::with_capacity(declared.min(*POOLED_SIZES.end())))
         }
@@ -57,11 +58,11 @@ mod tests {
     fn a_message_has_what_arrived_whatever_was_declared() {
         let buffers = Buffers::default();
         for declared in [None, Some(5), Some(1 << 20), Some(u64::MAX)] {
-            let mut message = Assembly::new(&buffers, declared);
+            let mut message = Assembly::new(&buffers, 80, declared);
             message.push(b"ab").unwrap();
             message.push(b"cde").unwrap();
             assert_eq!(message.finish(), "abcde");
         }
-        assert_eq!(Assembly::new(&buffers, Some(1 << 20)).push(&vec![0; (1 << 20) + 1]), None);
+        assert_eq!(Assembly::new(&buffers, 80, Some(1 << 20)).push(&vec![0; (1 << 20) + 1]), None);
     }
 }

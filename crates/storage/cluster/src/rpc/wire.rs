@@ -14,7 +14,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Buffers, Clock, Env};
+use env::{Buffers, Clock, DIRECT_ALIGNMENT, Env};
 use http::{HeaderMap, HeaderName, Request, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
@@ -170,7 +170,10 @@ where
     B::Error: std::fmt::Display,
 {
     let mut body = pin!(body);
-    let mut message = Assembly::new(buffers, body.size_hint().exact());
+    let head_size = usize::try_from(head_size).unwrap_or(usize::MAX);
+    // The bulk data of a shard is its checksums and payload, as in a record. At this offset, the disk needs no copy.
+    let offset = disk::CHECKSUM_TABLE_OFFSET + DIRECT_ALIGNMENT - head_size % DIRECT_ALIGNMENT;
+    let mut message = Assembly::new(buffers, offset, body.size_hint().exact());
     let (mut size, mut size_before) = (0, 0);
     let mut expired = clock.sleep(PROGRESS_DEADLINE);
     loop {
@@ -194,8 +197,9 @@ where
             return Err("the message is too long".to_owned());
         }
     }
-    let head_size = usize::try_from(head_size).ok().filter(|head_size| *head_size <= size);
-    let head_size = head_size.ok_or("the message head is longer than the message")?;
+    if size < head_size {
+        return Err("the message head is longer than the message".to_owned());
+    }
     let mut head = message.finish();
     let rest = head.split_off(head_size);
     Ok((head, if rest.is_empty() { Vec::new() } else { vec![rest] }))
@@ -230,6 +234,17 @@ mod tests {
             }
             let body = StreamBody::new(stream::iter(frames(sizes)));
             assert!(read_pieces(&clock(), &Buffers::default(), 10, body).await.is_err());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_received_shard_lies_where_its_disk_needs_no_copy() {
+        let (checksums_size, payload_size) = (8 * 16, 512 << 10);
+        for head_size in [0, 31, 80, 5000] {
+            let body = Pieces::new(vec![1; head_size].into(), vec![vec![2; checksums_size + payload_size].into()]);
+            let (_, rest) = read_pieces(&clock(), &Buffers::default(), head_size as u64, body).await.unwrap();
+            let address = rest[0][checksums_size..].as_ptr().addr();
+            assert_eq!(address % DIRECT_ALIGNMENT, disk::payload_offset(payload_size));
         }
     }
 

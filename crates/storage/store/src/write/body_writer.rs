@@ -173,7 +173,6 @@ impl<'a> BodyWriter<'a> {
             }
             let plan = StripePlan {
                 size: wanted,
-                padded: layout::padded_size(wanted, data_count),
                 footprint: self.footprint(wanted),
                 seeks_end: self.plan.segment_encryptor.is_some() && self.plan.expected.size.is_none(),
             };

@@ -14,6 +14,12 @@ pub(crate) struct StripeData {
 }
 
 impl StripeData {
+    /// Returns a buffer for `size` bytes and their padding, from which disks can write large shards without a copy.
+    pub(crate) fn buffer(buffers: &Buffers, size: usize, data_count: usize) -> Buffer {
+        let padded = layout::padded_size(size, data_count);
+        buffers.take_at(disk::payload_offset(padded / data_count), padded)
+    }
+
     /// Pads the first `size` bytes of `buffer`, which must have room for the padding.
     pub(crate) fn pad(mut buffer: Buffer, size: usize, data_count: usize) -> Self {
         let padded = layout::padded_size(size, data_count);
@@ -24,7 +30,7 @@ impl StripeData {
     /// Copies consecutive `pieces` into one stripe.
     pub(crate) fn join(buffers: &Buffers, pieces: &[Bytes], data_count: usize) -> Self {
         let size = pieces.iter().map(Bytes::len).sum();
-        let mut buffer = buffers.take(layout::padded_size(size, data_count));
+        let mut buffer = Self::buffer(buffers, size, data_count);
         let mut filled = 0;
         for piece in pieces {
             buffer.as_mut()[filled..filled + piece.len()].copy_from_slice(piece);

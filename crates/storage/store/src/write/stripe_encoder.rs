@@ -58,7 +58,7 @@ impl StripeEncoder {
         let data_shards: Vec<Bytes> =
             (0..geometry.data_count()).map(|index| data.slice(index * shard_size..(index + 1) * shard_size)).collect();
         let parity_size = shard_size * geometry.parity_count();
-        let mut parity = buffers.take(parity_size);
+        let mut parity = buffers.take_at(disk::payload_offset(shard_size), parity_size);
         {
             let sources: Vec<&[u8]> = data_shards.iter().map(AsRef::as_ref).collect();
             let mut targets: Vec<&mut [u8]> = parity.as_mut().chunks_exact_mut(shard_size).collect();

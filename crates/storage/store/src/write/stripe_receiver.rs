@@ -14,6 +14,7 @@ use crate::error::Result;
 use crate::shards::WriteTicket;
 use crate::write::body::BodyReader;
 use crate::write::spill::Spill;
+use crate::write::stripe_data::StripeData;
 
 /// Bytes that each upload can buffer without a memory reservation. Most bodies are smaller, and never wait for this
 /// buffer.
@@ -39,8 +40,6 @@ const SPILL_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct StripePlan {
     /// The number of body bytes to receive for the stripe, unless the body ends earlier.
     pub(crate) size: usize,
-    /// Size of the stripe buffer, including padding.
-    pub(crate) padded: usize,
     /// The bytes of memory needed to write the stripe.
     pub(crate) footprint: usize,
     /// Whether receiving the stripe also waits until it is known whether the body continues after it.
@@ -79,10 +78,11 @@ impl<'a> StripeReceiver<'a> {
         if !is_fast && gathered.size < wanted.size && !gathered.ended {
             gathered.finish(reader, wanted).await?;
         }
+        let data_count = self.ticket.geometry.data_count();
         loop {
             let (budget, stalled) = (&self.store.budget, std::mem::take(&mut gathered.stalled));
             let reservation = budget.limit_stall(stalled, self.reserve(wanted.footprint)).await?;
-            let mut buffer = self.store.env().buffers.take(wanted.padded);
+            let mut buffer = StripeData::buffer(&self.store.env().buffers, wanted.size, data_count);
             let mut size = gathered.take(buffer.as_mut()).await?;
             if gathered.ended || self.fill(reader, wanted, buffer.as_mut(), &mut size).await? {
                 return Ok(ReceivedStripe { buffer, size, reservation });
