@@ -39,7 +39,7 @@ impl BlockHash {
     /// The checksum is keyed BLAKE3 of the bytes or of their XXH3 digest. The key consists of the format version, the
     /// identity, the block number and the block length. The key is not secret. Its purpose is to detect an intact block
     /// that is stored in the wrong place.
-    fn checksum(self, identity: ShardIdentity, block_number: u32, bytes: &[u8]) -> BlockChecksum {
+    pub(crate) fn checksum(self, identity: ShardIdentity, block_number: u32, bytes: &[u8]) -> BlockChecksum {
         let block_size = u32::try_from(bytes.len()).expect("callers pass at most one block");
         let mut key = [0; blake3::KEY_LEN];
         key[..3].copy_from_slice(&[b'S', b'B', self.version()]);
@@ -93,6 +93,17 @@ impl FramedShard {
     pub fn new(hash: BlockHash, identity: ShardIdentity, payload: Bytes) -> Self {
         let checksums =
             payload.chunks(BLOCK_SIZE).zip(0..).map(|(bytes, number)| hash.checksum(identity, number, bytes)).collect();
+        Self { hash, identity, payload, checksums }
+    }
+
+    /// Combines `payload` with the `checksums` that `hash` has computed for its blocks.
+    pub(crate) fn of_parts(
+        hash: BlockHash,
+        identity: ShardIdentity,
+        payload: Bytes,
+        checksums: Vec<BlockChecksum>,
+    ) -> Self {
+        assert_eq!(checksums.len(), block_count(payload.len()), "a checksum for each block");
         Self { hash, identity, payload, checksums }
     }
 

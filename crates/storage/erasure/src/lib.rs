@@ -1,8 +1,9 @@
 //! Erasure coding: a Reed–Solomon codec over GF(2^8), and the division of shards into checksummed blocks.
 //!
 //! [`Codec::encode`] computes the parity shards of a stripe. Each shard becomes a [`FramedShard`], whose block
-//! checksums are bound to the shard's [`ShardIdentity`]. A reader checks each block with [`BlockHash::verify`]. If
-//! shards are missing, [`Codec::reconstruct`] computes them from any `data_count` others.
+//! checksums are bound to the shard's [`ShardIdentity`]. [`frame_stripe`] does both in one pass. A reader checks each
+//! block with [`BlockHash::verify`]. If shards are missing, [`Codec::reconstruct`] computes them from any `data_count`
+//! others.
 //!
 //! [`compress_stripe`] can shrink a stripe before it is encoded. A [`FrameTable`] then locates and decompresses any
 //! range of it.
@@ -22,6 +23,7 @@ mod identity;
 mod inverse_cache;
 mod kernel;
 mod matrix;
+mod stripe;
 
 pub use codec::Codec;
 pub use error::{Error, Result};
@@ -30,3 +32,4 @@ pub use framing::{BLOCK_SIZE, BlockChecksum, BlockHash, FramedShard, block_count
 pub use geometry::Geometry;
 pub use identity::ShardIdentity;
 pub use kernel::Kernel;
+pub use stripe::frame_stripe;

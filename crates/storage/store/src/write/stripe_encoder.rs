@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use env::Buffers;
-use erasure::{BlockHash, Codec, FramedShard, Geometry, ShardIdentity};
+use erasure::{BlockHash, Codec, FramedShard, Geometry};
 
 use crate::error::{Error, Result};
 use crate::shards::{Shards, WriteTicket};
@@ -54,27 +54,14 @@ impl StripeEncoder {
         let Self { codec, hash, buffers } = self;
         let geometry = codec.geometry();
         let shard_size = data.len() / geometry.data_count();
-        assert!(shard_size * geometry.data_count() == data.len(), "the caller padded the stripe");
-        let data_shards: Vec<Bytes> =
-            (0..geometry.data_count()).map(|index| data.slice(index * shard_size..(index + 1) * shard_size)).collect();
-        let parity_size = shard_size * geometry.parity_count();
-        let mut parity = buffers.take_at(disk::payload_offset(shard_size), parity_size);
-        {
-            let sources: Vec<&[u8]> = data_shards.iter().map(AsRef::as_ref).collect();
-            let mut targets: Vec<&mut [u8]> = parity.as_mut().chunks_exact_mut(shard_size).collect();
-            codec.encode(&sources, &mut targets).map_err(|error| Error::Unavailable { reason: error.to_string() })?;
-        }
+        let parity = buffers.take_at(disk::payload_offset(shard_size), shard_size * geometry.parity_count());
+        let shards = erasure::frame_stripe(codec, *hash, (write_id, stripe), data, parity);
         if is_sampled(write_id, stripe) {
-            check_decodes(codec, &data_shards, &parity.as_ref().chunks_exact(shard_size).collect::<Vec<_>>())?;
+            let payloads: Vec<&[u8]> = shards.iter().map(|shard| shard.payload().as_ref()).collect();
+            let (data, parity) = payloads.split_at(geometry.data_count());
+            check_decodes(codec, data, parity)?;
         }
-        let parity = parity.into_bytes(0..parity_size);
-        let parity_shards =
-            (0..geometry.parity_count()).map(|index| parity.slice(index * shard_size..(index + 1) * shard_size));
-        let payloads = data_shards.into_iter().chain(parity_shards);
-        let framed = payloads
-            .zip(0..)
-            .map(|(payload, index)| FramedShard::new(*hash, ShardIdentity { write_id, stripe, index }, payload));
-        Ok(framed.collect())
+        Ok(shards)
     }
 }
 
@@ -87,9 +74,9 @@ fn is_sampled(write_id: u128, stripe: u32) -> bool {
 
 /// Checks an encoded stripe: reconstructs the data from as many parity shards as possible, and compares it with the
 /// original. A faulty CPU or SIMD kernel would otherwise be noticed only after a disk is lost.
-fn check_decodes(codec: &Codec, data: &[Bytes], parity: &[&[u8]]) -> Result<()> {
+fn check_decodes(codec: &Codec, data: &[&[u8]], parity: &[&[u8]]) -> Result<()> {
     let replaced = data.len().min(parity.len());
-    let data_present = data.iter().zip(0..).skip(replaced).map(|(shard, index)| (index, shard.as_ref()));
+    let data_present = data.iter().zip(0..).skip(replaced).map(|(shard, index)| (index, *shard));
     let parity_indices = (data.len()..).map(|index| u8::try_from(index).expect("at most 256 shards"));
     let parity_present = parity.iter().zip(parity_indices).take(replaced).map(|(shard, index)| (index, *shard));
     let present: Vec<(u8, &[u8])> = data_present.chain(parity_present).collect();
