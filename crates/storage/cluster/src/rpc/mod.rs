@@ -14,6 +14,7 @@ mod assembly;
 mod call;
 mod levels;
 mod peers;
+mod read_ahead;
 mod resolver;
 mod server;
 #[cfg(test)]

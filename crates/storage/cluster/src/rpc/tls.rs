@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use env::{Clock, Env, Stream};
+use env::{Buffers, Clock, Env, Stream};
 use placement::NodeId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, WebPkiServerVerifier};
@@ -17,13 +17,22 @@ use rustls::version::TLS13;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
+use super::read_ahead::ReadAhead;
 use super::timeless::Timeless;
 use crate::error::{Error, Result};
 use crate::security::{NodeCredentials, fingerprint, node_of_certificate, server_name};
 
+/// Maximum number of encrypted bytes that a connection passes to its socket in one call. With rustls's default of
+/// 64 KiB, each call ends with a nearly empty TCP segment.
+const SEND_SIZE_MAX: usize = 256 << 10;
+
+/// The socket below the TLS of a pooled connection.
+type Socket = ReadAhead<Box<dyn Stream>>;
+
 /// This node's TLS configuration. Its certificate can be replaced while connections are open.
 pub(crate) struct Tls {
     cluster_id: u128,
+    buffers: Buffers,
     certificate: Arc<Current>,
     acceptor: TlsAcceptor,
     connector: TlsConnector,
@@ -70,6 +79,7 @@ impl Tls {
         let members = Arc::new(ByFingerprint { expected, provider: provider.clone() });
         Ok(Self {
             cluster_id: credentials.cluster_id,
+            buffers: env.buffers.clone(),
             acceptor: Arc::new(server).into(),
             connector: client(Arc::new(Timeless(servers)))?,
             introducer: client(Arc::new(Timeless(members)))?,
@@ -92,8 +102,9 @@ impl Tls {
         &self,
         node: NodeId,
         stream: Box<dyn Stream>,
-    ) -> std::io::Result<client::TlsStream<Box<dyn Stream>>> {
-        self.connector.connect(server_name(self.cluster_id, node), stream).await
+    ) -> std::io::Result<client::TlsStream<Socket>> {
+        let (name, socket) = (server_name(self.cluster_id, node), ReadAhead::new(stream, self.buffers.clone()));
+        self.connector.connect_with(name, socket, |session| session.set_buffer_limit(Some(SEND_SIZE_MAX))).await
     }
 
     /// Performs the client handshake with any member of the cluster.
@@ -108,8 +119,9 @@ impl Tls {
     pub(crate) async fn accept(
         &self,
         stream: Box<dyn Stream>,
-    ) -> std::io::Result<(Option<NodeId>, server::TlsStream<Box<dyn Stream>>)> {
-        let stream = self.acceptor.accept(stream).await?;
+    ) -> std::io::Result<(Option<NodeId>, server::TlsStream<Socket>)> {
+        let socket = ReadAhead::new(stream, self.buffers.clone());
+        let stream = self.acceptor.accept_with(socket, |session| session.set_buffer_limit(Some(SEND_SIZE_MAX))).await?;
         let (_, connection) = stream.get_ref();
         let certificate = connection.peer_certificates().and_then(<[_]>::first);
         let node = certificate.and_then(|certificate| node_of_certificate(certificate, self.cluster_id));
