@@ -1,4 +1,4 @@
-"""Measures the throughput of this machine's disk, loopback device and MD5, in MiB/s. scripts/bench-floor also uses it."""
+"""Measures the throughput of this machine's disk, loopback device and hash functions, in MiB/s. scripts/bench-floor also uses it."""
 
 import concurrent.futures
 import contextlib
@@ -77,7 +77,7 @@ def loopback_rate(size: int) -> float:
     return rate(move, 2 * CONNECTIONS, rounds * len(hot))
 
 
-def md5_rate() -> float:
+def hash_rate(name: str) -> float:
     """Hashes one stream. Returns the best of several attempts."""
     data = os.urandom(16 * MIB)
-    return max(rate(lambda _: hashlib.md5(data, usedforsecurity=False), 1, len(data)) for _ in range(5))
+    return max(rate(lambda _: hashlib.new(name, data, usedforsecurity=False), 1, len(data)) for _ in range(5))

@@ -26,7 +26,7 @@ def measure_hardware(directory: str, seconds: float, is_tmpfs: bool) -> dict[str
     A virtual disk may be rate-limited with a burst allowance, so the test writes as many bytes as the largest row.
     """
     size = LARGE.scaled_count(seconds) * LARGE.size
-    rates = {"loopback": hardware.loopback_rate(size // 6), "MD5": hardware.md5_rate()}
+    rates = {"loopback": hardware.loopback_rate(size // 6), "MD5": hardware.hash_rate("md5"), "SHA-256": hardware.hash_rate("sha256")}
     if not is_tmpfs:
         try:
             rates["disk write"], rates["disk read"] = hardware.disk_rates(directory, int(EXPANSION * size))
@@ -39,8 +39,10 @@ def lowest(row: Row, samples: list[dict[str, float]], nodes: int) -> Limit | Non
     """Returns the lowest limit of a row. Each resource counts with its best sample, so a slow sample excuses no row."""
     remote = (nodes - 1) / nodes
     if row.is_upload:
-        # The number of cores does not limit the number of MD5 streams, which can run in vector lanes.
+        # The number of cores does not limit the number of hash streams, which can run in vector lanes.
         costs = {"disk write": EXPANSION, "loopback": 1 + EXPANSION * remote, "MD5": 1 / row.clients}
+        if row.objects.payload == "signed":
+            costs["SHA-256"] = 1 / row.clients
     elif row.cache == "cold":
         costs = {"disk read": 1, "loopback": 1 + remote}
     else:

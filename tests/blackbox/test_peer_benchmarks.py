@@ -6,7 +6,7 @@ from peer_benchmarks.limits import Limit
 from peer_benchmarks.results import OURS, Results, Sample, Series
 from peer_benchmarks.verdict import DASH, verdict
 
-HARDWARE = {"disk write": 480, "disk read": 1600, "loopback": 2400, "MD5": 240}
+HARDWARE = {"disk write": 480, "disk read": 1600, "loopback": 2400, "MD5": 240, "SHA-256": 16}
 FAILED = Series(failures=["connection refused"])
 
 
@@ -41,7 +41,7 @@ def test_verdict_follows_the_goal(peers, limit, is_tmpfs, expected):
     ("row", "nodes", "expected"),
     [
         ("put-16m", 1, Limit(20, "disk write")),
-        ("put-signed", 1, Limit(30, "MD5")),
+        ("put-signed", 1, Limit(2, "SHA-256")),
         ("get-16m-cold", 1, Limit(100, "disk read")),
         ("get-16m-cold", 4, Limit(150 / 1.75, "loopback")),
         ("get-16m-hot", 1, Limit(150, "loopback")),
