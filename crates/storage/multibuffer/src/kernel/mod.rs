@@ -92,7 +92,7 @@ impl Kernel {
 fn portable_kernels() -> Vec<Kernel> {
     vec![
         Kernel::new(Algorithm::Md5, "scalar", 1, 46, md5::compress::<u32>),
-        Kernel::new(Algorithm::Md5, "scalar", 2, 65, md5::compress::<Pair<u32>>),
+        Kernel::new(Algorithm::Md5, "scalar", 2, 54, md5::compress::<Pair<u32>>),
         Kernel::new(Algorithm::Md5, "scalar", 4, 125, md5::compress::<Pair<Pair<u32>>>),
         Kernel::new(Algorithm::Sha256, "sha2", 1, if has_sha_extension() { 20 } else { 160 }, |states, inputs| {
             sha2::block_api::compress256(&mut states[0], inputs[0]);
@@ -105,8 +105,9 @@ fn vector_kernels() -> Vec<Kernel> {
     let mut kernels = Vec::new();
     if avx2::is_available() {
         kernels.extend([
-            Kernel::new(Algorithm::Md5, "avx2", 8, 55, avx2::md5),
-            Kernel::new(Algorithm::Md5, "avx2", 16, 95, avx2::md5_pair),
+            // These two costs are from an AMD EPYC, where two streams are cheaper in scalar registers.
+            Kernel::new(Algorithm::Md5, "avx2", 8, 68, avx2::md5),
+            Kernel::new(Algorithm::Md5, "avx2", 16, 110, avx2::md5_pair),
             Kernel::new(Algorithm::Sha256, "avx2", 1, 100, avx2::sha256_one),
             Kernel::new(Algorithm::Sha256, "avx2", 8, 230, avx2::sha256),
         ]);

@@ -1,6 +1,6 @@
 //! Tracks the hash streams that have queued body chunks, and decides when to hash a batch of them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -34,6 +34,8 @@ pub(super) struct Queue {
     /// The number of workers without a batch.
     idle_count: usize,
     streams: BTreeMap<StreamId, Stream>,
+    /// The streams with unhashed bytes. Scheduling looks only at these, so that stalled uploads cost it nothing.
+    active: BTreeSet<StreamId>,
     opened_count: u64,
     demand_count: u64,
     is_closed: bool,
@@ -75,6 +77,7 @@ impl Queue {
             policy,
             idle_count: worker_count,
             streams: BTreeMap::new(),
+            active: BTreeSet::new(),
             opened_count: 0,
             demand_count: 0,
             is_closed: false,
@@ -97,6 +100,7 @@ impl Queue {
 
     /// Queues a body chunk for hashing. Returns whether a hash worker should be woken.
     pub(super) fn push(&mut self, id: StreamId, chunk: Bytes) -> bool {
+        self.active.insert(id);
         let stream = self.stream(id);
         stream.chunks.push_back(chunk);
         stream.is_long() && self.needs_worker()
@@ -120,6 +124,7 @@ impl Queue {
 
     /// Removes a stream from the hash queue, whether or not it is completely hashed.
     pub(super) fn remove(&mut self, id: StreamId) -> Option<Stream> {
+        self.active.remove(&id);
         self.streams.remove(&id)
     }
 
@@ -128,14 +133,16 @@ impl Queue {
         if !self.needs_worker() {
             return Vec::new();
         }
-        let mut waiting: Vec<_> = self.streams.iter_mut().filter(|(_, stream)| stream.is_waiting()).collect();
-        waiting.sort_by_key(|(_, stream)| stream.demand.map_or(u64::MAX, |demand| demand.turn));
+        let turn = |stream: &Stream| stream.demand.map_or(u64::MAX, |demand| demand.turn);
+        let mut waiting: Vec<_> =
+            self.active().filter(|(_, stream)| stream.is_waiting()).map(|(id, stream)| (turn(stream), id)).collect();
+        waiting.sort_unstable();
         let count = match self.policy {
             Policy::Gather => LANES_MAX,
             Policy::Spread => LANES_MAX.min(waiting.len().div_ceil(self.idle_count)),
         };
         self.idle_count -= 1;
-        let mut lanes: Vec<Lane> = waiting.into_iter().take(count).map(|(id, stream)| stream.take(*id)).collect();
+        let mut lanes: Vec<Lane> = waiting.into_iter().take(count).map(|(_, id)| self.stream(id).take(id)).collect();
         // Mark one lane as urgent, so that the batch is hashed even if no task waits for it.
         lanes[0].is_urgent = true;
         lanes
@@ -149,8 +156,11 @@ impl Queue {
 
     /// Returns a lane to its stream. The lane is discarded if the stream was dropped in the meantime.
     pub(super) fn give_back(&mut self, lane: Lane) {
-        if let Some(stream) = self.streams.get_mut(&lane.stream) {
-            stream.give_back(lane);
+        let id = lane.stream;
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        stream.give_back(lane);
+        if stream.chunks.is_empty() {
+            self.active.remove(&id);
         }
     }
 
@@ -158,14 +168,14 @@ impl Queue {
     pub(super) fn needs_worker(&self) -> bool {
         // Waiting cannot make a batch cheaper if it fills a SIMD register or contains all open streams.
         let wanted = if self.policy == Policy::Gather { self.streams.len().clamp(1, LANES_STEP) } else { 1 };
-        let waiting = || self.streams.values().filter(|stream| stream.is_waiting());
+        let waiting = || self.active().map(|(_, stream)| stream).filter(|stream| stream.is_waiting());
         let is_full = || waiting().filter(|stream| stream.is_long()).take(wanted).count() == wanted;
         0 < self.idle_count && (is_full() || waiting().any(|stream| stream.demand.is_some()))
     }
 
     /// Returns whether a stream other than `id` has chunks that a worker is hashing or will hash.
     pub(super) fn has_others(&self, id: StreamId) -> bool {
-        self.streams.iter().any(|(other, stream)| *other != id && (stream.is_taken || stream.is_long()))
+        self.active().any(|(other, stream)| other != id && (stream.is_taken || stream.is_long()))
     }
 
     /// Records that no more streams will be opened.
@@ -182,6 +192,10 @@ impl Queue {
     pub(super) fn fail(&mut self) {
         self.has_failed = true;
         self.streams.values().for_each(|stream| stream.changed.notify_waiters());
+    }
+
+    fn active(&self) -> impl Iterator<Item = (StreamId, &Stream)> {
+        self.active.iter().map(|id| (*id, &self.streams[id]))
     }
 
     fn stream(&mut self, id: StreamId) -> &mut Stream {
@@ -311,6 +325,15 @@ mod tests {
         let lanes = queue.take_batch();
         assert!(queue.remove(ids[0]).is_some());
         queue.end_batch(lanes);
-        assert!(queue.streams.is_empty());
+        assert!(queue.streams.is_empty() && queue.active.is_empty());
+    }
+
+    #[test]
+    fn a_stream_is_not_scanned_once_its_bytes_are_hashed() {
+        let (mut queue, ids) = queue(&[LONG_SIZE, LONG_SIZE]);
+        let mut lanes = queue.take_batch();
+        lanes[0].hash_alone();
+        queue.end_batch(lanes);
+        assert_eq!(queue.active, [ids[1]].into());
     }
 }
