@@ -32,7 +32,8 @@ impl<T> Queue<T> {
         }
         state.items.push_back(item);
         drop(state);
-        self.changed.notify_one();
+        // The worker that ran last has the warmest CPU cache.
+        self.changed.notify_last();
         Ok(())
     }
 

@@ -147,9 +147,9 @@ impl Layout {
 }
 
 /// Returns whether a new shard's record starts at a multiple of [`BATCH_ALIGNMENT`], also inside a batch. The offset of
-/// its payload in a sector is then known in advance. Consecutive payloads of such a size share that offset in memory.
+/// its payload in a sector is then known in advance.
 pub(crate) fn is_aligned(payload_size: usize) -> bool {
-    ALIGNED_SIZE_MIN <= payload_size && payload_size.is_multiple_of(BATCH_UNIT)
+    ALIGNED_SIZE_MIN <= payload_size
 }
 
 /// Returns the offset for [`env::Buffers::take_at`] that lets a disk write payloads of this size without a copy.

@@ -82,7 +82,7 @@ fn a_large_payload_lies_at_its_announced_offset_in_a_sector() {
         let start = payload(number, 1, size).slice(..8);
         (disk::payload_offset(size), 8 * bytes.chunks(8).position(|word| word == start).unwrap() % 4096)
     });
-    assert_eq!(Vec::from_iter(offsets), [(144, 144), (208, 208), (336, 336)]);
+    assert_eq!(Vec::from_iter(offsets), [(144, 144), (208, 208), (160, 160), (336, 336)]);
 }
 
 #[test]

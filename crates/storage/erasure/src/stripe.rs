@@ -7,41 +7,37 @@ use bytes::Bytes;
 
 use crate::{BLOCK_SIZE, BlockHash, Codec, FramedShard, ShardIdentity, block_count};
 
-/// Returns the data and parity shards of stripe `stripe` of the write `write_id`. `data` holds consecutive data
-/// shards. The parity shards overwrite `parity` in the same way.
+/// Returns the data and parity shards of stripe `stripe` of the write `write_id`. The parity shards
+/// overwrite the buffers `parity`.
 ///
 /// # Panics
 ///
-/// Panics unless `data` and `parity` have the same number of bytes for each of their shards.
+/// Panics unless `data` and `parity` match the geometry, and all shards have the same size.
 pub fn frame_stripe(
     codec: &Codec,
     hash: BlockHash,
     (write_id, stripe): (u128, u32),
-    data: &Bytes,
-    mut parity: impl AsRef<[u8]> + AsMut<[u8]> + Send + 'static,
+    data: Vec<Bytes>,
+    mut parity: Vec<impl AsRef<[u8]> + AsMut<[u8]> + Send + 'static>,
 ) -> Vec<FramedShard> {
     let geometry = codec.geometry();
-    let shard_size = data.len() / geometry.data_count();
-    assert_eq!(data.len(), shard_size * geometry.data_count(), "the stripe is padded");
-    assert_eq!(parity.as_ref().len(), shard_size * geometry.parity_count(), "the parity has the size of its shards");
+    assert_eq!((data.len(), parity.len()), (geometry.data_count(), geometry.parity_count()), "a whole stripe");
+    let shard_size = data[0].len();
+    let mut sizes = data.iter().map(Bytes::len).chain(parity.iter().map(|shard| shard.as_ref().len()));
+    assert!(sizes.all(|size| size == shard_size), "shards of equal size");
     let identity = |index| ShardIdentity { write_id, stripe, index };
     let mut checksums = vec![Vec::new(); geometry.shard_count()];
     for (position, number) in (0..block_count(shard_size)).zip(0..) {
         let block = position * BLOCK_SIZE..shard_size.min((position + 1) * BLOCK_SIZE);
-        let sources: Vec<&[u8]> = data.chunks(shard_size).map(|shard| &shard[block.clone()]).collect();
-        let mut targets: Vec<&mut [u8]> =
-            parity.as_mut().chunks_mut(shard_size).map(|shard| &mut shard[block.clone()]).collect();
+        let sources: Vec<&[u8]> = data.iter().map(|shard| &shard[block.clone()]).collect();
+        let mut targets: Vec<&mut [u8]> = parity.iter_mut().map(|shard| &mut shard.as_mut()[block.clone()]).collect();
         codec.encode(&sources, &mut targets).expect("the blocks match the geometry");
         let blocks = sources.into_iter().chain(targets.iter().map(|target| &**target));
         for ((bytes, checksums), index) in blocks.zip(&mut checksums).zip(0..=u8::MAX) {
             checksums.push(hash.checksum(identity(index), number, bytes));
         }
     }
-    let parity = Bytes::from_owner(parity);
-    let shards = |bytes: &Bytes, count| -> Vec<Bytes> {
-        (0..count).map(|index| bytes.slice(index * shard_size..(index + 1) * shard_size)).collect()
-    };
-    let payloads = shards(data, geometry.data_count()).into_iter().chain(shards(&parity, geometry.parity_count()));
+    let payloads = data.into_iter().chain(parity.into_iter().map(Bytes::from_owner));
     let framed = payloads.zip(checksums).zip(0..=u8::MAX);
     framed
         .map(|((payload, checksums), index)| FramedShard::of_parts(hash, identity(index), payload, checksums))
@@ -57,7 +53,8 @@ mod tests {
         let codec = Codec::new(Geometry::new(data_count, parity_count).unwrap());
         let (data_count, parity_count) = (usize::from(data_count), usize::from(parity_count));
         let data: Bytes = (0..251).cycle().take(data_count * shard_size).collect();
-        let shards = frame_stripe(&codec, hash, (5, 7), &data, vec![0xee; parity_count * shard_size]);
+        let pieces = (0..data_count).map(|index| data.slice(index * shard_size..(index + 1) * shard_size)).collect();
+        let shards = frame_stripe(&codec, hash, (5, 7), pieces, vec![vec![0xee; shard_size]; parity_count]);
 
         assert_eq!(shards.len(), data_count + parity_count);
         let payloads: Vec<&[u8]> = shards.iter().map(|shard| shard.payload().as_ref()).collect();

@@ -167,10 +167,7 @@ impl Records<'_> {
         let compressed_size = is_compressed(layout, number).then(|| Layout::of(layout).stored_size(number));
         let encode = move || {
             let mut data = match encryptor {
-                Some(encryptor) => {
-                    let padded = encryptor.encrypt_stripe(&buffers, offset, (&bytes, ending), data_count);
-                    StripeData { padded, size: encryptor.encrypted_size(bytes.len()) }
-                }
+                Some(encryptor) => encryptor.encrypt_stripe(&buffers, offset, (&bytes, ending), data_count),
                 None => StripeData::join(&buffers, &[Bytes::from(bytes)], data_count),
             };
             if let Some(compressed_size) = compressed_size {
@@ -179,7 +176,7 @@ impl Records<'_> {
                     return Err(MISMATCH);
                 }
             }
-            encoder.frame(write_id, number, &data.padded)
+            encoder.frame(write_id, number, data.into_shards(data_count).shards)
         };
         self.store.env().blocking(encode).await
     }
@@ -199,7 +196,7 @@ impl Records<'_> {
         let encrypt = move || encryptor.encrypt_stripe(&buffers, offset, (&bytes, ending), 1);
         let encrypted = self.store.env().blocking(encrypt).await;
         let position = |byte: u64| usize::try_from(byte - chunks.start * stored_chunk_size).map_err(|_| INVALID);
-        Ok(slice(&[encrypted], position(range.start)?..position(range.end)?))
+        Ok(slice(&[encrypted.padded], position(range.start)?..position(range.end)?))
     }
 
     async fn read_copy(self, copy: &GoodCopy, range: Range<u64>) -> Result<Vec<u8>> {

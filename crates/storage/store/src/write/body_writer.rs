@@ -29,7 +29,7 @@ use crate::write::manifest::manifest;
 use crate::write::pool::WritePool;
 use crate::write::put::ExpectedBody;
 use crate::write::retarget::WrittenTargets;
-use crate::write::stripe_data::StripeData;
+use crate::write::stripe_data::{DataShards, StripeData};
 use crate::write::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
 use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 
@@ -207,10 +207,7 @@ impl<'a> BodyWriter<'a> {
                     let hashed = self.hash(stripe.clone());
                     let start = u64::from(number) * stripe_size as u64;
                     let (encryptor, buffers) = (encryptor.clone(), self.store.env().buffers.clone());
-                    let encrypt = move || StripeData {
-                        padded: encryptor.encrypt_stripe(&buffers, start, (&stripe, ending), data_count),
-                        size: encryptor.encrypted_size(size),
-                    };
+                    let encrypt = move || encryptor.encrypt_shards(&buffers, start, (&stripe, ending), data_count);
                     self.write_stripe(number, encrypt, hashed, reservation);
                 }
             }
@@ -255,16 +252,21 @@ impl<'a> BodyWriter<'a> {
         let hashed = self.hash(stripe.padded.slice(..size));
         if self.is_compressed {
             let buffers = self.store.env().buffers.clone();
-            self.write_stripe(number, move || stripe.compress(&buffers, data_count), hashed, reservation);
+            self.write_stripe(
+                number,
+                move || stripe.compress(&buffers, data_count).into_shards(data_count),
+                hashed,
+                reservation,
+            );
         } else {
-            self.write_stripe(number, move || stripe, hashed, reservation);
+            self.write_stripe(number, move || stripe.into_shards(data_count), hashed, reservation);
         }
     }
 
     fn write_stripe(
         &mut self,
         number: u32,
-        stripe: impl FnOnce() -> StripeData + Send + 'static,
+        stripe: impl FnOnce() -> DataShards + Send + 'static,
         hashed: impl Future<Output = ()> + Send + 'static,
         reservation: Reservation,
     ) {

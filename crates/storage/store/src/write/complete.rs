@@ -46,7 +46,8 @@ pub(crate) async fn write_complete_stripe(
     let is_compressed = pool.is_compressed;
     let data = move || {
         let stripe = StripeData::join(&buffers, &data, data_count);
-        if is_compressed { stripe.compress(&buffers, data_count) } else { stripe }
+        let stripe = if is_compressed { stripe.compress(&buffers, data_count) } else { stripe };
+        stripe.into_shards(data_count)
     };
     if Bug::SwitchAtQuorum.is_injected() || Bug::PackAtQuorum.is_injected() {
         return write_stripe(shards, ticket, number, data).await.map(CompleteStripe);

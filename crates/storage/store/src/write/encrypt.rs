@@ -9,7 +9,7 @@ use meta::record::EncryptionRecord;
 
 use crate::error::Result;
 use crate::etag::Etag;
-use crate::layout;
+use crate::write::stripe_data::{DataShards, StripeData};
 
 // The `meta` crate computes encrypted sizes from its own copies of the cipher's chunk and tag sizes, so they must
 // match.
@@ -100,11 +100,66 @@ impl SegmentEncryptor {
         start: u64,
         (plain, ending): (&[u8], Ending),
         data_count: usize,
-    ) -> Bytes {
-        let padded = layout::padded_size(self.encrypted_size(plain.len()), data_count);
-        let mut encrypted = buffers.take(padded);
-        let filled = self.cipher.encrypt(start / CHUNK_SIZE as u64, plain, ending, encrypted.as_mut());
-        encrypted.as_mut()[filled..padded].fill(0);
-        encrypted.into_bytes(0..padded)
+    ) -> StripeData {
+        let mut encrypted = StripeData::buffer(buffers, self.encrypted_size(plain.len()), data_count);
+        let size = self.cipher.encrypt(start / CHUNK_SIZE as u64, plain, ending, encrypted.as_mut());
+        StripeData::pad(encrypted, size, data_count)
+    }
+
+    /// Returns the shards of [`SegmentEncryptor::encrypt_stripe`]. If they consist of whole chunks, each gets its own
+    /// buffer, from which its disk can write without a copy.
+    pub(crate) fn encrypt_shards(
+        &self,
+        buffers: &Buffers,
+        start: u64,
+        (plain, ending): (&[u8], Ending),
+        data_count: usize,
+    ) -> DataShards {
+        if plain.is_empty() || !plain.len().is_multiple_of(data_count * CHUNK_SIZE) {
+            return self.encrypt_stripe(buffers, start, (plain, ending), data_count).into_shards(data_count);
+        }
+        let unit = plain.len() / data_count;
+        let shards = plain.chunks(unit).enumerate().map(|(index, plain)| {
+            let ending = if index + 1 == data_count { ending } else { Ending::More };
+            self.encrypt_stripe(buffers, start + (index * unit) as u64, (plain, ending), 1).padded
+        });
+        DataShards { shards: shards.collect(), size: self.encrypted_size(plain.len()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use encryption::DataKey;
+    use env::{DIRECT_ALIGNMENT, SeededEntropy};
+
+    use super::*;
+
+    fn encryptor(layer_count: usize) -> SegmentEncryptor {
+        let entropy = SeededEntropy::new(1);
+        let keys: Vec<_> = (0..layer_count).map(|_| DataKey::generate(&entropy)).collect();
+        SegmentEncryptor { cipher: Arc::new(SegmentCipher::new(&keys, SegmentName::Whole).unwrap()) }
+    }
+
+    #[test]
+    fn separately_encrypted_shards_equal_those_of_the_whole_stripe() {
+        let (buffers, start) = (Buffers::default(), 24 * CHUNK_SIZE as u64);
+        let stripes = [(12 * CHUNK_SIZE, Ending::More), (12 * CHUNK_SIZE, Ending::Final), (100_000, Ending::Final)];
+        for (size, ending) in stripes {
+            let plain: Vec<u8> = (0..251).cycle().take(size).collect();
+            for (layer_count, data_count) in [(1, 1), (1, 4), (2, 3), (2, 8)] {
+                let encryptor = encryptor(layer_count);
+                let found = encryptor.encrypt_shards(&buffers, start, (&plain, ending), data_count);
+                let whole = encryptor.encrypt_stripe(&buffers, start, (&plain, ending), data_count);
+                assert_eq!(found.size, whole.size);
+                assert!(found.shards == whole.into_shards(data_count).shards, "{size} bytes in {data_count} shards");
+            }
+        }
+    }
+
+    #[test]
+    fn full_shards_lie_where_their_disks_need_no_copy() {
+        for shard in encryptor(1).encrypt_shards(&Buffers::default(), 0, (&vec![1; 2 << 20], Ending::More), 4).shards {
+            assert_eq!(shard.as_ptr().addr() % DIRECT_ALIGNMENT, disk::payload_offset(shard.len()));
+        }
     }
 }

@@ -77,7 +77,7 @@ impl<'a> Spill<'a> {
         let encrypt = move || {
             let mut encrypted = buffers.take(padded);
             let filled = cipher.encrypt(first_chunk, &plain, Ending::Final, encrypted.as_mut());
-            StripeData::pad(encrypted, filled, geometry.data_count())
+            StripeData::pad(encrypted, filled, geometry.data_count()).into_shards(geometry.data_count())
         };
         let number = u32::try_from(self.pieces.len()).expect("a stripe is spilled in a few pieces");
         let written = write_stripe(&self.store.shards, &self.ticket, number, encrypt).await?;

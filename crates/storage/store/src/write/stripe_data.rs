@@ -13,6 +13,13 @@ pub(crate) struct StripeData {
     pub(crate) size: usize,
 }
 
+/// A stripe's data shards, which need not be adjacent in memory.
+pub(crate) struct DataShards {
+    pub(crate) shards: Vec<Bytes>,
+    /// The number of stored bytes without the padding.
+    pub(crate) size: usize,
+}
+
 impl StripeData {
     /// Returns a buffer for `size` bytes and their padding, from which disks can write large shards without a copy.
     pub(crate) fn buffer(buffers: &Buffers, size: usize, data_count: usize) -> Buffer {
@@ -46,6 +53,13 @@ impl StripeData {
             Some(size) => Self::pad(buffer, size, data_count),
             None => self,
         }
+    }
+
+    /// Cuts the stripe into its data shards.
+    pub(crate) fn into_shards(mut self, data_count: usize) -> DataShards {
+        let shard_size = self.padded.len() / data_count;
+        assert_eq!(self.padded.len(), shard_size * data_count, "the stripe is padded");
+        DataShards { shards: (0..data_count).map(|_| self.padded.split_to(shard_size)).collect(), size: self.size }
     }
 
     /// Returns the additional memory that compressing a stripe of `size` bytes needs.

@@ -6,7 +6,7 @@ use erasure::{BlockHash, Codec, FramedShard, Geometry};
 
 use crate::error::{Error, Result};
 use crate::shards::{Shards, WriteTicket};
-use crate::write::stripe_data::StripeData;
+use crate::write::stripe_data::{DataShards, StripeData};
 
 /// The data and parity shards of a stripe, ready to be written.
 pub(crate) struct FramedStripe {
@@ -25,13 +25,13 @@ impl FramedStripe {
         shards: &Shards,
         ticket: &WriteTicket,
         number: u32,
-        data: impl FnOnce() -> StripeData + Send + 'static,
+        data: impl FnOnce() -> DataShards + Send + 'static,
     ) -> Result<Self> {
         let (encoder, write_id) = (StripeEncoder::new(shards, ticket.geometry), ticket.write_id);
         let encode = move || {
-            let StripeData { padded, size } = data();
+            let DataShards { shards, size } = data();
             let stored_size = u32::try_from(size).expect("a stripe has at most 255 data shards of a few MiB");
-            encoder.frame(write_id.0, number, &padded).map(|shards| Self { shards, stored_size })
+            encoder.frame(write_id.0, number, shards).map(|shards| Self { shards, stored_size })
         };
         shards.env().blocking(encode).await
     }
@@ -49,12 +49,12 @@ impl StripeEncoder {
         Self { codec: shards.codec(geometry), hash: shards.block_hash(), buffers: shards.env().buffers.clone() }
     }
 
-    /// Computes the parity of the padded `data` and the checksums of all shards.
-    pub(crate) fn frame(&self, write_id: u128, stripe: u32, data: &Bytes) -> Result<Vec<FramedShard>> {
+    /// Computes the parity of the shards `data` and the checksums of all shards.
+    pub(crate) fn frame(&self, write_id: u128, stripe: u32, data: Vec<Bytes>) -> Result<Vec<FramedShard>> {
         let Self { codec, hash, buffers } = self;
         let geometry = codec.geometry();
-        let shard_size = data.len() / geometry.data_count();
-        let parity = buffers.take_at(disk::payload_offset(shard_size), shard_size * geometry.parity_count());
+        let shard_size = data[0].len();
+        let parity = (0..geometry.parity_count()).map(|_| StripeData::buffer(buffers, shard_size, 1)).collect();
         let shards = erasure::frame_stripe(codec, *hash, (write_id, stripe), data, parity);
         if is_sampled(write_id, stripe) {
             let payloads: Vec<&[u8]> = shards.iter().map(|shard| shard.payload().as_ref()).collect();

@@ -13,7 +13,7 @@ use placement::{DiskId, Epoch, GroupId};
 use crate::error::{Error, Result};
 use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 use crate::write::shard_targets::ShardTargets;
-use crate::write::stripe_data::StripeData;
+use crate::write::stripe_data::DataShards;
 use crate::write::stripe_encoder::FramedStripe;
 
 /// Maximum number of attempts to write a stripe. A write is retried when the placement changes, and once as a last
@@ -54,7 +54,7 @@ pub(crate) async fn write_stripe(
     shards: &Shards,
     ticket: &WriteTicket,
     number: u32,
-    data: impl FnOnce() -> StripeData + Send + 'static,
+    data: impl FnOnce() -> DataShards + Send + 'static,
 ) -> Result<WrittenStripe> {
     let mut targets = shards.choose_targets(ticket, number)?;
     let framed = FramedStripe::encode(shards, ticket, number, data).await?;
