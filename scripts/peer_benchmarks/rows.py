@@ -42,6 +42,7 @@ class Row:
     operation: str
     clients: int
     cache: Literal["cold", "first", "hot"] | None = None
+    is_second_read: bool = False
 
     @property
     def is_upload(self) -> bool:
@@ -73,6 +74,7 @@ PAGE = Objects("page", 4 * KIB, 1000, clients=16, is_scaled=False)
 MEDIUM = Objects("medium", 64 * KIB, 2400, clients=16)
 MEBIBYTE = Objects("mebibyte", MIB, 768, clients=8)
 LARGE = Objects("large", 16 * MIB, 96, clients=4)
+UNREAD = Objects("unread", 16 * MIB, 48, clients=4)
 SIGNED = Objects("signed", 8 * MIB, 48, clients=1, payload="signed")
 PARTS = Objects("parts", 64 * MIB, 24, clients=4, operation="multipart")
 
@@ -94,7 +96,8 @@ GROUPS = [
     Group([
         upload("put-16m", "PUT 16 MiB", LARGE),
         Row("get-16m-cold", "GET 16 MiB, cold", LARGE, "get", 4, "cold"),
-        Row("get-16m-cold-1", "GET 16 MiB, cold", LARGE, "get", 1, "cold"),
+        Row("get-16m-cold-1", "GET 16 MiB, cold", UNREAD, "get", 1, "cold"),
+        Row("get-16m-second", "GET 16 MiB, cold, second read", LARGE, "get", 1, "cold", is_second_read=True),
         Row("get-16m-hot", "GET 16 MiB, hot", LARGE, "get", 4, "hot"),
     ]),
     Group([

@@ -15,6 +15,8 @@ from .results import Sample
 from .rows import PART_SIZE, RANGE_SIZE, Objects, Row
 
 HOT_SIZE_MAX, WARMING_PASSES = 256 * MIB, 3
+# Stonecrop's read cache fills at this rate, in bytes per second.
+WARMING_RATE = 128 * MIB
 # With one range per this many bytes of an object, ranges do not overlap and no shard is read a third time.
 RANGE_SPACING = MIB
 
@@ -26,6 +28,7 @@ class Workload:
         self.deployment, self.seconds, self.is_stonecrop = deployment, seconds, is_stonecrop
         self.s3 = deployment.client()
         self.stored: dict[Objects, int] = {}
+        self.already_read: set[Objects] = set()
 
     def prepare(self) -> None:
         """Creates the bucket, and waits until the server accepts writes and is idle."""
@@ -62,6 +65,9 @@ class Workload:
             self.upload(objects)
             self.settle()
         count = self.stored[objects]
+        if row.is_second_read and objects not in self.already_read:
+            self.load("get", objects, objects.clients, "--count", count)
+        self.already_read.add(objects)
         if row.cache == "cold":
             page_cache.evict(self.deployment.root)
         if row.operation == "range":
@@ -72,6 +78,8 @@ class Workload:
             count = min(count, HOT_SIZE_MAX // objects.size)
             for _ in range(WARMING_PASSES):
                 self.load("get", objects, row.clients, "--count", count)
+            if seconds := count * objects.size // WARMING_RATE:
+                self.load("get", objects, row.clients, "--count", count, "--seconds", seconds)
         return ["--count", count, *self.duration(1), *(["--payload", objects.payload] if row.operation == "mixed" else [])]
 
     def upload(self, objects: Objects) -> dict[str, Any]:

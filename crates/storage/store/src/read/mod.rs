@@ -8,6 +8,7 @@
 pub(crate) mod compressed;
 pub(crate) mod decrypt;
 pub(crate) mod download;
+mod fill_rate;
 pub mod get;
 pub(crate) mod layouts;
 pub(crate) mod member;

@@ -3,7 +3,7 @@
 //! * The cache holds shard data that was verified, or decoded from verified shards. Shards are immutable, so entries
 //!   are never stale. The entries of a deleted object are evicted like any others.
 //! * The first read of a shard is only recorded. Most objects are read once, and would evict the hot ones.
-//! * The next read caches the data if there is free memory.
+//! * The next read caches the data if there is free memory, unless the cache is filling too fast (`fill_rate`).
 //! * When the cache is full, a new entry replaces only entries that have not been read since its own previous read. The
 //!   cache thus follows a changing hot set. It also keeps a part of a working set that does not fit, where LRU would
 //!   always evict the shard that is read next.
@@ -13,11 +13,14 @@
 
 use std::num::NonZero;
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use erasure::ShardIdentity;
 use lru::LruCache;
 use parking_lot::Mutex;
+
+use super::fill_rate::FillRate;
 
 /// Maximum number of uncached shards whose last read is remembered. This covers 8 GiB of large objects.
 const NOTES_MAX: NonZero<usize> = NonZero::new(16 * 1024).expect("not zero");
@@ -40,6 +43,7 @@ struct State {
     /// The part of the cache's memory that the cache of members uses, in bytes.
     lent: usize,
     now: Turn,
+    fill_rate: FillRate,
 }
 
 /// A logical clock that counts cache lookups.
@@ -56,7 +60,14 @@ struct Kept {
 impl ShardCache {
     /// Creates a cache of up to `size_max` bytes. A size of 0 disables it.
     pub(crate) fn new(size_max: usize) -> Self {
-        let state = State { noted: LruCache::new(NOTES_MAX), kept: LruCache::unbounded(), size: 0, lent: 0, now: 0 };
+        let state = State {
+            noted: LruCache::new(NOTES_MAX),
+            kept: LruCache::unbounded(),
+            size: 0,
+            lent: 0,
+            now: 0,
+            fill_rate: FillRate::default(),
+        };
         Self { size_max, state: Mutex::new(state) }
     }
 
@@ -74,9 +85,14 @@ impl ShardCache {
     }
 
     /// Records a client's read of a shard from offset `start`, and caches the bytes if the admission policy allows it.
-    pub(crate) fn learn(&self, shard: ShardIdentity, start: usize, bytes: &Bytes) {
+    /// `time` is on the monotonic clock.
+    pub(crate) fn learn(&self, shard: ShardIdentity, start: usize, bytes: &Bytes, time: Duration) {
         let mut state = self.state.lock();
         let read_at = state.now;
+        if !state.fill_rate.allows(time) {
+            state.noted.put(shard, read_at);
+            return;
+        }
         // An existing cache entry for this shard covers a different range, so it is replaced.
         let replaced = state.remove(&shard);
         let read_before = state.noted.put(shard, read_at);
@@ -85,6 +101,7 @@ impl ShardCache {
         let is_admitted =
             read_before.is_some_and(|before| state.make_space(self.size_max, newcomer.size(), before, &mut dropped));
         if is_admitted {
+            state.fill_rate.spend(time, bytes.len());
             state.noted.pop(&shard);
             state.size += newcomer.size();
             state.kept.put(shard, newcomer);
@@ -166,7 +183,7 @@ mod tests {
         let is_kept = |number: &u32| match cache.find(&shard(*number), &(0..SIZE)) {
             Some(found) => found == bytes(*number),
             None => {
-                cache.learn(shard(*number), 0, &bytes(*number));
+                cache.learn(shard(*number), 0, &bytes(*number), Duration::ZERO);
                 false
             }
         };
@@ -183,7 +200,7 @@ mod tests {
     fn an_entry_does_not_hold_the_buffer_that_it_was_read_into() {
         let (cache, read) = (ShardCache::new(1 << 20), Bytes::from(vec![7; 1000]));
         let shard = ShardIdentity { write_id: 1, stripe: 0, index: 0 };
-        (0..2).for_each(|_| cache.learn(shard, 0, &read));
+        (0..2).for_each(|_| cache.learn(shard, 0, &read, Duration::ZERO));
         assert!(read.is_unique());
         assert_eq!(cache.find(&shard, &(0..1000)), Some(read));
     }
@@ -192,6 +209,18 @@ mod tests {
     fn what_is_read_again_is_kept() {
         let cache = cache(100);
         assert_eq!([read(&cache, 0..100), read(&cache, 0..100), read(&cache, 0..100)], [0, 0, 100]);
+    }
+
+    #[test]
+    fn a_large_set_enters_the_cache_over_several_passes() {
+        let (cache, bytes) = (ShardCache::new(1 << 30), Bytes::from(vec![7; 1 << 20]));
+        let cached_after_pass = |millis| {
+            for shard in (0..170).map(shard).filter(|shard| cache.find(shard, &(0..1)).is_none()) {
+                cache.learn(shard, 0, &bytes, Duration::from_millis(millis));
+            }
+            cache.state.lock().kept.len()
+        };
+        assert_eq!([0, 0, 0, 250, 60_000, 61_000].map(cached_after_pass), [0, 64, 64, 96, 160, 170]);
     }
 
     #[test]
@@ -222,7 +251,7 @@ mod tests {
     fn parts_of_what_is_kept_are_found_and_nothing_beside_it() {
         let cache = cache(2);
         let bytes = Bytes::from_iter(0..100);
-        (0..2).for_each(|_| cache.learn(shard(1), 50, &bytes));
+        (0..2).for_each(|_| cache.learn(shard(1), 50, &bytes, Duration::ZERO));
         assert_eq!(cache.find(&shard(1), &(60..62)).as_deref(), Some(&[10, 11][..]));
         assert_eq!(cache.find(&shard(1), &(50..150)), Some(bytes));
         assert!(cache.find(&shard(1), &(49..60)).is_none() && cache.find(&shard(1), &(149..151)).is_none());

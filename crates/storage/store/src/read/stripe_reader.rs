@@ -196,7 +196,7 @@ impl<'a> StripeRead<'a> {
 
     fn offer_to_cache(&self, index: u8, start: usize, payload: &Bytes) {
         if let Some(cache) = self.cache {
-            cache.learn(self.stripe.identity(index), start, payload);
+            cache.learn(self.stripe.identity(index), start, payload, self.shards.env().clock.monotonic());
         }
     }
 
