@@ -13,6 +13,7 @@ mod admission;
 mod append;
 mod backlog;
 mod batcher;
+mod confirmation;
 mod consensus;
 mod entry;
 mod forward;

@@ -8,8 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::CoveragePoint;
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use meta_engine::MetaLog;
 use openraft::error::RaftError;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
@@ -17,6 +15,7 @@ use openraft::{LogId, Raft, ServerState, Vote};
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
+use super::confirmation::Confirmation;
 use super::entry::{self, Types};
 use super::heartbeats::Heartbeats;
 use super::leader::LeaderWatch;
@@ -27,6 +26,9 @@ pub(super) const QUEUE_LENGTH: usize = 4096;
 
 /// Timeout for voters to confirm the leader, after which they are queried again.
 const CONFIRM_DEADLINE: Duration = Duration::from_secs(2);
+
+/// Delay after which a round asks the remaining voters too.
+const HEDGE_DELAY: Duration = Duration::from_millis(5);
 
 /// The channel on which a waiting read receives its read index.
 pub(super) type Waiting = oneshot::Sender<Result<u64, NoIndex>>;
@@ -62,11 +64,12 @@ pub(super) struct Reader {
     pub(super) inherited: Option<LogId<u64>>,
     /// Timeout of one ReadIndex round.
     pub(super) deadline: Duration,
+    pub(super) confirmation: Confirmation,
 }
 
 impl Reader {
     /// Runs ReadIndex rounds for the queued reads until all senders are gone.
-    pub(super) async fn run(self, mut queue: mpsc::Receiver<Waiting>) {
+    pub(super) async fn run(mut self, mut queue: mpsc::Receiver<Waiting>) {
         let mut waiting = Vec::new();
         while queue.recv_many(&mut waiting, QUEUE_LENGTH).await != 0 {
             let index = self.round().await;
@@ -78,7 +81,7 @@ impl Reader {
     }
 
     /// Returns the read index for all reads that started before this call.
-    async fn round(&self) -> Result<u64, NoIndex> {
+    async fn round(&mut self) -> Result<u64, NoIndex> {
         let mut leaders = self.leaders.clone();
         let mut expired = leaders.expiry(self.deadline);
         loop {
@@ -108,7 +111,7 @@ impl Reader {
     ///
     /// openraft's own round (`get_read_log_id`) times out after one heartbeat interval. It therefore keeps failing
     /// while slow disks delay a quorum.
-    async fn confirm(&self) -> Option<u64> {
+    async fn confirm(&mut self) -> Option<u64> {
         if self.heartbeats.step_aside() {
             return None;
         }
@@ -133,31 +136,15 @@ impl Reader {
     }
 
     /// Returns whether a majority of each configuration in `voters` currently accepts this node as leader with `vote`.
-    async fn has_majority(&self, vote: Vote<u64>, voters: Vec<BTreeSet<u64>>) -> bool {
+    async fn has_majority(&mut self, vote: Vote<u64>, voters: Vec<BTreeSet<u64>>) -> bool {
         let sign = AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let call = Call::new(Method::RaftAppend, &sign, CONFIRM_DEADLINE);
-        let others: BTreeSet<u64> = voters.iter().flatten().copied().filter(|node| *node != self.node.0).collect();
-        let query = |node: u64| {
-            let (peers, call) = (self.peers.clone(), call.clone());
-            async move { (node, peers.call(NodeId(node), call).await) }
-        };
-        let mut responses: FuturesUnordered<_> = others.into_iter().map(query).collect();
-        let mut followers = BTreeSet::from([self.node.0]);
-        let is_majority = |config: &BTreeSet<u64>, followers: &BTreeSet<u64>| {
-            config.len() < 2 * config.intersection(followers).count()
-        };
-        while !voters.iter().all(|config| is_majority(config, &followers)) {
-            let Some((node, response)) = responses.next().await else { return false };
-            let response = response.and_then(|response| {
-                response.parse::<Result<AppendEntriesResponse<u64>, RaftError<u64>>>(NodeId(node))
-            });
-            match response {
-                Ok(Ok(AppendEntriesResponse::Success)) => drop(followers.insert(node)),
-                Ok(response) => tracing::debug!(node, answer = ?response, "voter rejected this node as leader"),
-                Err(error) => tracing::debug!(%error, "voter did not confirm this node as leader"),
-            }
+        let ask = |node| ask_voter(self.peers.clone(), NodeId(node), call.clone());
+        let late = async { self.leaders.expiry(HEDGE_DELAY).await };
+        let Some(unfinished) = self.confirmation.collect(self.node.0, &voters, ask, late).await else { return false };
+        if !unfinished.is_empty() {
+            self.peers.see_out(unfinished);
         }
-        self.peers.see_out(responses);
         vote.is_committed()
     }
 
@@ -176,4 +163,15 @@ impl Reader {
             }
         }
     }
+}
+
+/// Sends a heartbeat to `node`. Returns the node's number if it accepts this node as leader.
+async fn ask_voter(peers: Arc<Peers>, node: NodeId, heartbeat: Call) -> Option<u64> {
+    let response = peers.call(node, heartbeat).await;
+    match response.and_then(|response| response.parse::<Result<AppendEntriesResponse<u64>, RaftError<u64>>>(node)) {
+        Ok(Ok(AppendEntriesResponse::Success)) => return Some(node.0),
+        Ok(response) => tracing::debug!(node = node.0, answer = ?response, "voter rejected this node as leader"),
+        Err(error) => tracing::debug!(%error, "voter did not confirm this node as leader"),
+    }
+    None
 }

@@ -25,6 +25,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use self::sole_voter::{leads_alone, needs_no_round};
 use super::admission::Admission;
 use super::batcher::{self, Batcher, Proposal};
+use super::confirmation::Confirmation;
 use super::entry::{self, Types};
 use super::forward::ConsensusHandler;
 use super::heartbeats::{HeartbeatSender, Heartbeats};
@@ -151,6 +152,7 @@ impl RaftConsensus {
             heartbeats: heartbeats.clone(),
             inherited,
             deadline,
+            confirmation: Confirmation::default(),
         };
         let sender = HeartbeatSender {
             env: env.clone(),

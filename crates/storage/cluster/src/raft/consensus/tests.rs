@@ -169,6 +169,7 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
     follower.listening.server.register(&[Method::RaftAppend], Arc::new(claims));
     let RaftConsensus { raft, peers, heartbeats, env, deadline, .. } = leader.consensus.as_ref();
     let reader = Reader {
+        confirmation: Confirmation::default(),
         raft: raft.clone(),
         log: leader.log.clone(),
         node: FIRST,
