@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use env::Env;
+use env::{Env, ReadAheadPool};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::header::{CONNECTION, EXPECT};
@@ -85,7 +85,9 @@ async fn accept(
     let connections = Arc::new(Semaphore::new(limits.connections_max));
     let permits_all = u32::try_from(limits.connections_max).unwrap_or(u32::MAX);
     let pauses = Arc::new(Semaphore::new(limits.pauses_max));
-    let server = Arc::new(Server { env: env.clone(), acceptor, router, limits, pauses, shutdown: shutdown.clone() });
+    let read_ahead = ReadAheadPool::new(env.buffers.clone());
+    let server =
+        Arc::new(Server { env: env.clone(), acceptor, read_ahead, router, limits, pauses, shutdown: shutdown.clone() });
     loop {
         // At the connection limit, new connections wait in the kernel's listen queue.
         let permit = tokio::select! {
@@ -145,6 +147,7 @@ struct Server {
     env: Env,
     /// `None` without TLS.
     acceptor: Option<TlsAcceptor>,
+    read_ahead: ReadAheadPool,
     router: Router,
     limits: Limits,
     /// One permit for each client that may stop reading its response indefinitely.
@@ -158,6 +161,7 @@ impl Server {
         let guard =
             |stream| StallGuard::new(stream, self.env.clock.clone(), self.limits.body_timeout, self.pauses.clone());
         let Some(acceptor) = &self.acceptor else { return Ok(Either::Left(guard(stream))) };
+        let guard = |stream| self.read_ahead.wrap(guard(stream));
         tokio::select! {
             greeted = tls::greet(acceptor, stream, guard, &*self.env.clock, &self.shutdown) => greeted.map(Either::Right),
             () = self.env.clock.sleep(self.limits.header_timeout) => Err(io::ErrorKind::TimedOut.into()),

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use env::Clock;
+use env::{Clock, ReadAhead};
 use https::ClientCertificate;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::connection::{StallGuard, linger};
 
 /// A client connection, with or without TLS.
-pub(crate) type Wire = Either<StallGuard, TlsStream<StallGuard>>;
+pub(crate) type Wire = Either<StallGuard, TlsStream<ReadAhead<StallGuard>>>;
 
 /// The first byte of a TLS handshake (RFC 8446 §5.1). No HTTP request starts with it.
 const HANDSHAKE: u8 = 22;
@@ -39,10 +39,10 @@ pub(crate) fn client_certificate(wire: &Wire) -> Option<ClientCertificate> {
 pub(crate) async fn greet(
     acceptor: &TlsAcceptor,
     stream: TcpStream,
-    guard: impl FnOnce(TcpStream) -> StallGuard,
+    guard: impl FnOnce(TcpStream) -> ReadAhead<StallGuard>,
     clock: &dyn Clock,
     shutdown: &CancellationToken,
-) -> io::Result<TlsStream<StallGuard>> {
+) -> io::Result<TlsStream<ReadAhead<StallGuard>>> {
     let mut first = [0];
     match (stream.peek(&mut first).await?, first) {
         (0, _) => Err(io::ErrorKind::UnexpectedEof.into()),

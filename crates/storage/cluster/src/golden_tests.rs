@@ -76,7 +76,12 @@ fn release_of(method: Method) -> FeatureLevel {
     match method {
         Method::Addresses | Method::ReadClock => 2,
         Method::Introduce | Method::Measure => 3,
-        Method::RootSecret | Method::Layouts | Method::AddDiskOfKind | Method::Metadata | Method::ShardAppendXxh3 => 7,
+        Method::RootSecret
+        | Method::Layouts
+        | Method::AddDiskOfKind
+        | Method::Metadata
+        | Method::ShardAppendXxh3
+        | Method::ShardReadXxh3 => 7,
         _ => level::FIRST,
     }
 }

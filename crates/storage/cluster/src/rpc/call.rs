@@ -79,11 +79,13 @@ pub(crate) enum Method {
     Metadata,
     /// As [`Method::ShardAppend`], for a shard with XXH3 block checksums. Used from feature level 7 on.
     ShardAppendXxh3,
+    /// As [`Method::ShardRead`], with an XXH3 checksum of the bytes. Used on channels.
+    ShardReadXxh3,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 27] = [
+    pub(crate) const ALL: [Self; 28] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -111,6 +113,7 @@ impl Method {
         Self::AddDiskOfKind,
         Self::Metadata,
         Self::ShardAppendXxh3,
+        Self::ShardReadXxh3,
     ];
 
     /// Returns the method's name in the request path.
@@ -143,6 +146,7 @@ impl Method {
             Self::AddDiskOfKind => "node/add-disk-of-kind",
             Self::Metadata => "node/metadata",
             Self::ShardAppendXxh3 => "shard/append-xxh3",
+            Self::ShardReadXxh3 => "shard/read-xxh3",
         }
     }
 
@@ -173,7 +177,7 @@ impl Method {
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
             Self::Work | Self::RootSecret | Self::Layouts => Class::Metadata,
-            Self::Measure | Self::ShardAppendXxh3 => Class::Bulk,
+            Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk
             }
@@ -194,6 +198,17 @@ pub(crate) struct Call {
     pub(crate) deadline: Duration,
     /// The highest feature level that the caller supports. The receiver fills it in.
     pub(crate) reaches: FeatureLevel,
+    /// If set, the call uses a channel when the node offers one.
+    pub(crate) transfer: Option<Transfer>,
+}
+
+/// The form of a call on a channel.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Transfer {
+    /// The method that replaces the call's own. It takes the same arguments.
+    pub(crate) method: Method,
+    /// The bytes of shard data in the request or the response.
+    pub(crate) size: usize,
 }
 
 /// An RPC response. Errors that are specific to the method are part of its encoded result (the head).
@@ -205,6 +220,8 @@ pub(crate) struct Response {
     pub(crate) body: Vec<Bytes>,
     /// If set, the response is sent as 'overloaded': the call had no effect, and can be retried later or elsewhere.
     pub(crate) is_refusal: bool,
+    /// Whether the response arrived on a channel, and is therefore that of [`Transfer::method`].
+    pub(crate) is_from_channel: bool,
 }
 
 /// The reason why a call got no response.
@@ -268,7 +285,7 @@ impl Call {
     ///
     /// Panics if the head cannot be encoded, which only a mistake in its type can cause.
     pub(crate) fn new(method: Method, head: &impl Serialize, deadline: Duration) -> Self {
-        Self { method, head: encode(head), body: Vec::new(), deadline, reaches: level::FIRST }
+        Self { method, head: encode(head), body: Vec::new(), deadline, reaches: level::FIRST, transfer: None }
     }
 
     /// Decodes the arguments of the RPC. Returns `None` if they are malformed.

@@ -2,7 +2,8 @@
 //!
 //! [`Peers`] sends calls. A [`Server`] dispatches each to the [`Handler`] of its [`Method`]. Requests and responses
 //! have a head (a small postcard value) and a body (shard or page bytes, which have their own checksum). Connections
-//! are pooled by peer and by [`Class`], so that a heartbeat never waits behind shard transfers.
+//! are pooled by peer and by [`Class`], so that a heartbeat never waits behind shard transfers. Those are
+//! multiplexed on channels (`channel`) if the peer offers them.
 //!
 //! Messages carry the sender's feature levels ([`FeatureLevels`]). A call between incompatible nodes is refused.
 //!
@@ -10,11 +11,14 @@
 //! only discovery and the join request. The memory held for calls is bounded. The handlers define what the methods
 //! mean.
 
+mod activity;
 mod assembly;
 mod call;
+mod channel;
+mod dialer;
+mod dispatcher;
 mod levels;
 mod peers;
-mod read_ahead;
 mod resolver;
 mod server;
 #[cfg(test)]
@@ -23,7 +27,7 @@ mod timeless;
 mod tls;
 mod wire;
 
-pub(crate) use call::{Call, CallError, Handler, HandlerFuture, Method, Response};
+pub(crate) use call::{Call, CallError, Handler, HandlerFuture, Method, Response, Transfer};
 pub(crate) use levels::FeatureLevels;
 pub(crate) use peers::{DoorFault, Peers, call_stranger};
 pub(crate) use server::Server;

@@ -1,10 +1,9 @@
 //! [`Peers`]: the RPC client.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
 use env::Env;
 use futures_util::future::join_all;
 use futures_util::{Stream, StreamExt};
@@ -16,40 +15,28 @@ use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::Semaphore;
 
-use super::call::{Call, CallError, Class, Method, Response};
+use super::call::{Call, CallError, Class, Method, Response, Transfer};
+use super::channel::{self, ChannelPool};
+use super::dialer::{Addresses, CONNECT_DEADLINE, Dialer};
 use super::levels::{self, FeatureLevels};
-use super::resolver::Resolver;
-use super::tls::{Tls, connect_as_stranger, is_of_another_cluster};
+use super::tls::{Protocol, Tls, connect_as_stranger, is_of_another_cluster};
 use super::wire::{self, Pieces};
-
-/// Connection timeout, after which a node counts as unreachable.
-const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 
 /// How long idle connections are kept. This is shorter than the server's idle timeout.
 ///
 /// Only the limit on concurrent calls bounds their number. Closing some after each burst would force new TLS
 /// handshakes, which cost more than most calls.
-const IDLE_TIME_MAX: Duration = Duration::from_secs(120);
+pub(super) const IDLE_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Maximum number of quorum requests whose remaining calls to slow nodes are completed in the background.
 const STRAGGLERS_MAX: usize = 8;
-
-/// The addresses of the nodes, `HOST:PORT`.
-pub(crate) type Addresses = BTreeMap<NodeId, String>;
 
 /// Connections to the other nodes, pooled by node and traffic class.
 pub(crate) struct Peers {
     env: Env,
     levels: Arc<FeatureLevels>,
-    /// The TLS configuration. It is unset until the node has a certificate, and no call can be made before.
-    tls: OnceLock<Arc<Tls>>,
-    /// The peer addresses that the list of nodes in the metadata records.
-    addresses: ArcSwap<Addresses>,
-    /// The addresses that nodes have announced.
-    announced: ArcSwap<Addresses>,
-    /// The address at which the last failed connection attempt to each node was made.
-    failed: Mutex<Addresses>,
-    resolver: Resolver,
+    dialer: Arc<Dialer>,
+    channels: ChannelPool,
     pools: Mutex<BTreeMap<(NodeId, Class), Arc<Pool>>>,
     /// See [`Peers::see_out`].
     stragglers: Arc<Semaphore>,
@@ -94,14 +81,12 @@ impl Class {
 impl Peers {
     /// Creates a client that reaches no node until it has a certificate and addresses.
     pub(crate) fn new(env: Env, levels: Arc<FeatureLevels>) -> Self {
+        let dialer = Arc::new(Dialer::new(env.clone()));
         Self {
+            channels: ChannelPool::new(env.clone(), levels.clone(), dialer.clone()),
             env,
             levels,
-            tls: OnceLock::new(),
-            addresses: ArcSwap::default(),
-            announced: ArcSwap::default(),
-            failed: Mutex::default(),
-            resolver: Resolver::default(),
+            dialer,
             pools: Mutex::default(),
             stragglers: Arc::new(Semaphore::new(STRAGGLERS_MAX)),
         }
@@ -114,40 +99,34 @@ impl Peers {
 
     /// Sets the TLS configuration once. Setting it again has no effect, because certificates are renewed within it.
     pub(crate) fn use_tls(&self, tls: Arc<Tls>) {
-        self.tls.get_or_init(|| tls);
+        self.dialer.tls.get_or_init(|| tls);
     }
 
     /// Replaces the peer addresses that come from the list of nodes in the metadata.
     pub(crate) fn set_addresses(&self, addresses: Addresses) {
         self.pools.lock().retain(|(node, _), _| addresses.contains_key(node));
-        self.addresses.store(Arc::new(addresses));
+        for (node, address) in self.dialer.addresses.load().iter() {
+            if addresses.get(node) != Some(address) {
+                self.channels.forget(*node);
+            }
+        }
+        self.dialer.addresses.store(Arc::new(addresses));
     }
 
     /// Replaces the addresses that peers have announced, which are tried first.
     pub(crate) fn set_announced(&self, addresses: Addresses) {
-        self.announced.store(Arc::new(addresses));
+        self.dialer.announced.store(Arc::new(addresses));
     }
 
     /// Returns all peer addresses, both those in the list of nodes and the announced ones.
     pub(crate) fn all_addresses(&self) -> Vec<String> {
-        let (listed, announced) = (self.addresses.load(), self.announced.load());
+        let (listed, announced) = (self.dialer.addresses.load(), self.dialer.announced.load());
         listed.values().chain(announced.values()).filter(|address| !address.is_empty()).cloned().collect()
-    }
-
-    /// Returns the address to dial for `node`. Avoids the address that failed last, if there is another.
-    fn address(&self, node: NodeId) -> Option<String> {
-        let (listed, announced) = (self.addresses.load(), self.announced.load());
-        let places = [announced.get(&node), listed.get(&node)];
-        let failed = self.failed.lock().get(&node).cloned();
-        let mut places = places.into_iter().flatten().filter(|address| !address.is_empty());
-        let first = places.next()?;
-        let other = places.next().filter(|_| failed.as_ref() == Some(first));
-        Some(other.unwrap_or(first).clone())
     }
 
     /// Returns the known peers.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
-        self.addresses.load().keys().copied().collect()
+        self.dialer.addresses.load().keys().copied().collect()
     }
 
     /// Returns whether a call of any class to `node` has succeeded after the monotonic `time`.
@@ -208,13 +187,36 @@ impl Peers {
     }
 
     async fn attempt(&self, node: NodeId, call: Call, progress: &mut Progress) -> Result<Response, CallError> {
-        let unreachable = |reason: String| CallError::Unreachable { node, reason };
-        let address = self.address(node).ok_or_else(|| unreachable("the node is not a cluster member".to_owned()))?;
         let pool = self.pool(node, call.method.class());
         let _permit = pool.permits.acquire().await.map_err(|_| CallError::Overloaded { node })?;
+        let start = |Transfer { method, size }| self.channels.start(node, Call { method, ..call.clone() }, size);
+        if let Some(pending) = call.transfer.and_then(start) {
+            progress.sent = true;
+            match pending.response().await {
+                // The call was not sent. HTTP may still work, for example after the node was downgraded.
+                Err(CallError::Unreachable { .. }) => progress.sent = false,
+                outcome => return outcome.inspect(|_| *pool.responded_at.lock() = Some(self.env.clock.monotonic())),
+            }
+        }
+        // Boxing keeps the future of a call on a channel small.
+        Box::pin(self.call_by_http(&pool, node, call, progress)).await
+    }
+
+    async fn call_by_http(
+        &self,
+        pool: &Pool,
+        node: NodeId,
+        call: Call,
+        progress: &mut Progress,
+    ) -> Result<Response, CallError> {
+        let unreachable = |reason: String| CallError::Unreachable { node, reason };
+        let address =
+            self.dialer.address(node).ok_or_else(|| unreachable("the node is not a cluster member".to_owned()))?;
         let mut connection = match pool.take_idle(&address, self.env.clock.monotonic()).await {
             Some(connection) => connection,
-            None => self.connect(node, address).await.map_err(unreachable)?,
+            None => {
+                self.connect(node, address).await.inspect_err(|_| self.channels.forget(node)).map_err(unreachable)?
+            }
         };
         let (request, sending) = wire::request(&connection.address, &self.levels, call);
         progress.sent = true;
@@ -226,20 +228,12 @@ impl Peers {
         };
         let highest = levels::highest_of(response.headers());
         progress.highest = Some(highest);
-        match response.status() {
-            StatusCode::OK => {}
-            StatusCode::BAD_REQUEST if highest < self.levels.highest() => {
-                return Err(CallError::Behind { node, highest });
-            }
-            status @ StatusCode::BAD_REQUEST => {
-                return Err(broken(format!(
-                    "the node responded with {status}; if it runs an older release, upgrade it"
-                )));
-            }
-            StatusCode::SERVICE_UNAVAILABLE => return Err(CallError::Overloaded { node }),
-            StatusCode::FORBIDDEN => return Err(CallError::Forbidden { node }),
-            status => return Err(broken(format!("the node responded with {status}"))),
+        if response.headers().get(wire::CHANNEL).is_some_and(|offered| offered == channel::PROTOCOL) {
+            self.channels.note_offer(node, &connection.address);
+        } else {
+            self.channels.forget(node);
         }
+        wire::check_status(&self.levels, node, response.status(), highest)?;
         let reply = wire::read_response(&self.env, response).await.map_err(broken)?;
         connection.used_at = self.env.clock.monotonic();
         pool.keep(connection);
@@ -258,18 +252,7 @@ impl Peers {
     }
 
     async fn connect(&self, node: NodeId, address: String) -> Result<Connection, String> {
-        let tls = self.tls.get().ok_or("this node has no certificate")?;
-        let mut search = Search { peers: self, node, address: Some(address.clone()) };
-        let connecting = async {
-            let stream = self.resolver.connect(&self.env, &address).await?;
-            tls.connect(node, stream).await
-        };
-        let stream = tokio::select! {
-            biased;
-            stream = connecting => stream.map_err(|error| error.to_string())?,
-            () = self.env.clock.sleep(CONNECT_DEADLINE) => return Err("connection timed out".to_owned()),
-        };
-        search.address = None;
+        let stream = self.dialer.connect(node, &address, Protocol::Http).await.map_err(|error| error.to_string())?;
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
         let serve = async {
             if let Err(error) = connection.await {
@@ -319,21 +302,6 @@ pub(crate) async fn call_stranger(
         biased;
         response = pending => response,
         () = &mut expired => Err(DoorFault::Failed("the request timed out".to_owned())),
-    }
-}
-
-/// A connection attempt. Dropped before it succeeds, it records its address as failed.
-struct Search<'a> {
-    peers: &'a Peers,
-    node: NodeId,
-    address: Option<String>,
-}
-
-impl Drop for Search<'_> {
-    fn drop(&mut self) {
-        if let Some(address) = self.address.take() {
-            self.peers.failed.lock().insert(self.node, address);
-        }
     }
 }
 

@@ -42,6 +42,14 @@ impl Handler for Silent {
 struct Counted {
     net: Arc<dyn Net>,
     made: AtomicUsize,
+    /// Further connections are refused.
+    made_max: usize,
+}
+
+impl Counted {
+    fn new(env: &Env) -> Self {
+        Self { net: env.net.clone(), made: AtomicUsize::new(0), made_max: usize::MAX }
+    }
 }
 
 impl Net for Counted {
@@ -50,7 +58,9 @@ impl Net for Counted {
     }
 
     fn connect(&self, address: String) -> NetFuture<'static, Box<dyn Stream>> {
-        self.made.fetch_add(1, Ordering::Relaxed);
+        if self.made_max <= self.made.fetch_add(1, Ordering::Relaxed) {
+            return Box::pin(async { Err(std::io::ErrorKind::ConnectionRefused.into()) });
+        }
         self.net.connect(address)
     }
 
@@ -62,7 +72,7 @@ impl Net for Counted {
 /// Starts node 2, which echoes shard reads and never responds to page requests.
 async fn start(door: &Door) -> Listening {
     let listening = Listening::start(door, NodeId(2)).await;
-    listening.server.register(&[Method::ShardRead], Arc::new(Echo));
+    listening.server.register(&[Method::ShardRead, Method::ShardReadXxh3], Arc::new(Echo));
     listening.server.register(&[Method::Pages], Arc::new(Silent));
     listening.server.register(&[Method::Join], Arc::new(Echo));
     listening
@@ -97,7 +107,7 @@ async fn a_call_reaches_its_handler_with_the_caller_s_identity_and_comes_back() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_that_follow_each_other_share_a_connection() {
     let env = Env::real();
-    let counted = Arc::new(Counted { net: env.net.clone(), made: AtomicUsize::new(0) });
+    let counted = Arc::new(Counted::new(&env));
     let door = Door::open(Env { net: counted.clone(), ..env });
     let running = start(&door).await;
     let peers = caller(&door, &running);
@@ -111,7 +121,7 @@ async fn calls_that_follow_each_other_share_a_connection() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_that_nobody_waits_for_keep_their_connection() {
     let env = Env::real();
-    let counted = Arc::new(Counted { net: env.net.clone(), made: AtomicUsize::new(0) });
+    let counted = Arc::new(Counted::new(&env));
     let door = Door::open(Env { net: counted.clone(), ..env });
     let running = start(&door).await;
     let peers = caller(&door, &running);
@@ -123,6 +133,43 @@ async fn calls_that_nobody_waits_for_keep_their_connection() {
         assert_eq!(ended.await, Ok(true));
     }
     assert_eq!(counted.made.load(Ordering::Relaxed), 1);
+    running.stop().await;
+}
+
+/// Sends a call that may use a channel, and returns whether it did.
+async fn uses_channel(peers: &Peers, size: usize) -> Result<bool, CallError> {
+    let transfer = Some(Transfer { method: Method::ShardReadXxh3, size });
+    let call = Call { transfer, ..Call::new(Method::ShardRead, &"question", DEADLINE) };
+    peers.call(NodeId(2), call).await.map(|response| response.is_from_channel)
+}
+
+#[tokio::test]
+async fn transfers_share_a_channel_once_the_node_has_offered_one() {
+    let env = Env::real();
+    let counted = Arc::new(Counted::new(&env));
+    let door = Door::open(Env { net: counted.clone(), ..env });
+    let running = start(&door).await;
+    let peers = caller(&door, &running);
+    assert!(!uses_channel(&peers, 100).await.unwrap());
+    let used = futures_util::future::try_join_all((0..20).map(|_| uses_channel(&peers, 100))).await.unwrap();
+    assert_eq!((used, counted.made.load(Ordering::Relaxed)), (vec![true; 20], 2));
+    assert!(!uses_channel(&peers, 5 << 20).await.unwrap(), "too large for a frame");
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn a_transfer_uses_http_if_its_channel_cannot_be_opened() {
+    let door = Door::open(Env::real());
+    let running = start(&door).await;
+    let tls = door.tls(NodeId(1));
+    let refusing = Arc::new(Counted { made_max: 1, ..Counted::new(&door.env) });
+    let peers = Peers::new(Env { net: refusing.clone(), ..door.env.clone() }, Arc::new(FeatureLevels::new(1)));
+    peers.use_tls(tls);
+    peers.set_addresses([(NodeId(2), running.address.clone())].into());
+    for _ in 0..3 {
+        assert!(!uses_channel(&peers, 100).await.unwrap());
+    }
+    assert!(1 < refusing.made.load(Ordering::Relaxed), "a channel was attempted");
     running.stop().await;
 }
 

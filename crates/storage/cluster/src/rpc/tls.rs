@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use env::{Buffers, Clock, Env, Stream};
+use env::{Clock, Env, ReadAhead, ReadAheadPool, Stream};
 use placement::NodeId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, WebPkiServerVerifier};
@@ -17,7 +17,7 @@ use rustls::version::TLS13;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
-use super::read_ahead::ReadAhead;
+use super::channel;
 use super::timeless::Timeless;
 use crate::error::{Error, Result};
 use crate::security::{NodeCredentials, fingerprint, node_of_certificate, server_name};
@@ -29,10 +29,17 @@ const SEND_SIZE_MAX: usize = 256 << 10;
 /// The socket below the TLS of a pooled connection.
 type Socket = ReadAhead<Box<dyn Stream>>;
 
+/// The protocol that a connection carries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Protocol {
+    Http,
+    Channel,
+}
+
 /// This node's TLS configuration. Its certificate can be replaced while connections are open.
 pub(crate) struct Tls {
     cluster_id: u128,
-    buffers: Buffers,
+    read_ahead: ReadAheadPool,
     certificate: Arc<Current>,
     acceptor: TlsAcceptor,
     connector: TlsConnector,
@@ -58,11 +65,12 @@ impl Tls {
             .allow_unauthenticated()
             .build()
             .map_err(|error| Error::Certificate { reason: error.to_string() })?;
-        let server = ServerConfig::builder_with_details(provider.clone(), time.clone())
+        let mut server = ServerConfig::builder_with_details(provider.clone(), time.clone())
             .with_protocol_versions(&[&TLS13])
             .map_err(unusable)?
             .with_client_cert_verifier(Arc::new(Timeless(clients)))
             .with_cert_resolver(certificate.clone());
+        server.alpn_protocols = vec![channel::PROTOCOL.into(), b"http/1.1".into()];
         let servers = WebPkiServerVerifier::builder_with_provider(roots, provider.clone())
             .build()
             .map_err(|error| Error::Certificate { reason: error.to_string() })?;
@@ -79,7 +87,7 @@ impl Tls {
         let members = Arc::new(ByFingerprint { expected, provider: provider.clone() });
         Ok(Self {
             cluster_id: credentials.cluster_id,
-            buffers: env.buffers.clone(),
+            read_ahead: ReadAheadPool::new(env.buffers.clone()),
             acceptor: Arc::new(server).into(),
             connector: client(Arc::new(Timeless(servers)))?,
             introducer: client(Arc::new(Timeless(members)))?,
@@ -98,13 +106,22 @@ impl Tls {
     }
 
     /// Performs the client handshake. The peer must present the certificate of `node`.
-    pub(crate) async fn connect(
+    pub(super) async fn connect(
         &self,
         node: NodeId,
+        protocol: Protocol,
         stream: Box<dyn Stream>,
     ) -> std::io::Result<client::TlsStream<Socket>> {
-        let (name, socket) = (server_name(self.cluster_id, node), ReadAhead::new(stream, self.buffers.clone()));
-        self.connector.connect_with(name, socket, |session| session.set_buffer_limit(Some(SEND_SIZE_MAX))).await
+        let (name, socket) = (server_name(self.cluster_id, node), self.read_ahead.wrap(stream));
+        let wanted = (protocol == Protocol::Channel).then_some(channel::PROTOCOL.as_bytes());
+        let connector = self.connector.with_alpn(Vec::from_iter(wanted.map(<[u8]>::to_vec)));
+        let mut stream = connector.connect(name, socket).await?;
+        let (_, session) = stream.get_mut();
+        if session.alpn_protocol() != wanted {
+            return Err(std::io::Error::other("the node does not accept channels"));
+        }
+        session.set_buffer_limit(Some(SEND_SIZE_MAX));
+        Ok(stream)
     }
 
     /// Performs the client handshake with any member of the cluster.
@@ -120,7 +137,7 @@ impl Tls {
         &self,
         stream: Box<dyn Stream>,
     ) -> std::io::Result<(Option<NodeId>, server::TlsStream<Socket>)> {
-        let socket = ReadAhead::new(stream, self.buffers.clone());
+        let socket = self.read_ahead.wrap(stream);
         let stream = self.acceptor.accept_with(socket, |session| session.set_buffer_limit(Some(SEND_SIZE_MAX))).await?;
         let (_, connection) = stream.get_ref();
         let certificate = connection.peer_certificates().and_then(<[_]>::first);

@@ -18,13 +18,18 @@ use env::{Buffers, Clock, DIRECT_ALIGNMENT, Env};
 use http::{HeaderMap, HeaderName, Request, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
+use meta::level::FeatureLevel;
+use placement::NodeId;
 
 use super::assembly::Assembly;
-use super::call::{Call, Method, Response};
+use super::call::{Call, CallError, Method, Response};
 use super::levels::{self, FeatureLevels};
 
 const HEAD: HeaderName = HeaderName::from_static("x-head");
 const DEADLINE: HeaderName = HeaderName::from_static("x-deadline");
+
+/// The response header with which a node offers channels.
+pub(super) const CHANNEL: HeaderName = HeaderName::from_static("x-channel");
 
 /// Maximum size of an RPC request or response, including its encoded arguments or result. A batch of log entries takes
 /// at most half of it.
@@ -128,7 +133,7 @@ pub(crate) async fn read_call(env: &Env, method: Method, request: Request<Incomi
     let head_size = number(request.headers(), &HEAD).ok_or(StatusCode::BAD_REQUEST)?;
     let pieces = read_pieces(env.clock.as_ref(), &env.buffers, head_size, request.into_body()).await;
     let (head, body) = pieces.map_err(|_| StatusCode::BAD_REQUEST)?;
-    Ok(Call { method, head, body, deadline, reaches })
+    Ok(Call { method, head, body, deadline, reaches, transfer: None })
 }
 
 /// Builds the HTTP response for `reply`.
@@ -146,11 +151,29 @@ pub(crate) fn refusal(status: StatusCode) -> http::Response<Pieces> {
     response
 }
 
+/// Converts the status of a response to an error. `highest` is the highest feature level that `node` supports.
+pub(super) fn check_status(
+    levels: &FeatureLevels,
+    node: NodeId,
+    status: StatusCode,
+    highest: FeatureLevel,
+) -> Result<(), CallError> {
+    let broken = |advice| CallError::Broken { node, reason: format!("the node responded with {status}{advice}") };
+    match status {
+        StatusCode::OK => Ok(()),
+        StatusCode::BAD_REQUEST if highest < levels.highest() => Err(CallError::Behind { node, highest }),
+        StatusCode::BAD_REQUEST => Err(broken("; if it runs an older release, upgrade it")),
+        StatusCode::SERVICE_UNAVAILABLE => Err(CallError::Overloaded { node }),
+        StatusCode::FORBIDDEN => Err(CallError::Forbidden { node }),
+        _ => Err(broken("")),
+    }
+}
+
 /// Reads the encoded result and the bulk data of an RPC from an HTTP response.
 pub(crate) async fn read_response(env: &Env, response: http::Response<Incoming>) -> Result<Response, String> {
     let head_size = number(response.headers(), &HEAD).ok_or("the response has no message head")?;
     let (head, body) = read_pieces(env.clock.as_ref(), &env.buffers, head_size, response.into_body()).await?;
-    Ok(Response { head, body, is_refusal: false })
+    Ok(Response { head, body, ..Response::default() })
 }
 
 fn number(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {

@@ -49,13 +49,31 @@ pub(crate) struct Append {
     pub(crate) destination: Destination,
 }
 
-/// Reads part of a shard. The response has the bytes in its body, and their CRC-64/NVME in a `Result<u64, ShardError>`.
+/// Reads part of a shard. The response has the bytes in its body, and their checksum in a `Result<u64, ShardError>`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Read {
     pub(crate) disk: DiskId,
     pub(crate) shard: ShardName,
     pub(crate) start: u64,
     pub(crate) end: u64,
+}
+
+/// The checksum that protects the bytes of a [`Read`] in transit.
+#[derive(Clone, Copy)]
+pub(crate) enum ReadChecksum {
+    /// CRC-64/NVME, which all releases support.
+    Crc,
+    /// XXH3 with 64 bits, which takes a third of the time.
+    Xxh3,
+}
+
+impl ReadChecksum {
+    pub(crate) fn of(self, bytes: &[u8]) -> u64 {
+        match self {
+            Self::Crc => crc_fast::crc64_nvme(bytes),
+            Self::Xxh3 => twox_hash::XxHash3_64::oneshot(bytes),
+        }
+    }
 }
 
 /// Looks up shards. The response is `Result<Vec<Option<Entry>>, ShardError>`, in the same order.

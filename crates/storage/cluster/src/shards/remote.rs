@@ -15,9 +15,11 @@ use serde::de::DeserializeOwned;
 
 use super::breaker::Breaker;
 use super::budget::RetryBudget;
-use super::message::{Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, encode_checksums};
+use super::message::{
+    Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, ReadChecksum, encode_checksums,
+};
 use crate::disks::handle::{Destination, DiskHandle, ShardError};
-use crate::rpc::{Call, CallError, Method, Peers, Response};
+use crate::rpc::{Call, CallError, Method, Peers, Response, Transfer};
 
 /// Timeout of a call to a remote disk.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -108,6 +110,7 @@ impl RemoteDisk {
             BlockHash::Xxh3 => Method::ShardAppendXxh3,
         };
         let mut call = Call::new(method, &head, DEADLINE);
+        call.transfer = Some(Transfer { method, size: framed.payload().len() });
         call.body = vec![encode_checksums(framed.checksums()).into(), framed.payload().clone()];
         let response = self.link.call(call, self.admission).await?;
         self.link.outcome(&response)
@@ -115,12 +118,15 @@ impl RemoteDisk {
 
     /// See [`DiskHandle::read`].
     pub(crate) async fn read(&self, shard: &ShardIdentity, range: Range<u64>) -> Result<Bytes, ShardError> {
-        let size = range.end.saturating_sub(range.start);
+        let size = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
         let head = Read { disk: self.disk, shard: (*shard).into(), start: range.start, end: range.end };
-        let response = self.link.call_again(Call::new(Method::ShardRead, &head, DEADLINE), self.admission).await?;
+        let mut call = Call::new(Method::ShardRead, &head, DEADLINE);
+        call.transfer = Some(Transfer { method: Method::ShardReadXxh3, size });
+        let response = self.link.call_again(call, self.admission).await?;
+        let checksum = if response.is_from_channel { ReadChecksum::Xxh3 } else { ReadChecksum::Crc };
         let expected: u64 = self.link.outcome(&response)?;
         let body = response.body.into_iter().next().unwrap_or_default();
-        if body.len() as u64 != size || crc_fast::crc64_nvme(&body) != expected {
+        if body.len() != size || checksum.of(&body) != expected {
             return Err(self.link.unavailable("the shard was corrupted in transit"));
         }
         Ok(body)

@@ -15,7 +15,8 @@ use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::message::{
-    Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, encode_checksums, payload_offset,
+    Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, ReadChecksum, encode_checksums,
+    payload_offset,
 };
 use crate::disks::handle::{self, Destination, ShardError};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
@@ -46,8 +47,14 @@ type Handled = Option<Response>;
 
 impl ShardService {
     /// The RPC methods that the shard service handles.
-    pub(crate) const METHODS: [Method; 5] =
-        [Method::ShardAppend, Method::ShardAppendXxh3, Method::ShardRead, Method::ShardLookup, Method::ShardDelete];
+    pub(crate) const METHODS: [Method; 6] = [
+        Method::ShardAppend,
+        Method::ShardAppendXxh3,
+        Method::ShardRead,
+        Method::ShardReadXxh3,
+        Method::ShardLookup,
+        Method::ShardDelete,
+    ];
 
     /// Creates the shard service for the local disks in the topology of `publisher`.
     pub(crate) fn new(env: Env, publisher: Arc<Publisher>) -> Self {
@@ -67,7 +74,7 @@ impl ShardService {
         Some(reply_with(work.await))
     }
 
-    async fn read(&self, head: Read) -> Handled {
+    async fn read(&self, checksum: ReadChecksum, head: Read) -> Handled {
         let size = head.end.checked_sub(head.start).filter(|size| *size <= READ_SIZE_MAX);
         size?;
         let work = async {
@@ -75,7 +82,7 @@ impl ShardService {
             Ok::<Bytes, ShardError>(disk.read(&head.shard.into(), head.start..head.end).await?)
         };
         let read = work.await;
-        let mut response = reply_with(read.as_ref().map(|bytes| crc_fast::crc64_nvme(bytes)));
+        let mut response = reply_with(read.as_ref().map(|bytes| checksum.of(bytes)));
         response.body = read.into_iter().collect();
         Some(response)
     }
@@ -147,7 +154,8 @@ impl ShardService {
         match call.method {
             Method::ShardAppend => self.append(BlockHash::Blake3, call.parse()?, body).await,
             Method::ShardAppendXxh3 => self.append(BlockHash::Xxh3, call.parse()?, body).await,
-            Method::ShardRead => self.read(call.parse()?).await,
+            Method::ShardRead => self.read(ReadChecksum::Crc, call.parse()?).await,
+            Method::ShardReadXxh3 => self.read(ReadChecksum::Xxh3, call.parse()?).await,
             Method::ShardLookup => self.lookup(call.parse()?).await,
             Method::ShardDelete => self.delete(call.parse()?).await,
             _ => None,
