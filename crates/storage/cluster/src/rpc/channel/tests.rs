@@ -91,12 +91,12 @@ async fn random_calls_and_cancellations_get_their_own_responses_and_leave_nothin
         let (channel, clock) = (&open(callee.connect(capacity)), &callee.env.clock);
         let seeded = Env { entropy: Arc::new(env::SeededEntropy::new(seed)), ..callee.env.clone() };
         join_all((0..100).map(async |byte| {
-            let [wait, delay, patience, size, ..] = seeded.random_u128().to_le_bytes();
-            let [wait, delay, patience] = [wait, delay, patience].map(|it| Duration::from_millis((it % 8).into()));
+            let [wait, delay, timeout, size, ..] = seeded.random_u128().to_le_bytes();
+            let [wait, delay, timeout] = [wait, delay, timeout].map(|it| Duration::from_millis((it % 8).into()));
             let body = vec![byte; usize::from(size % 16) * capacity.min(20_000)];
             let delay = if byte % 5 == 0 { HOUR } else { delay };
             clock.sleep(wait).await;
-            if let Ok(response) = tokio::time::timeout(patience, start(channel, delay, &body).response()).await {
+            if let Ok(response) = tokio::time::timeout(timeout, start(channel, delay, &body).response()).await {
                 assert!(response.unwrap().body.concat() == body, "seed {seed}");
             }
         }))
