@@ -4,8 +4,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use env::CoveragePoint;
+use env::{Clock, CoveragePoint, File};
 use tokio::sync::oneshot;
 
 use crate::batch::{Job, Task};
@@ -19,7 +20,7 @@ use crate::read::read_whole;
 use crate::record::{Header, Kind};
 use crate::report::{Damage, Finding};
 use crate::scan::{Item, Scanner};
-use crate::{Error, Result};
+use crate::{Error, Result, truncation};
 
 /// Maximum payload bytes that compaction has in flight to the disk's writer.
 const IN_FLIGHT_BYTES_MAX: u64 = 8 << 20;
@@ -36,9 +37,13 @@ const GARBAGE_PERCENT_NEVER_DEFERRED: u64 = 95;
 /// Number of small extents at which they are merged. An extent is small below a quarter of the normal size. Restarts
 /// produce such extents.
 const SMALL_EXTENTS_MAX: usize = 8;
+/// The time after which a run frees space without pauses. It bounds the delay of further compactions, index merges and
+/// checkpoints, which share one worker.
+const PACED_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// The compactor, which copies live records out of extents so that the extents can be deleted.
 pub(crate) struct Compactor {
+    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) device: Arc<Device>,
     pub(crate) writer: Arc<Queue<Job>>,
     pub(crate) garbage_percent_max: u64,
@@ -48,16 +53,27 @@ impl Compactor {
     /// Compacts extents until none qualifies. Returns the number of extents removed.
     pub(crate) async fn run(&self) -> Result<u64> {
         let mut removed = 0;
+        let paced_until = self.clock.monotonic() + PACED_TIME_MAX;
         let merges_small = SMALL_EXTENTS_MAX <= self.small_extents().len();
         while let Some(extent) = self.worst_extent().or_else(|| self.small_extents().pop().filter(|_| merges_small)) {
             self.device.health.require_service()?;
             if self.empty(&extent).await? {
-                self.retire(&extent)?;
+                if let Some(file) = self.retire(&extent)? {
+                    self.free(file, paced_until).await;
+                }
                 self.device.counters.compacted_extents.add(1);
                 removed += 1;
             }
         }
         Ok(removed)
+    }
+
+    /// Frees the space of a retired extent.
+    async fn free(&self, file: Arc<dyn File>, paced_until: Duration) {
+        let may_wait = || self.clock.monotonic() < paced_until && !self.device.is_full() && !self.writer.is_closed();
+        if let Err(error) = truncation::shorten(&*self.clock, &*file, may_wait).await {
+            tracing::warn!(disk = %self.device.path.display(), %error, "cannot truncate a deleted extent");
+        }
     }
 
     /// Returns the sealed extent with the highest garbage ratio, if that ratio reaches the threshold. Extents with
@@ -143,7 +159,7 @@ impl Compactor {
 
     /// Deletes an extent that the index no longer references. The retirement is logged durably first. Then the record
     /// counts of the extent's shards are decremented, and finally the file is unlinked.
-    fn retire(&self, extent: &Extent) -> Result<()> {
+    fn retire(&self, extent: &Extent) -> Result<Option<Arc<dyn File>>> {
         let device = &self.device;
         let event = Event::Retired { extent: extent.id, nonce: extent.nonce };
         device.extent_log.lock().append(event).map_err(|error| device.lost_extent_log(&error))?;
@@ -167,6 +183,8 @@ impl Compactor {
             }
         }
         device.indexed(device.index.release(&gone))?;
+        // The scanner's handle would count as a reader.
+        drop(scanner);
         CoveragePoint::ExtentCompacted.note();
         device.extents.remove(extent.id)
     }
@@ -177,7 +195,7 @@ impl Compactor {
 }
 
 impl Device {
-    pub(crate) fn extent_file(&self, id: u32) -> Result<Arc<dyn env::File>> {
+    pub(crate) fn extent_file(&self, id: u32) -> Result<Arc<dyn File>> {
         self.extents.file(id, Access::Direct).map_err(|error| self.io_error("open", self.extents.path(id), error))
     }
 

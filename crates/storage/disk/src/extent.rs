@@ -129,8 +129,15 @@ impl Extents {
             Access::Direct => OpenMode::ReadDirect,
         };
         let file = self.files.open(&self.path(id), mode)?;
-        self.state.lock().keep_open((id, access), file.clone(), self.open_files_max);
-        Ok(file)
+        let mut state = self.state.lock();
+        if state.extents.contains_key(&id) {
+            state.keep_open((id, access), file.clone(), self.open_files_max);
+            return Ok(file);
+        }
+        drop(state);
+        // The open may have raced with `remove`. A cached handle would then hold the file's space. If the name is
+        // already gone, the file may also be shrinking.
+        if self.exists(id)? { Ok(file) } else { Err(io::ErrorKind::NotFound.into()) }
     }
 
     pub(crate) fn exists(&self, id: u32) -> io::Result<bool> {
@@ -138,16 +145,17 @@ impl Extents {
     }
 
     /// Unregisters extent `id` and deletes its file, if the file exists. Readers that have it open can continue.
-    pub(crate) fn remove(&self, id: u32) -> Result<()> {
+    /// If there is no such reader, the result may be a handle that holds the space until it is truncated or dropped.
+    pub(crate) fn remove(&self, id: u32) -> Result<Option<Arc<dyn File>>> {
         {
             let mut state = self.state.lock();
             state.extents.remove(&id);
             state.open.retain(|(open, _), _| *open != id);
         }
         let path = self.path(id);
-        match self.files.remove(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(Error::io("remove", path, error)),
-            _ => Ok(()),
+        match self.files.detach(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            result => result.map_err(|error| Error::io("remove", path, error)),
         }
     }
 }
@@ -250,6 +258,14 @@ impl ExtentHeader {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unregistered_extent_is_not_kept_open() {
+        let (directory, files) = (tempfile::tempdir().unwrap(), Arc::new(env::RealFiles::default()));
+        let extents = Extents::new(files.clone(), directory.path().to_owned(), 8);
+        files.open(&extents.path(1), OpenMode::CreateNew).unwrap();
+        assert_eq!(Arc::strong_count(&extents.file(1, Access::Cached).unwrap()), 1);
+    }
 
     #[test]
     fn only_our_own_names_are_extents() {

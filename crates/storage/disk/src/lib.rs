@@ -30,6 +30,7 @@ mod report;
 mod scan;
 mod scrub;
 mod superblock;
+mod truncation;
 
 pub use batch::Allowance;
 pub use config::{DiskConfig, Maintenance};

@@ -24,6 +24,10 @@ impl<T> Queue<T> {
         Self { state: Mutex::new(State { items: VecDeque::new(), is_closed: false }), changed: Notify::new() }
     }
 
+    pub(crate) fn is_closed(&self) -> bool {
+        self.state.lock().is_closed
+    }
+
     /// Appends `item`. Returns it as the error if the queue is closed.
     pub(crate) fn push(&self, item: T) -> std::result::Result<(), T> {
         let mut state = self.state.lock();

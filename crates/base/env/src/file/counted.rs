@@ -78,6 +78,10 @@ impl Files for CountedFiles {
         self.inner.remove(path)
     }
 
+    fn detach(&self, path: &Path) -> io::Result<Option<Arc<dyn File>>> {
+        self.inner.detach(path)
+    }
+
     fn exists(&self, path: &Path) -> io::Result<bool> {
         self.inner.exists(path)
     }

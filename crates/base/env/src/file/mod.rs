@@ -4,6 +4,7 @@
 //! [`Files::sync_directory`] on its directory. File contents are durable only after [`File::sync_data`].
 
 mod counted;
+mod detach;
 mod direct;
 mod gather;
 pub(crate) mod huge_pages;
@@ -128,6 +129,16 @@ pub trait Files: Send + Sync + 'static {
     ///
     /// As `unlink(2)`.
     fn remove(&self, path: &Path) -> io::Result<()>;
+
+    /// Removes the file at `path`. Returns a writable handle if the file is known to have no other name or handle, so
+    /// that truncating it affects no reader. An `open` that is still in progress is not detected.
+    ///
+    /// # Errors
+    ///
+    /// As [`Files::remove`].
+    fn detach(&self, path: &Path) -> io::Result<Option<Arc<dyn File>>> {
+        self.remove(path).map(|()| None)
+    }
 
     /// Returns whether anything exists at `path`.
     ///

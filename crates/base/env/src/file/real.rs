@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use rustix::fs::{Advice, AtFlags, FallocateFlags, FlockOperation, StatxFlags};
 
+use super::detach::detach;
 use super::direct::DirectFile;
 use super::system_files::is_system_file;
 use super::{DirectoryId, File, FileLock, Files, OpenMode, Space, rotational};
@@ -148,6 +149,10 @@ impl Files for RealFiles {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(path)
+    }
+
+    fn detach(&self, path: &Path) -> io::Result<Option<Arc<dyn File>>> {
+        Ok(detach(path)?.map(|file| -> Arc<dyn File> { Arc::new(RealFile { file }) }))
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {

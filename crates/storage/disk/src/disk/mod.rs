@@ -142,7 +142,8 @@ impl Disk {
         let (writes, reads, maintenance) = (Arc::new(Queue::new()), Arc::new(Queue::new()), Arc::new(Queue::new()));
         let wakeup = Wakeup::new(maintenance.clone(), config.maintenance);
         let garbage_percent_max = config.garbage_percent_max;
-        let compactor = Compactor { device: device.clone(), writer: writes.clone(), garbage_percent_max };
+        let compactor =
+            Compactor { clock: env.clock.clone(), device: device.clone(), writer: writes.clone(), garbage_percent_max };
         let maintainer = Maintainer::new(device.clone(), maintenance.clone(), compactor, wakeup.clone(), config);
         let writer = Writer::new(device.clone(), writes.clone(), wakeup.clone(), next_extent);
 
