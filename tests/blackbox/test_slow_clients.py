@@ -151,3 +151,19 @@ def limited(start, count):
         resource.setrlimit(resource.RLIMIT_NOFILE, (count, count))
 
     return lambda *arguments, **options: start(*arguments, preexec_fn=set_limit, **options)
+
+
+def test_a_paused_download_holds_little_memory_of_the_kernel(slow_server):
+    s3 = slow_server.client()
+    s3.put_object(Bucket="slow", Key="large", Body=body(12 * MIB))
+    with opened(slow_server, presigned(s3, "get_object", "large")) as download:
+        ends = [f"0100007F:{port:04X}" for _, port in (download.getpeername(), download.getsockname())]
+        sizes = []
+
+        def has_settled():
+            with open("/proc/net/tcp") as table:
+                sizes.extend(int(row[4][:8], 16) for row in map(str.split, table) if row[1:3] == ends)
+            return 10 <= len(sizes) and 0 < sizes[-10] == sizes[-1]
+
+        wait_until(has_settled, 60, "a full send queue")
+        assert sizes[-1] < MIB // 2

@@ -39,6 +39,10 @@ use crate::tls::{self, Wire};
 /// size.
 const BUFFER_SIZE_MAX: usize = 64 * 1024;
 
+/// The unsent bytes that the kernel queues for one connection. Bytes in flight do not count, so distant clients keep
+/// their speed. Without a limit, 500 slow downloads held 1.6 GiB, and the kernel dropped packets of other connections.
+const UNSENT_SIZE_MAX: u32 = 128 * 1024;
+
 /// The maximum size of a request head, beyond which hyper returns a bare 431. Above half of this size, the frontend
 /// returns an S3 error.
 const HEADER_SECTION_SIZE_HARD_MAX: usize = 32 * 1024;
@@ -183,8 +187,7 @@ impl Server {
 
     /// Serves the requests of one connection until it closes.
     async fn run(&self, stream: TcpStream, remote: SocketAddr) {
-        // `TCP_NODELAY` sends small responses immediately. Keepalive frees the connections of vanished clients.
-        if let Err(error) = stream.set_nodelay(true).and_then(|()| env::keep_alive(&stream)) {
+        if let Err(error) = set_socket_options(&stream) {
             tracing::debug!(%error, %remote, "cannot set socket options");
         }
         let io = match self.greet(stream).await {
@@ -246,4 +249,11 @@ impl Server {
             Either::Right(mut stream) => drop(stream.shutdown().await),
         }
     }
+}
+
+/// `TCP_NODELAY` sends small responses immediately. Keepalive frees the connections of vanished clients.
+fn set_socket_options(stream: &TcpStream) -> std::io::Result<()> {
+    stream.set_nodelay(true)?;
+    env::keep_alive(stream)?;
+    socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_SIZE_MAX)
 }
