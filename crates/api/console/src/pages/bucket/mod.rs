@@ -1,11 +1,10 @@
 //! The bucket pages, and their shared tabs and breadcrumbs.
 
 pub(super) mod access;
-pub(super) mod browse;
 pub(super) mod changes;
 pub(super) mod document;
 pub(super) mod list;
-pub(super) mod selection;
+pub(super) mod routes;
 pub(super) mod settings;
 pub(super) mod time;
 

@@ -8,5 +8,6 @@ pub(super) mod disk;
 pub(super) mod grid;
 pub(super) mod health_status;
 pub(super) mod nodes;
+pub(super) mod routes;
 pub(super) mod trace;
 pub(super) mod work;

@@ -5,6 +5,7 @@ pub(super) mod groups;
 pub(super) mod key;
 pub(super) mod keys;
 pub(super) mod policies;
+pub(super) mod routes;
 pub(super) mod users;
 
 use axum::response::Response;

@@ -4,6 +4,7 @@ pub(super) mod download;
 pub(super) mod lock;
 pub(super) mod metadata;
 mod preview;
+pub(super) mod routes;
 pub(super) mod share;
 pub(super) mod storage;
 pub(crate) mod upload;

@@ -10,6 +10,7 @@ use crate::api::listing::{Entry, Kind, Listing};
 use crate::assets;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
+use crate::pages::bucket;
 use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
 use crate::view::text::{date, short};
 use crate::view::{Icon, Tone, form, url};
@@ -19,7 +20,7 @@ const COLUMNS: [Column; 4] =
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let folder = [("bucket", request.required("bucket")?), ("prefix", request.parameter("prefix"))];
-    let (shows_deleted, is_writable) = (shows_deleted(request), super::snapshot_of(request).is_none());
+    let (shows_deleted, is_writable) = (shows_deleted(request), bucket::snapshot_of(request).is_none());
     let (rows, last) = rows(request).await?;
     let empty =
         if is_writable { "No objects. Drop files or folders on this page to upload them." } else { "No objects." };
@@ -35,11 +36,11 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     };
     let kept = [folder[0], folder[1], ("deleted", request.parameter("deleted"))];
     let (other, label) = if shows_deleted { ("", "Hide deleted") } else { ("yes", "Show deleted") };
-    Ok(super::page(request).tools(html! { @if is_writable { (tools(request)) } }).render(html! {
+    Ok(bucket::page(request).tools(html! { @if is_writable { (tools(request)) } }).render(html! {
         @if is_writable { (progress()) }
         section.card {
             .split {
-                (super::crumbs(folder[0].1, folder[1].1))
+                (bucket::crumbs(folder[0].1, folder[1].1))
                 .tools {
                     (form::search(request, "Search by prefix", &kept))
                     a.button href=(url("objects", &[folder[0], folder[1], ("deleted", other)])) { (label) }
@@ -82,7 +83,7 @@ fn row(request: &PageRequest, index: usize, Entry { kind, key, size: bytes, modi
     html! {
         // The object key in the form is percent-encoded, because browsers normalize line breaks in form values.
         td {
-            @if super::snapshot_of(request).is_none() {
+            @if bucket::snapshot_of(request).is_none() {
                 input type="checkbox" name=(field) value=(encode(key)) aria-labelledby={ "k" (index) };
             }
         }

@@ -1,0 +1,3 @@
+//! The pages for replication, notifications, backups and shadows.
+
+pub(super) mod routes;

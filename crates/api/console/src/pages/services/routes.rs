@@ -1,0 +1,5 @@
+//! The routes of the pages for replication, notifications, backups and shadows.
+
+use crate::pages::pages;
+
+pages! {}
